@@ -292,7 +292,7 @@ fn apply_to_system(
     ))
 }
 
-fn write(rows: &mut Rows, writes: Writes) {
+pub(crate) fn write(rows: &mut Rows, writes: Writes) {
     for (key, value) in writes {
         match value {
             Some(value) => rows.insert(key, value),

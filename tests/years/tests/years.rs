@@ -52,7 +52,7 @@ fn the_ledger_agrees_with_the_model_for_years() {
 #[test]
 #[cfg(not(debug_assertions))]
 fn a_hundred_further_years_pass() {
-    pass(8..108);
+    assert!(pass(8..108).events.contains_key("blocks applied again"));
 }
 
 #[test]

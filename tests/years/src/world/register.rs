@@ -50,27 +50,35 @@ impl World {
     pub(super) fn correct(&mut self) -> Checked {
         let who = (self.any_program(), self.random.random_range(0..HOLDERS));
         if self.scheme(who.0).has_cards && self.chance(0.3) {
-            let now_ms = self.now_ms();
-            let blocks = &mut self.holder_mut(who).blocks_ms;
-            blocks.push(now_ms);
-            let command = BlockCards {
-                below_serial: blocks.len() as u32,
-                citizen: self.cluster.key(who.1),
-                program: program_id(who.0),
-            };
-            self.note(|| format!("block the card of {who:?}"));
-            let outcome = self
-                .cluster
-                .write_about(who, CommandBody::BlockCards(command))?;
-            return RowOutcome::try_from(outcome)
-                .map(drop)
-                .map_err(Failure::unexpected);
+            return self.block_card(who);
         }
         if self.scheme(who.0).classes == 0 {
             return Ok(());
         }
         let row = self.any_entitlement(who.0);
         self.set_row(who, row, None)
+    }
+
+    pub(super) fn block_card(&mut self, who: Who) -> Checked {
+        let now_ms = self.now_ms();
+        let blocks = &mut self.holder_mut(who).blocks_ms;
+        blocks.push(now_ms);
+        let command = BlockCards {
+            below_serial: blocks.len() as u32,
+            citizen: self.cluster.key(who.1),
+            program: program_id(who.0),
+        };
+        self.note(|| format!("block the card of {who:?}"));
+        let home = self.cluster.home(who.1);
+        if let Some(loss) = self.loss.as_mut().filter(|it| it.shards.contains(&home)) {
+            loss.blocks.push((who, command));
+        }
+        let outcome = self
+            .cluster
+            .write_about(who, CommandBody::BlockCards(command))?;
+        RowOutcome::try_from(outcome)
+            .map(drop)
+            .map_err(Failure::unexpected)
     }
 
     /// From a file of this date, or as an operator's correction.

@@ -2,13 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use quorate_proto::ids::{ShardId, SiteKey};
+use quorate_core::{
+    distrust::{Distrust, Reapplied},
+    ledger,
+};
+use quorate_proto::{
+    audit::pseudonym,
+    command::CommandBody,
+    ids::{ShardId, SiteKey},
+    register::BlockCards,
+};
 use rand::seq::IndexedRandom as _;
 
 use super::{SITES, World, housekeeping::PROBATION_MS};
 use crate::{
-    cluster::{Rows, Who},
-    failure::Checked,
+    cluster::{Rows, Who, failed, write},
+    failure::{Check, Checked},
     model::{DAY_MS, Holder, Request, Sale, Slip},
     translate,
 };
@@ -21,6 +30,8 @@ pub(super) struct Loss {
     /// Its state when the loss began.
     copy: Rows,
     began_ms: i64,
+    /// How many programs had begun by then.
+    program_count: usize,
     /// Whether the cluster version was an earlier one then.
     is_early: bool,
     /// If they do, they delete outbox rows that the shard's sites will miss.
@@ -28,6 +39,8 @@ pub(super) struct Loss {
     /// The holders who will lose something, as they were before.
     pub(super) holders: BTreeMap<Who, Holder>,
     pub(super) changed_programs: Vec<usize>,
+    /// The blocks of cards among the lost writes.
+    pub(super) blocks: Vec<(Who, BlockCards)>,
     /// A record has left the shard with sales that the shard will forget.
     is_entangled: bool,
     /// A slip under the previous pepper was kept or decided, and is in two shards. The model cannot lose half of that.
@@ -67,18 +80,26 @@ impl World {
             shards: vec![shard],
             copy: self.cluster.shards[&shard].rows.clone(),
             began_ms: self.now_ms(),
+            program_count: self.model.programs.len(),
             is_early: self.is_early(),
             relays_run: self.chance(0.5),
             holders: BTreeMap::new(),
             changed_programs: Vec::new(),
+            blocks: Vec::new(),
             is_entangled: false,
             has_old_slip: false,
         });
+        // By chance alone, hardly a block would be among the lost writes.
+        for who in self.everybody() {
+            if self.cluster.is_sixth() && self.scheme(who.0).has_cards && self.chance(0.15) {
+                self.block_card(who)?;
+            }
+        }
         Ok(())
     }
 
     pub(super) fn repair(&mut self) -> Checked {
-        let Some(loss) = self
+        let Some(mut loss) = self
             .loss
             .take()
             .filter(|it| !it.has_old_slip && it.is_early == self.is_early())
@@ -89,6 +110,10 @@ impl World {
         // The sites have counted what is lost.
         self.cluster.drain()?;
         let (in_place, now_ms) = (self.chance(0.5), self.now_ms());
+        // A replica that has fallen behind knows nothing of later blocks, but an archive does.
+        if !in_place {
+            self.block_again(&mut loss)?;
+        }
         self.cluster
             .repair(&loss.shards, (loss.shards[0], &loss.copy), in_place)?;
         self.on_time_from_ms = now_ms + PROBATION_MS;
@@ -125,6 +150,36 @@ impl World {
             .collect();
         self.excuse_sites(&sites, loss.began_ms)?;
         self.accept_differences()
+    }
+
+    /// Applies the lost blocks to the older copy, at its time. Only a pepper or a program that the copy lacks may prevent one.
+    fn block_again(&mut self, loss: &mut Loss) -> Checked {
+        let (mut distrust, mut done) = (Distrust::default(), Reapplied::default());
+        for (_, block) in &loss.blocks {
+            distrust.note_command(&CommandBody::BlockCards(*block), self.now_ms());
+        }
+        let facts = ledger::facts(&loss.copy, loss.shards[0]).map_err(failed)?;
+        let writes = distrust.apply(&loss.copy, loss.shards[0], &mut done);
+        write(&mut loss.copy, writes.map_err(failed)?);
+        for (who, block) in &loss.blocks {
+            let is_refused = done.blocks_refused.contains(&pseudonym(&block.citizen));
+            let may_be_refused =
+                self.cluster.previous_key(who.1).is_some() || who.0 >= loss.program_count;
+            let what = ("a lost block is refused", who);
+            self.expect(
+                Check::Register,
+                what,
+                is_refused,
+                (!may_be_refused).then_some(false),
+            )?;
+            if let Some(before) = loss.holders.get_mut(who).filter(|_| !is_refused) {
+                before
+                    .blocks_ms
+                    .resize(block.below_serial as usize, facts.clock_ms);
+                self.happen("blocks applied again");
+            }
+        }
+        Ok(())
     }
 
     /// `lost`: the holder as the terminals know them. The `lost_sites` have forgotten the same.

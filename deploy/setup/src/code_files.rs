@@ -84,6 +84,7 @@ pub struct CodeFiles {
     files: PrintFiles,
     url: Option<TillUrl>,
     language: Language,
+    subject: Option<String>,
     zone: TimeZone,
 }
 
@@ -117,8 +118,15 @@ impl CodeFiles {
             files,
             url,
             language,
+            subject: None,
             zone,
         })
+    }
+
+    /// Gives the letters another heading than that of the till's page.
+    #[must_use]
+    pub fn with_subject(self, subject: Option<String>) -> Self {
+        Self { subject, ..self }
     }
 
     /// Adds a row for each code of a site, and one letter with all of them.
@@ -157,6 +165,10 @@ impl CodeFiles {
             let letter = Letter {
                 language: &self.language,
                 site,
+                subject: self
+                    .subject
+                    .as_deref()
+                    .unwrap_or_else(|| self.language.till_text("enrolTitle")),
                 url: self.url.as_ref().map_or("", |url| &url.0),
                 tills: tills.collect::<Result<_, Failure>>()?,
             };
@@ -208,9 +220,9 @@ struct Start<'a> {
     source = r#"
 <article>
 <address><b dir="auto">{{ site.name }}</b> (<bdi>{{ site.site_code }}</bdi>)<br><bdi>{{ site.address }}</bdi></address>
-<h1>{{ language.till_text("enrolTitle") }}</h1>
+<h1 dir="auto">{{ subject }}</h1>
+<p>{{ language.till_text("enrolLetter") }}</p>
 <p><code dir="ltr">{{ url }}</code></p>
-<p>{{ language.till_text("enrolHint") }}</p>
 <p>{{ language.till_text("installFirst") }}</p>
 {% for till in tills %}<section>
 {{ till.qr_code|safe }}
@@ -226,6 +238,7 @@ struct Start<'a> {
 struct Letter<'a> {
     language: &'a Language,
     site: &'a SiteEnrollmentCodes,
+    subject: &'a str,
     url: &'a str,
     tills: Vec<Till<'a>>,
 }
@@ -270,9 +283,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let [table, letters] = ["c.csv", "c.html"].map(|name| directory.path().join(name));
         let (url, arabic) = ("https://example.org".parse().ok(), language("ar").unwrap());
-        let title = arabic.till_text("enrolTitle").to_owned();
-        let mut files =
-            CodeFiles::new(Some(&table), Some(&letters), url, arabic, TimeZone::UTC).unwrap();
+        let hint = arabic.till_text("enrolLetter").to_owned();
+        let mut files = CodeFiles::new(Some(&table), Some(&letters), url, arabic, TimeZone::UTC)
+            .unwrap()
+            .with_subject(Some("Fuel <i>".to_owned()));
         let site = SiteEnrollmentCodes {
             site_code: "P-1".to_owned(),
             name: "=<i>".to_owned(),
@@ -296,7 +310,8 @@ mod tests {
         for part in [
             &*qr_code(link).unwrap(),
             "dir=\"rtl\"",
-            &title,
+            &hint,
+            ">Fuel &",
             "2020-03-13 00:00",
         ] {
             assert!(!part.is_empty() && page.contains(part), "{part}");

@@ -88,6 +88,10 @@ pub(crate) struct CodesArgs {
     /// The language of the letters: the tag of a shipped one, or a language file
     #[arg(long, value_name = "TAG", default_value = "en")]
     language: String,
+
+    /// The heading of the letters, such as the program, the sender and a number for help [default: that of the till's page]
+    #[arg(long, value_name = "TEXT", requires = "html")]
+    subject: Option<String>,
 }
 
 /// What a run has done.
@@ -162,7 +166,8 @@ pub(super) async fn many(args: CodesArgs, context: &CliContext) -> Result<Exit, 
         context.time_zone.clone(),
     );
     let (table, letters) = (args.csv.as_deref(), args.html.as_deref());
-    let files = CodeFiles::new(table, letters, args.url.clone(), language, zone)?;
+    let files = CodeFiles::new(table, letters, args.url.clone(), language, zone)?
+        .with_subject(args.subject.clone());
     let mut tally = Tally::default();
     // Dropping the run removes its unfinished files.
     let ended = tokio::select! {

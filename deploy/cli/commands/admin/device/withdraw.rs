@@ -119,8 +119,15 @@ impl Tally {
             "{} withdrawn",
             counted_as(self.withdrawn, "open code is", "open codes are")
         );
+        let headline = match self.withdrawn {
+            0 => painter.paint(
+                Style::Warning,
+                &format!("{headline}: is the site or the till mistyped?"),
+            ),
+            _ => painter.paint(Style::Good, &headline),
+        };
         let mut lines = vec![
-            painter.paint(Style::Good, &headline),
+            headline,
             "no earlier code of these tills works any more; tills that have registered go on selling".to_owned(),
         ];
         if !self.registered.is_empty() {

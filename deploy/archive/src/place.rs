@@ -140,7 +140,7 @@ pub fn failure(error: impl Into<BackupError>) -> Failure {
     };
     let next = match &error {
         BackupError::WrongKey { .. } => Some(
-            "use this archive's key file, or add that key to yours as a further line; retired keys are in secrets/backup.retired of the cluster's directory",
+            "use this archive's key file, or add that key to yours as a further line. A newer key is in a newer copy of the cluster's directory, and an older one in its secrets/backup.retired",
         ),
         BackupError::NotFound(what) if what == "backup" => Some("is this the right place?"),
         _ => None,

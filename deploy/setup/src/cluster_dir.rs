@@ -7,6 +7,7 @@ pub mod authority;
 pub(crate) mod bundle;
 pub(crate) mod card_keys;
 pub mod secrets;
+pub(crate) mod succession;
 
 use std::{
     fs::File,
@@ -58,14 +59,9 @@ impl ClusterDir {
             }
             failure.next("name the directory that `quorate init` has written with --dir")
         })?;
-        let former = Some(root.join(FORMER_IDS_FILE)).filter(|path| path.exists());
-        let former = former
-            .map(|path| config_file::read_text(&path))
-            .transpose()?;
-        let former = former.iter().flat_map(|text| text.split_whitespace());
         Ok(Self {
             root: root.to_owned(),
-            former_ids: former.map(str::to_owned).collect(),
+            former_ids: words_in(&root.join(FORMER_IDS_FILE))?,
             cluster: config::load(&root.join(CLUSTER_FILE))?.value,
             lock,
         })
@@ -136,4 +132,13 @@ pub(crate) fn shell_word(path: &Path) -> String {
         return text;
     }
     format!("'{}'", text.replace('\'', r"'\''"))
+}
+
+/// None, if there is no such file.
+fn words_in(path: &Path) -> Result<Vec<String>, Failure> {
+    if !path.exists() {
+        return Ok(Vec::new());
+    }
+    let text = config_file::read_text(path)?;
+    Ok(text.split_whitespace().map(str::to_owned).collect())
 }

@@ -57,7 +57,7 @@ pub(crate) struct Deployed {
 
 /// Installs the bundles of a cluster's directory on their machines.
 pub fn run(args: &DeployArgs, output: Output) -> Result<Exit, Failure> {
-    let dir = ClusterDir::open(&args.dir.dir)?;
+    let dir = ClusterDir::open_current(&args.dir.dir)?;
     let results = install_all(&dir, &args.machines, &args.ssh, args.replace, output)?;
     let failed = results.iter().filter(|it| !it.installed);
     let failed: Vec<_> = failed.map(|it| &*it.machine).collect();

@@ -60,7 +60,7 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
     let inventory = config::load::<InventoryFile>(&args.inventory)?;
     let root = &args.dir.dir;
     let plan = if args.add {
-        let dir = ClusterDir::open(root)?;
+        let dir = ClusterDir::open_current(root)?;
         let plan = Plan::additions(&inventory, &dir)?;
         add(&plan, &dir, env)?;
         plan

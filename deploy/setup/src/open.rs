@@ -56,7 +56,7 @@ pub async fn run(
     output: Output,
     env: Env,
 ) -> Result<Exit, Failure> {
-    let dir = ClusterDir::open(&args.dir.dir)?;
+    let dir = ClusterDir::open_current(&args.dir.dir)?;
     let context = |path: &Path| {
         let mut context = CliContext::from_file(path, common.timeout, output, env.clone())?;
         if let Some(gateway) = &args.gateway {

@@ -57,7 +57,7 @@ pub async fn run(
     env: &Env,
 ) -> Result<Exit, Failure> {
     let root = &args.dir.dir;
-    let dir = || ClusterDir::open(root);
+    let dir = || ClusterDir::open_current(root);
     match args.command {
         PkiCommand::Issue(args) => issue::issue(args, &dir()?, output, env),
         PkiCommand::Renew(args) => issue::renew(&args, &dir()?, output, env),

@@ -32,7 +32,10 @@ use serde_json::json;
 
 use self::{plan::Plan, source::Source};
 use crate::{
-    cluster_dir::{CONTEXT_FILE, ClusterDir, DirArg, MACHINES, shell_word},
+    cluster_dir::{
+        CONTEXT_FILE, ClusterDir, DirArg, MACHINES, shell_word,
+        succession::{RESULT_FILE, next_directory},
+    },
     config,
     deploy::{self, SshArg},
     founding::Founder,
@@ -41,8 +44,6 @@ use crate::{
 
 /// In the new directory from its start.
 const BEGUN_FILE: &str = "recovery.toml";
-/// In the new directory at the end: the result, as `-o json` prints it.
-const RESULT_FILE: &str = "recovery.json";
 
 /// How long a cluster that may not run has to answer.
 const PROBE_TIME: Span = Span::from_secs(3);
@@ -192,6 +193,13 @@ impl Recoverer<'_> {
         let source = Source::choose(self, archive, &old).await?;
         let mut plan = Plan::new(self, &source, &old, into).await?;
         if self.args.dry_run {
+            let running = self.probe(&old.path(CONTEXT_FILE)).await;
+            plan.notes.extend(running.map(|it| {
+                format!(
+                    "a gateway of cluster {} answers; stop it before the recovery",
+                    it.cluster_id
+                )
+            }));
             self.output
                 .print(&plan.json(&source), |_| plan.text(&source))?;
             return Ok(None);
@@ -279,8 +287,9 @@ impl Recoverer<'_> {
                 _ => painter.paint(Style::Bad, "RESTORED, but not verified: see `quorate admin verify`"),
             };
             format!(
-                "{headline}\n{}\n\nFrom now on, {dir} is the cluster's directory: keep a copy of it offline.\n  quorate --context {} admin status",
+                "{headline}\n{}\n\nFrom now on, {dir} is the cluster's directory: keep a copy of it offline.\n  export QUORATE_DIR={} QUORATE_CONTEXT={}\n  quorate admin status",
                 restored.details([]),
+                shell_word(into),
                 shell_word(&context.file.path),
                 dir = into.display(),
             )
@@ -369,42 +378,5 @@ impl Recoverer<'_> {
         }
         Err(Failure::usage("nothing was changed")
             .next("if the old cluster is lost for good, run the command again with --yes"))
-    }
-}
-
-/// The directory beside `old` that has the [`next_name`].
-fn next_directory(old: &Path) -> Result<PathBuf, Failure> {
-    let named = match old.file_name() {
-        Some(_) => old.to_owned(),
-        None => old
-            .canonicalize()
-            .map_err(|error| files::cannot_read(old, &error))?,
-    };
-    Ok(named.with_file_name(next_name(&files::name_of(&named))))
-}
-
-/// `national`, `national-r1`, `national-r2`, and so on.
-fn next_name(name: &str) -> String {
-    let numbered = name.rsplit_once("-r");
-    match numbered.and_then(|(stem, number)| Some((stem, number.parse::<u16>().ok()?))) {
-        Some((stem, number)) => format!("{stem}-r{}", u32::from(number) + 1),
-        None => format!("{name}-r1"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_recovery_has_the_next_number() {
-        let names = ["national", "national-r1", "national-r9", "fuel-ration"];
-        let next = [
-            "national-r1",
-            "national-r2",
-            "national-r10",
-            "fuel-ration-r1",
-        ];
-        assert_eq!(names.map(next_name), next);
     }
 }

@@ -59,6 +59,8 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     site.await_archived().await?;
     site.until(2, "recover --yes --dir kept", "could buy in two")
         .await?;
+    site.until(0, "recover --dry-run --dir kept", "stop it before")
+        .await?;
     a_deleted_file_is_replaced_by_a_new_base(&site).await?;
     a_rehearsal_leaves_nothing(&mut site)?;
 
@@ -69,6 +71,9 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     let recover = format!("recover --dir kept --to {instant} --ssh ./login");
     site.until(2, &recover, "--yes").await?;
     ensure!(!site.path("kept-r1").exists());
+    // After a break-in, the key is replaced before the recovery.
+    site.run(0, "pki key add backup-key --dir kept")?;
+    site.run(0, "pki key promote backup-key --dir kept")?;
     // Nothing starts the processes, so the first attempt is interrupted.
     site.run(5, &format!("{recover} --yes --wait 1s --timeout 1s"))?;
     site.start_some(&[&PROCESSES[..], &ARCHIVER].concat())?;
@@ -128,6 +133,11 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
         card_keys("kept-r1")? == card_keys("quorate-cluster")?,
         "the promotion is kept"
     );
+
+    let backup_keys = |dir: &str| fs::read(site.path(dir).join("secrets/backup.key"));
+    ensure!(backup_keys("kept-r1")? == backup_keys("kept")?);
+    site.until(2, "pki revoke desk --dir kept", "--dir kept-r1")
+        .await?;
 
     // The first directory also learns what the successor has withdrawn.
     site.run(0, "pki revoke desk --dir kept-r1")?;

@@ -7,18 +7,25 @@ use std::{
 
 use clap::ValueEnum;
 use data_encoding::HEXLOWER;
-use quorate_backup::KeyNames;
+use quorate_backup::{KeyName, KeyNames};
 use quorate_link::{Env, SealingSecret};
-use quorate_shell::{exit::Failure, files::Tree, keys};
+use quorate_shell::{
+    exit::Failure,
+    files::{self, Tree},
+    keys,
+};
 use zeroize::Zeroizing;
 
-use super::ClusterDir;
+use super::{ClusterDir, words_in};
 
 /// The directory of the originals.
 pub(crate) const SECRETS: &str = "secrets";
 
 /// The key of the backups, among the originals and in the bundle of the archiver.
 pub(crate) const BACKUP_KEY_FILE: &str = "backup.key";
+
+/// Among the originals: the names of the keys of the backups that a promotion has replaced, one in a line.
+const DEMOTED_FILE: &str = "backup.demoted";
 
 /// The public key of the first sealing key, beside a terminal's context.
 pub(crate) const SEALING_PUBLIC_FILE: &str = "sealing.pub";
@@ -183,6 +190,19 @@ impl Secrets {
     pub fn sealing_public(&self) -> String {
         sealing_public(self.sealing_key())
     }
+}
+
+/// The names of the keys of the backups that wrote once, and are not to write again.
+pub(crate) fn demoted_backup_keys(dir: &ClusterDir) -> Result<Vec<String>, Failure> {
+    words_in(&dir.path(SECRETS).join(DEMOTED_FILE))
+}
+
+/// Adds one to them.
+pub(crate) fn demote_backup_key(key: &Key, dir: &ClusterDir) -> Result<(), Failure> {
+    let mut names = demoted_backup_keys(dir)?;
+    names.push(KeyName::of(key).to_string());
+    let text = names.join("\n") + "\n";
+    files::replace(&dir.path(SECRETS).join(DEMOTED_FILE), text.as_bytes())
 }
 
 /// A new key from the environment's source of randomness.

@@ -68,7 +68,7 @@ pub(super) async fn run(
     env: &Env,
 ) -> Result<(), Failure> {
     let open = |secret: Secret| {
-        let dir = ClusterDir::open(root)?;
+        let dir = ClusterDir::open_current(root)?;
         secret.read(&dir).map(|keys| (dir, keys))
     };
     match command {
@@ -81,7 +81,7 @@ pub(super) async fn run(
             })
         }
         KeyCommand::Add { secret } => {
-            let dir = ClusterDir::open(root)?;
+            let dir = ClusterDir::open_current(root)?;
             if secret.is_absent(&dir) {
                 let keys = [secrets::random_key(env)];
                 card_keys::add_to_bundles(&dir, &keys)?;
@@ -117,6 +117,9 @@ pub(super) async fn run(
         KeyCommand::Promote { secret } => {
             let (dir, mut keys) = open(secret)?;
             require_two(secret, &keys)?;
+            if secret == Secret::BackupKey {
+                secrets::demote_backup_key(&keys[0], &dir)?;
+            }
             keys.rotate_right(1);
             store(&dir, secret, &keys, "its last key as the first", output)
         }

@@ -8,7 +8,7 @@ use quorate_shell::{exit::Failure, keys};
 use super::{Recoverer, source::Source};
 use crate::cluster_dir::{
     ClusterDir,
-    secrets::{Key, Secret, Secrets},
+    secrets::{self, Key, Secret, Secrets},
 };
 
 /// The result of a comparison that lets the recovery go on.
@@ -85,11 +85,12 @@ fn check_peppers(needed: Option<Peppers>, present: &KeyNames) -> Result<(), Fail
 }
 
 /// The keys of backups for the new directory: its own and those of --key. That of the newest backup writes, because the directory
-/// may be from before its promotion.
+/// may be from before its promotion, unless the directory has demoted it since.
 pub(super) async fn of_backups(
     recoverer: &Recoverer<'_>,
     source: &Source,
     old: &ClusterDir,
+    notes: &mut Vec<String>,
 ) -> Result<Vec<Key>, Failure> {
     let own = Some(Secret::BackupKey.path(old)).filter(|path| path.exists());
     let mut all = Vec::new();
@@ -101,6 +102,15 @@ pub(super) async fn of_backups(
         }
     }
     let newest = source.archive.backup(None).await.map(|it| it.key).ok();
-    all.sort_by_key(|key| Some(KeyName::of(key)) != newest);
+    let demoted = secrets::demoted_backup_keys(old)?;
+    let newest = newest.filter(|name| !demoted.contains(&name.to_string()));
+    if let Some(at @ 1..) = all.iter().position(|key| Some(KeyName::of(key)) == newest) {
+        all[..=at].rotate_right(1);
+        notes.push(format!(
+            "the key {} is the first of {}, because it wrote the newest backup",
+            KeyName::of(&all[0]),
+            secrets::BACKUP_KEY_FILE
+        ));
+    }
     Ok(all)
 }

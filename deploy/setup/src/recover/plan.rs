@@ -12,12 +12,13 @@ use quorate_shell::{
 };
 use serde_json::{Value, json};
 
-use super::{Recoverer, keys, next_name, source::Source};
+use super::{Recoverer, keys, source::Source};
 use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, MACHINES,
         bundle::{ARCHIVER_FILE, Bundle, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE},
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
+        succession::next_name,
     },
     config::{self, gateway::GatewayFile, inventory::InventoryFile},
     deploy, init,
@@ -33,7 +34,7 @@ pub(super) struct Plan {
     /// The names of those who go on with their certificates.
     operators: Vec<String>,
     machines: Vec<Machine>,
-    notes: Vec<String>,
+    pub(super) notes: Vec<String>,
 }
 
 #[derive(serde::Serialize)]
@@ -58,6 +59,9 @@ impl Plan {
         let cluster_id = unused_id(wanted, source, old);
         let mut heritage = Heritage::of(old, &cluster_id, compared.archived.as_ref(), env)?;
         heritage.succeed(source.cluster_id());
+        for id in source.tenants.lineage(source.cluster_id()) {
+            heritage.succeed(&id);
+        }
         let old_context = context_file::load(&old.path(CONTEXT_FILE))?.value;
         let (mut files, mut notes) = match inventory {
             Some(mut inventory) => {
@@ -73,7 +77,8 @@ impl Plan {
                 (files, notes)
             }
         };
-        give_backup_keys(&keys::of_backups(recoverer, source, old).await?, &mut files);
+        let backup_keys = keys::of_backups(recoverer, source, old, &mut notes).await?;
+        give_backup_keys(&backup_keys, &mut files);
         let gateways = successor::gateways_in(&files)?;
         if gateways != old_context.gateways {
             notes.push(format!(

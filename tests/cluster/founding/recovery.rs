@@ -136,8 +136,10 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
 
     let backup_keys = |dir: &str| fs::read(site.path(dir).join("secrets/backup.key"));
     ensure!(backup_keys("kept-r1")? == backup_keys("kept")?);
-    site.until(2, "pki revoke desk --dir kept", "--dir kept-r1")
-        .await?;
+    for replaced in ["kept", "quorate-cluster"] {
+        site.until(2, &format!("pki revoke desk --dir {replaced}"), "kept-r1")
+            .await?;
+    }
 
     // The first directory also learns what the successor has withdrawn.
     site.run(0, "pki revoke desk --dir kept-r1")?;

@@ -220,7 +220,7 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
         ));
     }
     if recovery.lacks_log() {
-        let why = "an archiver has written here, but no log follows this backup: are files of `log` or `log-starts` missing?";
+        let why = "an archiver has written here, but no log follows this backup: unless it ended right then, files of `log` or `log-starts` are missing";
         warnings.push(why.to_owned());
     }
     if let Some(name) = recovery.newer_backup() {

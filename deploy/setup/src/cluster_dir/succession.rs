@@ -13,11 +13,10 @@ impl ClusterDir {
     /// For a change that is meant for the running cluster: a revocation in a replaced directory would lock nobody out.
     pub(crate) fn open_current(root: &Path) -> Result<Self, Failure> {
         let dir = Self::open(root)?;
-        let (id, next) = (&dir.cluster.cluster_id, next_directory(root)?);
-        if !next.join(RESULT_FILE).exists() || !words_in(&next.join(FORMER_IDS_FILE))?.contains(id)
-        {
+        let id = &dir.cluster.cluster_id;
+        let Some(next) = successor_beside(root, id) else {
             return Ok(dir);
-        }
+        };
         let what = format!(
             "{} is the directory of the lost cluster {id}, which was recovered into {}; nothing was changed",
             root.display(),
@@ -28,6 +27,22 @@ impl ClusterDir {
             shell_word(&next)
         )))
     }
+}
+
+/// The directory beside `root` with the latest complete recovery of this cluster. It may have been made from a copy of `root`.
+fn successor_beside(root: &Path, cluster_id: &str) -> Option<PathBuf> {
+    let beside = files::list(root.canonicalize().ok()?.parent()?).ok()?;
+    let recovered = beside
+        .into_iter()
+        .filter(|it| it.join(RESULT_FILE).exists());
+    let successors = recovered.filter_map(|path| {
+        let former = words_in(&path.join(FORMER_IDS_FILE)).ok()?;
+        former
+            .iter()
+            .any(|it| it == cluster_id)
+            .then_some((former.len(), path))
+    });
+    successors.max().map(|(_, path)| path)
 }
 
 /// The directory beside `old` that has the [`next_name`].

@@ -52,6 +52,8 @@ struct Tally {
     withdrawn: u64,
     /// Tills that were named, and have used their codes.
     registered: Vec<String>,
+    /// At least so many of the named tills and sites had neither an open nor a used code.
+    without_code: usize,
     #[serde(flatten)]
     left_out: LeftOut,
 }
@@ -95,6 +97,7 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
         if let Some(site) = args.site.filter(|_| !answer.unknown_sites.is_empty()) {
             return Err(Failure::usage(format!("there is no site {site}")));
         }
+        let mut answered = answer.withdrawn as usize + answer.registered.len();
         for line in lines {
             if answer
                 .unknown_sites
@@ -102,8 +105,10 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
                 .any(|it| it == line.site.as_str())
             {
                 tally.left_out.add(line, "there is no such site");
+                answered += 1;
             }
         }
+        tally.without_code += lines.len().saturating_sub(answered);
         tally.withdrawn += u64::from(answer.withdrawn);
         tally.registered.extend(answer.registered);
     }
@@ -119,17 +124,17 @@ impl Tally {
             "{} withdrawn",
             counted_as(self.withdrawn, "open code is", "open codes are")
         );
-        let headline = match self.withdrawn {
-            0 => painter.paint(
-                Style::Warning,
-                &format!("{headline}: is the site or the till mistyped?"),
-            ),
-            _ => painter.paint(Style::Good, &headline),
-        };
         let mut lines = vec![
-            headline,
+            painter.paint(Style::Good, &headline),
             "no earlier code of these tills works any more; tills that have registered go on selling".to_owned(),
         ];
+        if self.without_code > 0 {
+            let warning = format!(
+                "warning: no open code was found for {} of those named: it is withdrawn or expired already, or the site or the till is mistyped",
+                self.without_code
+            );
+            lines.push(painter.paint(Style::Warning, &warning));
+        }
         if !self.registered.is_empty() {
             let count = counted(self.registered.len(), "till");
             let warning = format!(

@@ -21,7 +21,7 @@ use zeroize::Zeroizing;
 use crate::{
     counts, dates, ids,
     limits::{LIST_BYTES_MAX, PAPER_LINES_MAX},
-    table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
 pub use order_cells::Extended;
@@ -62,7 +62,8 @@ const LAYOUT: Layout = Layout {
         Column::required(
             &["quantity", "수량"],
             &["판매수량", "구매수량", "개수", "매수", "qty"],
-        ),
+        )
+        .holding(Holds::Quantity),
         Column::optional(
             &["proxy_reason", "대리사유"],
             &["대리구매사유", "proxy_ground"],

@@ -25,7 +25,7 @@ use self::{conflicts::Conflicts, holder_ids::HolderIds};
 use crate::{
     counts, dates,
     limits::REGISTER_BYTES_MAX,
-    table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
 /// By whether `class` is required, and then by whether `members` is.
@@ -127,7 +127,7 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 5] {
         },
         Column {
             is_required: needs_members,
-            ..Column::optional(&["members"], &["household_size"])
+            ..Column::optional(&["members"], &["household_size"]).holding(Holds::Number)
         },
         Column::optional(&["until"], &["valid_until", "last_day"]),
         Column::optional(&["then"], &["next_class"]),

@@ -17,8 +17,8 @@ use std::{collections::BTreeSet, io, ops::ControlFlow};
 
 pub(crate) use encoding::encoding_of;
 pub use findings::{BadLine, Findings};
-pub(crate) use header::Column;
 use header::Header;
+pub(crate) use header::{Column, Holds};
 pub(crate) use row::{Fault, Row, plain};
 pub use source::Source;
 
@@ -99,8 +99,13 @@ struct View {
 trait Grid {
     fn views(&self) -> Vec<View>;
 
-    /// Visits the rows of a view from the first. `width` is the number of cells in the header; 0 if that is not known yet.
-    fn scan(&mut self, view: usize, width: usize, visit: Visitor<'_>) -> Result<(), TableError>;
+    /// Visits the rows of a view from the first. `header`: `None` while it is being looked for.
+    fn scan(
+        &mut self,
+        view: usize,
+        header: Option<&Header>,
+        visit: Visitor<'_>,
+    ) -> Result<(), TableError>;
 
     /// The line of the last row, if a scan has found that no line break follows it.
     fn open_line(&self) -> Option<u64> {
@@ -137,7 +142,7 @@ pub(crate) fn read_while(
     };
     header.describe(&mut reader.findings);
     let mut rows = 0;
-    grid.scan(view, header.width(), &mut |line, cells| {
+    grid.scan(view, Some(&header), &mut |line, cells| {
         rows += usize::from(line > header.line);
         if line != header.line {
             reader.row(line, cells, &mut take);
@@ -180,7 +185,7 @@ fn find_header(
     let mut found = Vec::new();
     for (index, view) in views.iter().enumerate() {
         let (mut header, mut rows) = (None, 0);
-        grid.scan(index, 0, &mut |line, cells| {
+        grid.scan(index, None, &mut |line, cells| {
             rows += 1;
             if is_wanted(view) {
                 header = search.offer(line, cells);

@@ -14,11 +14,14 @@ use crate::{
     counts,
     limits::FILE_BYTES_MAX,
     sites::{self, CODE_COLUMN},
-    table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
 const ORDERS: Layout = Layout {
-    columns: &[CODE_COLUMN, Column::optional(&["tills"], &["계산대수"])],
+    columns: &[
+        CODE_COLUMN,
+        Column::optional(&["tills"], &["계산대수"]).holding(Holds::Number),
+    ],
     bytes_max: FILE_BYTES_MAX,
     rows_max: usize::MAX,
 };

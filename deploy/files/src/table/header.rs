@@ -9,6 +9,18 @@ pub(crate) struct Column {
     /// Other usual names. They count only if no cell has one of `names`.
     pub(crate) aliases: &'static [&'static str],
     pub(crate) is_required: bool,
+    pub(crate) holds: Holds,
+}
+
+/// What the cells of a column are, as far as a workbook's formats and merged cells depend on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Holds {
+    /// A format may add to it.
+    Text,
+    /// A format only decorates it.
+    Number,
+    /// A number that may be the sum of the rows over which it is merged.
+    Quantity,
 }
 
 /// How well a cell names a column, the best first.
@@ -47,6 +59,7 @@ impl Column {
             names,
             aliases,
             is_required: true,
+            holds: Holds::Text,
         }
     }
 
@@ -58,7 +71,12 @@ impl Column {
             names,
             aliases,
             is_required: false,
+            holds: Holds::Text,
         }
+    }
+
+    pub(crate) const fn holding(self, holds: Holds) -> Self {
+        Self { holds, ..self }
     }
 
     pub(crate) const fn name(&self) -> &'static str {
@@ -182,6 +200,12 @@ impl Header {
 
     pub(super) fn is_used(&self, index: usize) -> bool {
         self.places.contains(&Some(index))
+    }
+
+    /// What the cells at this index are. `None`: they are not used.
+    pub(super) fn holds(&self, index: usize) -> Option<Holds> {
+        let column = self.places.iter().position(|it| *it == Some(index))?;
+        Some(self.columns[column].holds)
     }
 
     /// Whether a row names the same columns in the same places, as in files that were joined.

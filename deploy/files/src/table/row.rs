@@ -11,6 +11,12 @@ const FAILURES: [&str; 9] = [
     "#N/A", "#REF!", "#VALUE!", "#DIV/0!", "#NAME?", "#NUM!", "#NULL!", "#SPILL!", "###",
 ];
 
+/// Stands for a formula whose result the workbook does not have.
+pub(super) const UNCOMPUTED: &str = "#UNCOMPUTED";
+
+/// Stands for a number whose last digits the workbook may not have.
+pub(super) const ROUNDED: &str = "#ROUNDED";
+
 /// How a row of sums begins.
 const TOTALS: [&str; 9] = [
     "합계",
@@ -48,7 +54,7 @@ impl Fault {
 }
 
 impl<'a> Row<'a> {
-    /// Refuses a row that is shifted, or in which a formula has failed.
+    /// Refuses a row that is shifted, or in which a cell lacks its value.
     pub(super) fn new(
         line: u64,
         cells: &'a [String],
@@ -66,9 +72,7 @@ impl<'a> Row<'a> {
             findings,
         };
         for column in 0..header.columns.len() {
-            let text = row.text(column);
-            if let Some(failure) = FAILURES.iter().find(|it| text.starts_with(**it)) {
-                let message = format!("holds {failure} in place of a value");
+            if let Some(message) = failure(row.text(column)) {
                 return Err(row.fault(column, message));
             }
         }
@@ -109,6 +113,18 @@ impl<'a> Row<'a> {
     }
 }
 
+/// Why a cell with this text has no value.
+fn failure(text: &str) -> Option<Cow<'static, str>> {
+    Some(match text {
+        UNCOMPUTED => "holds a formula without a result: open the workbook in a spreadsheet program, and save it again".into(),
+        ROUNDED => "holds a number of more than 15 digits, which a spreadsheet may have rounded: export the column again, as text".into(),
+        _ => {
+            let failure = FAILURES.iter().find(|it| text.starts_with(**it))?;
+            format!("holds {failure} in place of a value").into()
+        }
+    })
+}
+
 /// A cell as it is passed on: composed, without invisible characters around it, and without the formula `="…"` by which
 /// programs keep a number as text.
 pub(super) fn cell(saved: &str) -> String {
@@ -141,5 +157,5 @@ pub(super) fn is_total(cells: &[String]) -> bool {
         .next()
         .map(|it| it.to_lowercase().replace([' ', ':'], ""));
     label.is_some_and(|label| TOTALS.contains(&&*label))
-        && filled.all(|cell| cell.starts_with(char::is_numeric))
+        && filled.all(|cell| cell.starts_with(char::is_numeric) || cell == UNCOMPUTED)
 }

@@ -40,8 +40,9 @@ pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Rows of cells. A cell is text, unless it begins with `number `, `date ` or `time `.
-type Sheet<'a> = &'a [&'a [&'a str]];
+/// Rows of cells. A cell is text, unless it begins with `number `, `date `, `time `, `formula ` (one without a result), `padded ` (a
+/// number that is shown with six digits) or `merged ` (text in this and the next two rows).
+pub(super) type Sheet<'a> = &'a [&'a [&'a str]];
 
 fn archive(parts: &[(String, String)]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
@@ -61,11 +62,29 @@ fn elements(sheet: Sheet<'_>, start: &str, end: &str, cell: fn(&str) -> String) 
     sheet.iter().map(row).collect()
 }
 
+fn merged_cells(sheet: Sheet<'_>) -> String {
+    let mut merged = String::new();
+    for (line, row) in (1..).zip(sheet) {
+        for (letter, _) in ('A'..)
+            .zip(*row)
+            .filter(|(_, it)| it.starts_with("merged "))
+        {
+            merged += &format!("<mergeCell ref='{letter}{line}:{letter}{}'/>", line + 2);
+        }
+    }
+    merged
+}
+
 pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
     let cell = |cell: &str| match cell.split_once(' ') {
         Some(("number", value)) => format!("<c><v>{value}</v></c>"),
         Some(("date", days)) => format!("<c s='1'><v>{days}</v></c>"),
-        _ => format!("<c t='inlineStr'><is><t>{cell}</t></is></c>"),
+        Some(("padded", value)) => format!("<c s='2'><v>{value}</v></c>"),
+        Some(("formula", formula)) => format!("<c><f>{formula}</f><v/></c>"),
+        _ => format!(
+            "<c t='inlineStr'><is><t>{}</t></is></c>",
+            cell.trim_start_matches("merged ")
+        ),
     };
     let link = |id: usize, kind: &str, target: &str| {
         let kinds = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
@@ -74,17 +93,18 @@ pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
     let (mut parts, mut names, mut links) = (Vec::new(), String::new(), String::new());
     for (id, (name, sheet)) in sheets.iter().enumerate() {
         let rows = elements(sheet, "<row>", "</row>", cell);
+        let merged = merged_cells(sheet);
         let path = format!("worksheets/sheet{id}.xml");
         names += &format!("<sheet name='{name}' sheetId='{id}' r:id='r{id}'/>");
         links += &link(id, "worksheet", &path);
         parts.push((
             format!("xl/{path}"),
-            format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"),
+            format!("<worksheet><sheetData>{rows}</sheetData><mergeCells>{merged}</mergeCells></worksheet>"),
         ));
     }
     let root = link(0, "officeDocument", "xl/workbook.xml");
-    let styles =
-        "<styleSheet><cellXfs><xf numFmtId='0'/><xf numFmtId='22'/></cellXfs></styleSheet>";
+    let styles = "<styleSheet><numFmts><numFmt numFmtId='164' formatCode='000000'/></numFmts>\
+        <cellXfs><xf numFmtId='0'/><xf numFmtId='22'/><xf numFmtId='164'/></cellXfs></styleSheet>";
     let others = [
         (
             "_rels/.rels",
@@ -111,6 +131,13 @@ pub(crate) fn ods(sheet: Sheet<'_>, repeats: u32) -> Vec<u8> {
         Some((kind @ ("date" | "time"), value)) => {
             format!("<table:table-cell office:{kind}-value='{value}'/>")
         }
+        Some(("padded", value)) => format!(
+            "<table:table-cell office:value='{value}'><text:p>{value:0>6}</text:p></table:table-cell>"
+        ),
+        Some(("formula", formula)) => format!("<table:table-cell table:formula='of:={formula}'/>"),
+        Some(("merged", text)) => format!(
+            "<table:table-cell table:number-rows-spanned='3' office:string-value='{text}'/>"
+        ),
         _ => format!(
             "<table:table-cell office:value-type='string'><text:p>{cell}</text:p></table:table-cell>"
         ),

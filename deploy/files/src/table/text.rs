@@ -9,7 +9,7 @@ use encoding_rs::Encoding;
 use zeroize::Zeroizing;
 
 use super::{
-    Grid, TableError, View, Visitor,
+    Grid, Header, TableError, View, Visitor,
     encoding::{self, Lines},
     row::cell,
     source::Input,
@@ -50,12 +50,17 @@ impl Grid for Text<'_> {
         SEPARATORS.map(view).into()
     }
 
-    fn scan(&mut self, view: usize, width: usize, visit: Visitor<'_>) -> Result<(), TableError> {
+    fn scan(
+        &mut self,
+        view: usize,
+        header: Option<&Header>,
+        visit: Visitor<'_>,
+    ) -> Result<(), TableError> {
         let mut rows = Rows {
             lines: Lines::new(&mut self.input, self.encoding)?,
             ahead: VecDeque::new(),
             separator: SEPARATORS[view],
-            width,
+            width: header.map_or(0, Header::width),
         };
         let mut line = 1;
         while let Some((cells, lines)) = rows.next_row()? {

@@ -5,14 +5,11 @@ use std::io::{self, BufRead, BufReader, Read as _};
 use quick_xml::events::{BytesStart, Event};
 use zip::ZipArchive;
 
-use super::{Format, unreadable};
+use super::{Format, ODS_CONTENT, repetitions, unreadable};
 use crate::{
     limits::{STYLES_BYTES_MAX, UNPACKED_BYTES_MAX},
     table::{TableError, source::Input},
 };
-
-/// The part of an `.ods` file that has all sheets.
-const ODS_CONTENT: &str = "content.xml";
 
 /// Memory that the library takes for each cell of an `.ods` sheet, empty or not: a value and a formula.
 const ODS_CELL_BYTES: u64 = 56;
@@ -86,11 +83,7 @@ impl WrittenOut {
     }
 
     fn element(&mut self, element: &BytesStart<'_>) {
-        let count = |name: &str| {
-            let attribute = element.try_get_attribute(name).ok().flatten();
-            let count = attribute.map_or(Ok(1), |it| it.value.parse::<u32>());
-            u64::from(count.unwrap_or(u32::MAX))
-        };
+        let count = |name| u64::from(repetitions(element, name));
         match element.name().as_ref() {
             "table:table" => {
                 *self = Self {

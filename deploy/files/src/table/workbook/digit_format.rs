@@ -1,0 +1,123 @@
+//! The number formats of `.xlsx` files that show a whole number as a code, such as `000000\-0000000` and `"P-"0000`.
+
+use std::cmp::Ordering;
+
+/// Longest format that Excel accepts, characters.
+const FORMAT_CHARACTERS_MAX: usize = 255;
+
+/// The sections of a format. Without conditions, the first one is for numbers above 0.
+pub(super) struct DigitFormat(Vec<Section>);
+
+#[derive(Default)]
+struct Section {
+    /// How a number must compare with a bound, as in `[<=9999]`.
+    condition: Option<(Vec<Ordering>, f64)>,
+    /// The text before the first digit.
+    prefix: String,
+    /// The places from the first `0` on.
+    digits_min: usize,
+    has_digits: bool,
+    /// It has decimals, scales the number, or is none for numbers.
+    is_other: bool,
+}
+
+impl DigitFormat {
+    /// `None`: it adds nothing before any number.
+    pub(super) fn parse(format: &str) -> Option<Self> {
+        let (mut sections, mut section) = (Vec::new(), Section::default());
+        let mut letters = format.chars().take(FORMAT_CHARACTERS_MAX);
+        while let Some(letter) = letters.next() {
+            let mut until =
+                |end| -> String { letters.by_ref().take_while(|it| *it != end).collect() };
+            match letter {
+                ';' => sections.push(std::mem::take(&mut section)),
+                '"' => section.add_text(&until('"')),
+                // It may also be a colour or a locale.
+                '[' => section.condition = condition(&until(']')).or(section.condition),
+                '\\' => section.add_text(&String::from_iter(letters.next())),
+                // The next character only takes room.
+                '_' | '*' => drop(letters.next()),
+                '0' | '#' | '?' => {
+                    section.has_digits = true;
+                    section.digits_min += usize::from(letter == '0' || section.digits_min > 0);
+                }
+                '.' | ',' | '%' | '/' | '@' | 'e' | 'E' => section.is_other = true,
+                _ => section.add_text(letter.encode_utf8(&mut [0; 4])),
+            }
+        }
+        sections.push(section);
+        let adds = |it: &Section| !it.is_other && (it.digits_min > 1 || !it.prefix.is_empty());
+        sections.iter().any(adds).then_some(Self(sections))
+    }
+
+    /// How it shows a number above 0, without the text after the first digit.
+    pub(super) fn show(&self, value: f64) -> Option<String> {
+        let section = self.0.iter().find(|it| {
+            let condition = it.condition.as_ref();
+            condition.is_none_or(|(allowed, bound)| allowed.contains(&value.total_cmp(bound)))
+        })?;
+        let (prefix, width) = (&section.prefix, section.digits_min);
+        (section.has_digits && !section.is_other).then(|| format!("{prefix}{value:0width$}"))
+    }
+}
+
+impl Section {
+    fn add_text(&mut self, text: &str) {
+        if !self.has_digits {
+            self.prefix += text;
+        }
+    }
+}
+
+fn condition(text: &str) -> Option<(Vec<Ordering>, f64)> {
+    let signs = [
+        ('<', Ordering::Less),
+        ('=', Ordering::Equal),
+        ('>', Ordering::Greater),
+    ];
+    let bound = text.trim_start_matches(['<', '=', '>']).parse().ok()?;
+    let allowed = signs.into_iter().filter(|(sign, _)| text.contains(*sign));
+    Some((allowed.map(|(_, it)| it).collect(), bound))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shown(format: &str, value: f64) -> Option<String> {
+        DigitFormat::parse(format)?.show(value)
+    }
+
+    #[test]
+    fn a_format_adds_zeros_and_a_prefix() {
+        for (format, value, text) in [
+            ("00000000", 123_456.0, "00123456"),
+            ("000000\\-0000000", 503_031_970_011.0, "0503031970011"),
+            ("[$-412][Red]#000_ ;@", 7.0, "007"),
+            ("\"P-\"0000\"번\"", 12.0, "P-0012"),
+            ("[<=99999]00000;00000\\-0000", 2134.0, "02134"),
+            ("[<=99999]00000;00000\\-0000", 21_341_234.0, "021341234"),
+        ] {
+            assert_eq!(shown(format, value).as_deref(), Some(text), "{format}");
+        }
+    }
+
+    #[test]
+    fn other_formats_add_nothing() {
+        for format in [
+            "General",
+            "가General",
+            "0",
+            "#,##0",
+            "00.00",
+            "00%",
+            "00E+00",
+            "@",
+            "\"none\"",
+            "[",
+            "",
+        ] {
+            assert_eq!(shown(format, 7.0), None, "{format}");
+        }
+    }
+}

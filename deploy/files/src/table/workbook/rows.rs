@@ -1,0 +1,105 @@
+//! Collects the cells of a sheet, which arrive in reading order, into rows. A merged cell stands in each of its rows.
+
+use std::{cmp::Reverse, collections::BTreeMap, mem, ops::ControlFlow};
+
+use calamine::Dimensions;
+
+use crate::{
+    limits::{ROW_BYTES_MAX, ROW_CELLS_MAX},
+    table::{
+        Visitor,
+        header::{Header, Holds},
+        text::TOO_LONG,
+    },
+};
+
+/// The row and the column of a cell, each from 0.
+pub(super) type Position = (u32, u32);
+
+pub(super) struct Rows<'a> {
+    /// Rows are filled up to this many cells: a workbook does not store empty ones.
+    width: usize,
+    visit: Visitor<'a>,
+    /// From 0.
+    row: u32,
+    cells: Vec<String>,
+    bytes: usize,
+    /// The merged cells that have not begun yet, the next one last.
+    merged: Vec<Dimensions>,
+    /// For each column, the last row and the text of its latest merged cell.
+    reaching_down: BTreeMap<usize, (u32, String)>,
+}
+
+impl<'a> Rows<'a> {
+    /// Of the `merged` cells, only those count that begin below the header, in a column that is used and has no quantities.
+    pub(super) fn new(
+        header: Option<&Header>,
+        mut merged: Vec<Dimensions>,
+        visit: Visitor<'a>,
+    ) -> Self {
+        merged.retain(|Dimensions { start, .. }| {
+            let header = header.filter(|it| u64::from(start.0) >= it.line);
+            let holds = header.and_then(|it| it.holds(start.1 as usize));
+            holds.is_some_and(|it| it != Holds::Quantity)
+        });
+        merged.sort_unstable_by_key(|it| Reverse(it.start));
+        Self {
+            width: header.map_or(0, Header::width),
+            visit,
+            row: 0,
+            cells: Vec::new(),
+            bytes: 0,
+            merged,
+            reaching_down: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn add(&mut self, (row, column): Position, text: String) -> ControlFlow<()> {
+        if row != self.row {
+            self.end_row()?;
+            self.row = row;
+        }
+        let column = column as usize;
+        if text.is_empty() {
+            return ControlFlow::Continue(());
+        }
+        self.bytes += text.len();
+        if column >= ROW_CELLS_MAX {
+            self.bytes += ROW_BYTES_MAX;
+        }
+        if self.bytes <= ROW_BYTES_MAX {
+            let width = self.cells.len().max(self.width).max(column + 1);
+            self.cells.resize(width, String::new());
+            self.cells[column] = text;
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// A row that has only the lower parts of merged cells is none: a record that is two rows high counts once.
+    pub(super) fn end_row(&mut self) -> ControlFlow<()> {
+        let (line, mut cells) = (u64::from(self.row) + 1, mem::take(&mut self.cells));
+        match mem::take(&mut self.bytes) {
+            0 => ControlFlow::Continue(()),
+            1..=ROW_BYTES_MAX => {
+                self.fill_merged(&mut cells);
+                (self.visit)(line, Ok(&cells))
+            }
+            _ => (self.visit)(line, Err(TOO_LONG)),
+        }
+    }
+
+    /// Also replaces what a merged cell hides.
+    fn fill_merged(&mut self, cells: &mut [String]) {
+        while let Some(Dimensions { start, end }) = self.merged.pop_if(|it| it.start.0 <= self.row)
+        {
+            let column = start.1 as usize;
+            let text = (start.0 == self.row).then(|| cells[column].clone());
+            self.reaching_down
+                .insert(column, (end.0, text.unwrap_or_default()));
+        }
+        self.reaching_down.retain(|_, (last, _)| *last >= self.row);
+        for (column, (_, text)) in &self.reaching_down {
+            cells[*column].clone_from(text);
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The sheets of an `.xlsx` file, cell by cell.
+
+use calamine::{Data, DataRef, Xlsx};
+
+use super::{
+    digit_format::DigitFormat,
+    rows::{Position, Rows},
+    sheet_name, sheets, unreadable, value,
+};
+use crate::table::{
+    Grid, TableError, View, Visitor,
+    header::{Header, Holds},
+    row::UNCOMPUTED,
+    source::Input,
+};
+
+impl Grid for Xlsx<Input<'_>> {
+    fn views(&self) -> Vec<View> {
+        sheets(self)
+    }
+
+    fn scan(
+        &mut self,
+        view: usize,
+        header: Option<&Header>,
+        visit: Visitor<'_>,
+    ) -> Result<(), TableError> {
+        let (name, is_1904) = (sheet_name(self, view), self.has_1904_epoch());
+        // The library needs a pass over the sheet for each of these.
+        let (merged, uncomputed) = match header {
+            Some(header) => (
+                self.merge_cells_by_sheet_name(&name).map_err(unreadable)?,
+                uncomputed(self, &name, header)?,
+            ),
+            None => Default::default(),
+        };
+        let mut rows = Rows::new(header, merged, visit);
+        let mut uncomputed = uncomputed.into_iter().peekable();
+        let mut cells = self.worksheet_cells_reader(&name).map_err(unreadable)?;
+        let formats = cells
+            .styles()
+            .iter()
+            .map(|style| DigitFormat::parse(&style.number_format.as_ref()?.format_code));
+        let formats: Vec<_> = formats.collect();
+        let is_text = |column| header.and_then(|it| it.holds(column as usize)) == Some(Holds::Text);
+        while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(unreadable)? {
+            let (position, value) = (cell.get_position(), Data::from(cell.get_value().clone()));
+            let shown = match (&value, formats.get(style)) {
+                (Data::Float(number), Some(Some(format))) if is_text(position.1) => format
+                    .show(*number)
+                    .and_then(|it| value::code(*number, &it)),
+                _ => uncomputed
+                    .next_if_eq(&position)
+                    .map(|_| UNCOMPUTED.to_owned()),
+            };
+            let text = shown.unwrap_or_else(|| value::typed(&value, is_1904));
+            if rows.add(position, text).is_break() {
+                return Ok(());
+            }
+        }
+        let _last = rows.end_row();
+        Ok(())
+    }
+}
+
+/// The formulas without a stored result in the columns that are used, in reading order.
+fn uncomputed(
+    workbook: &mut Xlsx<Input<'_>>,
+    sheet: &str,
+    header: &Header,
+) -> Result<Vec<Position>, TableError> {
+    let mut cells = workbook.worksheet_cells_reader(sheet).map_err(unreadable)?;
+    let mut found = Vec::new();
+    while let Some(cell) = cells
+        .next_cell_with_formula_metadata()
+        .map_err(unreadable)?
+    {
+        if cell.formula.is_some()
+            && cell.value == DataRef::Empty
+            && header.is_used(cell.pos.1 as usize)
+        {
+            found.push(cell.pos);
+        }
+    }
+    Ok(found)
+}

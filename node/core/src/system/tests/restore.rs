@@ -57,7 +57,7 @@ fn a_cluster_with_programs_or_another_backup_is_not_restored() {
     let mut in_use = Cluster::formed(1, &[1, 2, 3]);
     in_use.apply(put(program(2))).unwrap();
     let refused = restored.apply(begin(other)).unwrap_err();
-    assert!(refused.contains("--backup to continue"), "{refused}");
+    assert!(refused.contains("continue it with"), "{refused}");
     restored.apply(finish(BACKUP)).unwrap();
     for mut cluster in [restored, in_use] {
         let refused = cluster.apply(begin(other)).unwrap_err();

@@ -169,11 +169,22 @@ fn a_support_bundle_has_no_id_or_secret_and_needs_no_running_cluster() {
 fn sites_are_listed_with_their_status() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let cli = cluster.cli();
+        let abroad = cluster.path("abroad.csv");
+        fs::write(
+            &abroad,
+            "code,type,name,addr,latitude,longitude,region\nZ-1,01,Grifo,Avenida 1,-12.05,-77.04,Lima\n",
+        )?;
+        cli.run(
+            0,
+            &["admin", "sites", "import", &abroad.display().to_string()],
+        )?;
         cli.run(0, &["admin", "sites", "close", SITES[1]])?;
         let is_closed = async |_: &_| {
             let sites = cli.run(0, &["admin", "site", "list"]);
             sites.is_ok_and(|sites| {
-                sites[1]["closed"] == true && sites[3]["site"]["code"] == SITES[3]
+                sites[1]["closed"] == true
+                    && sites[3]["site"]["code"] == SITES[3]
+                    && sites.to_string().contains("Lima")
             })
         };
         cluster.await_status("the list has it", is_closed).await?;
@@ -187,7 +198,9 @@ fn sites_are_listed_with_their_status() {
             &["admin", "sites", "import", &file.display().to_string()],
         )?;
         ensure!(
-            imported["added"] == 0 && imported["left_out"] == serde_json::json!([]),
+            imported["added"] == 0
+                && imported["replaced"] == 0
+                && imported["left_out"] == serde_json::json!([]),
             "{imported}"
         );
         Ok(())

@@ -54,7 +54,7 @@ impl Row for ListedSite {
     ];
 
     fn csv_header() -> String {
-        "code,type,status,name,addr,latitude,longitude".to_owned()
+        "code,type,status,name,addr,latitude,longitude,region".to_owned()
     }
 
     fn cells(&self, _: &TimeZone) -> Vec<String> {
@@ -71,6 +71,8 @@ impl Row for ListedSite {
     fn csv(&self, zone: &TimeZone) -> Vec<String> {
         let degrees = self.site.iter().flat_map(|it| [it.latitude, it.longitude]);
         let degrees = degrees.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
-        self.cells(zone).into_iter().chain(degrees).collect()
+        let region = self.site.iter().map(|it| it.region.clone());
+        let cells = self.cells(zone).into_iter();
+        cells.chain(degrees).chain(region).collect()
     }
 }

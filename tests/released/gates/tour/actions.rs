@@ -52,6 +52,11 @@ impl Tour {
                 let text = fs::read_to_string(self.cluster.directory.join(file))?;
                 columns::add_csv(&mut self.seen.columns, &step.line, &text);
             }
+            ["copy", from, "to", to] => {
+                let path = |name| self.cluster.directory.join(name);
+                fs::create_dir_all(path(to))?;
+                fs::copy(path(from), path(to).join(from))?;
+            }
             ["send", ref header @ ..] => self.headers.push(header.join(" ")),
             ["freeze", "the", "nodes"] => self.signal_nodes(Signal::STOP)?,
             ["thaw", "the", "nodes"] => self.signal_nodes(Signal::CONT)?,

@@ -172,7 +172,7 @@ fn sites_are_listed_with_their_status() {
         let abroad = cluster.path("abroad.csv");
         fs::write(
             &abroad,
-            "code,type,name,addr,latitude,longitude,region\nZ-1,01,Grifo,Avenida 1,-12.05,-77.04,Lima\n",
+            "code,type,name,addr,latitude,longitude,region\nlima-1,01,Grifo,Avenida 1,-12.05,-77.04,Lima\n",
         )?;
         cli.run(
             0,

@@ -262,6 +262,8 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "the site has as many devices or products as it may have",
         ),
         CommandErrorKind::SetAside => plain(ErrorReason::RecordSetAside, SET_ASIDE),
+        CommandErrorKind::ImportState => invalid("number", error.detail),
+        CommandErrorKind::InTheFuture => invalid("decided_at", error.detail),
         CommandErrorKind::NotRestored => invalid("shard", error.detail),
         // The dispatcher tries again instead.
         CommandErrorKind::WrongShard

@@ -597,6 +597,12 @@ pub(crate) const REGISTER_ATTEMPTS_MAX: u32 = 6;
 /// Longest silence of an import, by contract, so that its caller can tell waiting from a lost gateway.
 pub(crate) const REGISTER_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// How long one call scans a register before it answers, by contract: well within the time limit of any caller.
+pub(crate) const REGISTER_SCAN_TIME: Duration = Duration::from_secs(1);
+
+/// Examples of each effect in a response about rows of a register.
+pub(crate) const REGISTER_EXAMPLES_MAX: usize = 3;
+
 /// Longest name of a site, bytes.
 pub(crate) const SITE_NAME_BYTES_MAX: usize = 256;
 /// Shards read at the same time for a report, so that it does not slow down sales.

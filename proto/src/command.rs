@@ -20,7 +20,12 @@ use crate::{
     pepper::Peppers,
     program::Program,
     query::Page,
-    register::{BlockCards, ImportRegisterRows, SetRegisterRow},
+    register::{
+        BlockCards, ImportRegisterRows, SetRegisterRow,
+        import::{AdvanceImport, ImportRows, SetGuards},
+        scan::Scan,
+        statement::{CorrectRow, SetHold},
+    },
     repair::{Refill, Reopen},
     ring::RingRange,
     sale::{Claims, Correction, SaleRequest, VoidBy},
@@ -227,6 +232,24 @@ pub enum CommandBody {
     /// Withdraws enrolment codes of a site.
     #[n(39)]
     WithdrawCodes(#[n(0)] WithdrawCodes),
+    /// Corrects a holder's row, unless it is newer.
+    #[n(40)]
+    CorrectRow(#[n(0)] CorrectRow),
+    /// Puts a holder on hold, or releases them.
+    #[n(41)]
+    SetHold(#[n(0)] SetHold),
+    /// Writes rows of a numbered import.
+    #[n(42)]
+    ImportRows(#[n(0)] ImportRows),
+    /// Ends or restores rows in one page of a register.
+    #[n(43)]
+    ScanRegister(#[n(0)] Scan),
+    /// Begins an import, or notes how far it is.
+    #[n(44)]
+    AdvanceImport(#[n(0)] AdvanceImport),
+    /// Changes what the cluster demands of imports.
+    #[n(45)]
+    SetImportGuards(#[n(0)] SetGuards),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.
@@ -531,14 +554,8 @@ impl Command {
             CommandBody::SettleSale(settle) if settle.lines.len() > limits::LINES_MAX => {
                 Err(DecodeError::invalid("lines", "are too many for one sale"))
             }
-            CommandBody::ImportRegisterRows(import)
-                if import.rows.len() > limits::REGISTER_ROWS_PER_COMMAND_MAX =>
-            {
-                Err(DecodeError::invalid(
-                    "rows of the register",
-                    "are too many for one command",
-                ))
-            }
+            CommandBody::ImportRegisterRows(import) => check_register_rows(import.rows.len()),
+            CommandBody::ImportRows(import) => check_register_rows(import.rows.len()),
             CommandBody::CopyRecord(copy) if copy.page.rows.len() > limits::COPIED_ROWS_MAX => Err(
                 DecodeError::invalid("rows of a record", "are too many for one command"),
             ),
@@ -591,6 +608,14 @@ fn check_lines(sale: &SaleRequest) -> Result<(), DecodeError> {
     let lines_max = if or_less { 1 } else { limits::LINES_MAX };
     if sale.more().len() >= lines_max {
         return Err(DecodeError::invalid("lines", "are too many for one sale"));
+    }
+    Ok(())
+}
+
+fn check_register_rows(count: usize) -> Result<(), DecodeError> {
+    if count > limits::REGISTER_ROWS_PER_COMMAND_MAX {
+        let why = "are too many for one command";
+        return Err(DecodeError::invalid("rows of the register", why));
     }
     Ok(())
 }

@@ -216,6 +216,23 @@ pub const REGISTER_ROWS_PER_COMMAND_MAX: usize = 1000;
 /// Rows of the register in one request of an import, by contract: about 500 KiB, and enough to fill the commands of ten shards.
 pub const REGISTER_ROWS_PER_REQUEST_MAX: usize = 10_000;
 
+/// Batches of one numbered import: 500 million rows, whose digests fit into one request.
+pub const IMPORT_BATCHES_MAX: usize = 50_000;
+
+/// Bytes of the name of an imported file. With its hash and counts, it fits into a subject of the audit log.
+pub const IMPORT_NAME_BYTES_MAX: usize = 100;
+
+/// Days in which an import that has stopped can be continued under its number.
+pub const IMPORT_OPEN_DAYS: i64 = 7;
+
+/// Days in which an import can be undone. Rows remember their earlier values for the program's period of erasure, which is longer.
+pub const IMPORT_UNDO_DAYS: i64 = 35;
+const _: () = assert!(IMPORT_UNDO_DAYS < ERASE_AFTER_DAYS_MIN as i64);
+
+/// The share of the holders beyond which a change is a mass change, unless the cluster has its own, percent. Births, deaths and
+/// moves change a few percent of a register in a year.
+pub const MASS_CHANGE_PERCENT_DEFAULT: u8 = 10;
+
 /// Longest time zone name, bytes; the longest of the IANA database has 32.
 pub const TIME_ZONE_BYTES_MAX: usize = 64;
 

@@ -6,7 +6,11 @@ use crate::{
     encoding::added_list,
     fleet::IssuedCodes,
     ids::{DeviceId, ProductId},
-    register::{ImportOutcome, RowOutcome},
+    register::{
+        ImportOutcome, RowOutcome,
+        import::{Guards, Import, RowEffects},
+        scan::Scanned,
+    },
     sale::{
         DenialDetail, DenialReason, LineBalance, SettleRefusal, Settlement, SlipRejection, Verdict,
         VoidRefusal,
@@ -66,6 +70,18 @@ pub enum Outcome {
     /// Of issuing enrolment codes; `None`: there is no such site.
     #[n(15)]
     Codes(#[n(0)] Option<IssuedCodes>),
+    /// Of rows of a numbered import.
+    #[n(16)]
+    RowEffects(#[n(0)] RowEffects),
+    /// Of a page of a register.
+    #[n(17)]
+    Scanned(#[n(0)] Scanned),
+    /// Of a step of an import.
+    #[n(18)]
+    Import(#[n(0)] Box<Import>),
+    /// Of a change of the guards of imports.
+    #[n(19)]
+    ImportGuards(#[n(0)] Guards),
 }
 
 /// The result of a sale.
@@ -338,6 +354,12 @@ pub enum CommandErrorKind {
     /// The holder's record contradicts itself, and waits for an operator to rebuild it.
     #[n(11)]
     SetAside,
+    /// An import is not in a state that allows this step. The description says why, and what to do.
+    #[n(12)]
+    ImportState,
+    /// A correction or a hold is dated in the future.
+    #[n(13)]
+    InTheFuture,
 }
 
 impl CommandError {
@@ -384,6 +406,10 @@ variants!(Outcome {
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
     Codes(Option<IssuedCodes>),
+    RowEffects(RowEffects),
+    Scanned(Scanned),
+    Import(Box<Import>),
+    ImportGuards(Guards),
 });
 
 impl TryFrom<Outcome> for () {

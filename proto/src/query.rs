@@ -12,7 +12,11 @@ use crate::{
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
-    register::HolderAnswer,
+    register::{
+        HolderAnswer,
+        import::{ImportRows, Imports, ListImports, RowEffects},
+        scan::{Scan, Scanned},
+    },
     sale::{Claims, Sale, SaleRequest, Verdict, Window},
     set_aside::{RecordName, SetAsideRecord},
     site::{Device, SiteProfile, SiteState},
@@ -202,6 +206,15 @@ pub enum Query {
     /// How far are this shard's sites equipped? From cluster version 6 on. → [`Answer::Fleet`]
     #[n(20)]
     Fleet(#[n(0)] PageRequest),
+    /// What would these rows do to the register? From cluster version 6 on. → [`Answer::RowEffects`]
+    #[n(21)]
+    PlanRows(#[n(0)] ImportRows),
+    /// Which rows of this page of a register would the job change? From cluster version 6 on. → [`Answer::Scanned`]
+    #[n(22)]
+    ScanRegister(#[n(0)] Scan),
+    /// Which files were imported, and what does the cluster demand of imports? From cluster version 6 on. → [`Answer::Imports`]
+    #[n(23)]
+    Imports(#[n(0)] ListImports),
 }
 
 /// A span of time, Unix milliseconds.
@@ -300,6 +313,15 @@ pub enum Answer {
     /// In the order of the ring.
     #[n(19)]
     Fleet(#[n(0)] Page<SiteFleet>),
+    /// In the order of the rows.
+    #[n(20)]
+    RowEffects(#[n(0)] RowEffects),
+    /// The counts of one page.
+    #[n(21)]
+    Scanned(#[n(0)] Scanned),
+    /// The guards, and imports.
+    #[n(22)]
+    Imports(#[n(0)] Imports),
 }
 
 /// A site and one of its devices.
@@ -366,6 +388,9 @@ variants!(Answer {
     SetAside(Page<SetAsideRecord>),
     KeyHolders(Page<KeyHolder>),
     Fleet(Page<SiteFleet>),
+    RowEffects(RowEffects),
+    Scanned(Scanned),
+    Imports(Imports),
 });
 
 impl TryFrom<Answer> for () {

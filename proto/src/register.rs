@@ -1,5 +1,15 @@
 //! The register: what a program knows about a holder besides their sales. A holder is a person, a vehicle or a household.
 
+// Only nodes, gateways and the binary use these three, so they may change between releases.
+#[doc(hidden)]
+pub mod import;
+#[doc(hidden)]
+pub mod scan;
+#[doc(hidden)]
+pub mod statement;
+
+mod digest;
+
 use jiff::civil::Date;
 use minicbor::{Decode, Encode};
 
@@ -12,6 +22,8 @@ use crate::{
     sale::{Goods, Standing, Verdict},
     time::timestamp,
 };
+
+pub use digest::BatchDigest;
 
 /// A holder's row. It is a part of their record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -26,12 +38,27 @@ pub struct RegisterRow {
     /// Cards with a lower serial are blocked.
     #[n(2)]
     pub card_serial: u32,
+    /// The last hold or release. No import changes it. From cluster version 6 on.
+    #[n(3)]
+    pub hold: Option<Hold>,
+}
+
+/// An operator's order that a holder gets nothing, or the end of such an order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[non_exhaustive]
+pub struct Hold {
+    /// False: the holder was released.
+    #[n(0)]
+    pub is_held: bool,
+    /// When it was ordered, Unix milliseconds. Only a later order replaces it.
+    #[cbor(n(1), decode_with = "field::time_ms")]
+    pub ordered_ms: i64,
 }
 
 /// A holder's class and household. The default is that of a holder without a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct Entitlement {
-    /// Until the end of `until`.
+    /// From the start of `from` to the end of `until`.
     #[n(0)]
     pub class: ClassId,
     /// 1 to [`limits::MEMBERS_MAX`].
@@ -43,6 +70,9 @@ pub struct Entitlement {
     /// The class after that day; `None`: [`ClassId::other`].
     #[n(3)]
     pub then: Option<ClassId>,
+    /// The first local day of `class`. Before it, the class is [`ClassId::other`]. From cluster version 6 on.
+    #[cbor(n(4), with = "optional_date", has_nil)]
+    pub from: Option<Date>,
 }
 
 /// Sets one holder's row, but not the serial of their card.
@@ -168,6 +198,25 @@ pub struct DeniedSale {
     pub verdict: Verdict,
 }
 
+impl RegisterRow {
+    /// Whether an operator has put the holder on hold.
+    #[must_use]
+    pub fn is_held(&self) -> bool {
+        self.hold.is_some_and(|hold| hold.is_held)
+    }
+}
+
+impl Hold {
+    /// An order of this instant, Unix milliseconds.
+    #[must_use]
+    pub const fn new(is_held: bool, ordered_ms: i64) -> Self {
+        Self {
+            is_held,
+            ordered_ms,
+        }
+    }
+}
+
 impl Default for Entitlement {
     fn default() -> Self {
         Self {
@@ -175,6 +224,7 @@ impl Default for Entitlement {
             members: 1,
             until: None,
             then: None,
+            from: None,
         }
     }
 }
@@ -183,10 +233,25 @@ impl Entitlement {
     /// The class on a local day.
     #[must_use]
     pub fn class_on(&self, date: Date) -> ClassId {
-        if self.until.is_some_and(|until| until < date) {
+        if self.from.is_some_and(|from| date < from) {
+            ClassId::other()
+        } else if self.until.is_some_and(|until| until < date) {
             self.then.unwrap_or_else(ClassId::other)
         } else {
             self.class
+        }
+    }
+
+    /// The last day with a class other than [`ClassId::other`]; [`Date::MIN`] and [`Date::MAX`] for never and for ever.
+    #[must_use]
+    pub fn last_day(&self) -> Date {
+        let other = ClassId::other();
+        match self.until {
+            _ if self.class_on(Date::MAX) != other || self.then.is_some_and(|it| it != other) => {
+                Date::MAX
+            }
+            Some(until) if self.class != other => until,
+            _ => Date::MIN,
         }
     }
 
@@ -228,6 +293,7 @@ impl Entitlement {
             members,
             until,
             then,
+            from: None,
         })
     }
 }
@@ -250,6 +316,12 @@ impl From<&RegisterRow> for admin::RegisterRow {
             }),
             dated_at: row.dated_ms.map(timestamp),
             card_serial: row.card_serial,
+            first_day: entitlement
+                .from
+                .map(|it| it.to_string())
+                .unwrap_or_default(),
+            is_held: row.is_held(),
+            hold_changed_at: row.hold.map(|hold| timestamp(hold.ordered_ms)),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The register of a program: one row for each holder, with their class, household and end date.
+//! The register of a program: one row for each holder, with their class, household and dates.
 //!
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
@@ -13,11 +13,11 @@ mod tests;
 use std::{cell::Cell, collections::BTreeMap, ops::ControlFlow};
 
 use quorate_proto::{
-    admin::{self, ImportedRow},
+    admin::{FileRow, RowValues},
     ids::ClassId,
     limits::MEMBERS_MAX,
     program::{Allowance, Limit, Program},
-    register::Entitlement,
+    register::statement::Statement,
 };
 
 pub use self::only_ids::read_ids;
@@ -29,7 +29,7 @@ use crate::{
 };
 
 /// By whether `class` is required, and then by whether `members` is.
-static COLUMNS: [[[Column; 5]; 2]; 2] = [
+static COLUMNS: [[[Column; 6]; 2]; 2] = [
     [columns(false, false), columns(false, true)],
     [columns(true, false), columns(true, true)],
 ];
@@ -38,6 +38,7 @@ const CLASS: usize = 1;
 const MEMBERS: usize = 2;
 const UNTIL: usize = 3;
 const THEN: usize = 4;
+const FIRST_DAY: usize = 5;
 
 const CUT_OFF: &str = "the file ends before the last cell of this row: was it cut off?";
 
@@ -59,7 +60,7 @@ pub struct RegisterContext<'a> {
 pub fn read<'a>(
     source: impl Into<Source<'a>>,
     context: &RegisterContext,
-    mut take: impl FnMut(ImportedRow) -> ControlFlow<()>,
+    mut take: impl FnMut(FileRow) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let program = context.program;
     let has_classes = !program.classes().is_empty();
@@ -79,10 +80,10 @@ pub fn read<'a>(
     let (mut last, is_wanted) = (None, Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
         let citizen = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
-        let read = ImportedRow {
+        let read = FileRow {
             line: row.line,
             citizen: Some(citizen),
-            entitlement: Some(entitlement(row, &classes, program)?),
+            values: Some(values(row, &classes, program)?),
         };
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
@@ -107,7 +108,7 @@ pub fn read<'a>(
     Ok(findings)
 }
 
-const fn columns(needs_class: bool, needs_members: bool) -> [Column; 5] {
+const fn columns(needs_class: bool, needs_members: bool) -> [Column; 6] {
     [
         Column::required(
             &["id"],
@@ -131,6 +132,7 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 5] {
         },
         Column::optional(&["until"], &["valid_until", "last_day"]),
         Column::optional(&["then"], &["next_class"]),
+        Column::optional(&["first_day"], &["valid_from"]),
     ]
 }
 
@@ -140,11 +142,8 @@ fn per_member(program: &Program) -> impl Iterator<Item = &Limit> {
     limits.filter(|limit| matches!(limit.allowance, Allowance::AmountPerMember(_)))
 }
 
-fn entitlement(
-    row: &Row<'_>,
-    classes: &Classes,
-    program: &Program,
-) -> Result<admin::Entitlement, Fault> {
+/// A column that the table lacks gives no value, so the stored one stays. An empty cell gives an empty value.
+fn values(row: &Row<'_>, classes: &Classes, program: &Program) -> Result<RowValues, Fault> {
     let class = match row.text(CLASS) {
         "" if program.classes().is_empty() => ClassId::other().to_string(),
         "" => {
@@ -161,21 +160,24 @@ fn entitlement(
         let why = format!("must be a whole number from 1 to {MEMBERS_MAX}");
         row.fault(MEMBERS, why)
     })?;
-    let until = match row.text(UNTIL) {
-        "" => String::new(),
+    let date = |column| match row.text(column) {
+        "" => Ok(String::new()),
         cell => dates::date(cell)
-            .map_err(|why| row.fault(UNTIL, why))?
-            .to_string(),
+            .map(|date| date.to_string())
+            .map_err(|why| row.fault(column, why)),
     };
-    let message = admin::Entitlement {
+    let message = RowValues {
         class,
-        members,
-        until,
-        then: classes.id(row.text(THEN)),
+        members: row.has(MEMBERS).then_some(members),
+        first_day: row.has(FIRST_DAY).then_some(date(FIRST_DAY)?),
+        until: row.has(UNTIL).then_some(date(UNTIL)?),
+        then: row.has(THEN).then(|| classes.id(row.text(THEN))),
     };
-    let read = Entitlement::read(&message, program).map_err(|error| {
+    let read = Statement::read(&message, program).map(|it| it.values);
+    let read = read.map_err(|error| {
         let column = match &*error.field {
             "members" => MEMBERS,
+            "first_day" => FIRST_DAY,
             "until" => UNTIL,
             "then" => THEN,
             _ => CLASS,

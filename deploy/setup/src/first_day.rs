@@ -6,18 +6,19 @@ use std::{
 };
 
 use quorate_files::{
-    Findings, Source, TableError,
+    Findings, Source,
     register::{self, RegisterContext},
 };
 use quorate_link::Env;
-use quorate_proto::{admin::ImportRegisterRequest, program::Program};
+use quorate_proto::program::Program;
 use quorate_shell::{context::CliContext, context_file, exit::Failure, sites_file};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster_dir::{CONTEXT_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word},
     config,
-    register_file::{RegisterFile, day_of},
+    register_file::{RegisterFile, day_of, unreadable},
+    register_import::{self, Importer, Pass},
 };
 
 /// In the cluster's directory, if the inventory has tills or a register.
@@ -73,7 +74,8 @@ impl Register {
             rows += 1;
             ControlFlow::Continue(())
         };
-        self.accept(register::read(self.source()?, &context, count))?;
+        let findings = register::read(self.source()?, &context, count);
+        self.accept(&findings.map_err(|error| unreadable(&self.file, &error))?)?;
         if rows == 0 {
             return Err(Failure::usage(format!(
                 "{} has no rows",
@@ -90,35 +92,28 @@ impl Register {
         context: &CliContext,
     ) -> Result<u64, Failure> {
         let env = context.file.on_cluster_clock(&context.env);
-        let file = RegisterFile {
-            source: self.source()?,
-            program: program.clone(),
-            scheme: self.id_scheme.clone(),
-            from_line: 1,
+        let importer = Importer {
+            context,
+            dated: day_of(&self.file, program, env.unix_ms()).to_string(),
+            file: RegisterFile {
+                path: self.file.clone(),
+                source: self.source()?,
+                program: program.clone(),
+                scheme: self.id_scheme.clone(),
+                from_line: 1,
+            },
         };
-        let mut reading = file.read(&env)?;
-        let (mut valid, mut refused) = (0, None);
-        if let Some(rows) = reading.batches.recv().await {
-            let start = ImportRegisterRequest {
-                program: program.id().to_string(),
-                dated: day_of(&self.file, program, env.unix_ms()).to_string(),
-                dry_run: false,
-                rows,
-            };
-            let operator = context.operator()?;
-            let imported =
-                operator.import_register(start, reading.batches, context.time_limit, |answer| {
-                    valid += u64::from(answer.valid);
-                    refused = refused.take().or(answer.refused.into_iter().next());
-                });
-            imported
-                .await
-                .map_err(|error| Failure::from(error.source))?;
+        let mut done = Pass::default();
+        if register_import::history(program, context).await?.is_some() {
+            let (sha256, plan) = (importer.file.sha256()?, importer.plan().await?);
+            let import = importer.begin(&plan, &sha256, false, 0).await?;
+            importer.write(import.number, &plan, &mut done).await?;
+        } else {
+            importer.write_unnumbered(false, &mut done).await?;
         }
-        let findings = reading.findings.await;
-        self.accept(findings.map_err(|_| Failure::unexpected("the reading thread has ended"))?)?;
-        match refused {
-            None => Ok(valid),
+        self.accept(&done.findings)?;
+        match done.refused.first() {
+            None => Ok(done.rows()),
             Some(row) => {
                 let what = format!("{}:{}: {}", self.file.display(), row.line, row.message);
                 Err(Failure::usage(what).next("correct the table, and run it again"))
@@ -127,11 +122,11 @@ impl Register {
     }
 
     fn source(&self) -> Result<Source<'static>, Failure> {
-        Source::file(&self.file).map_err(|error| self.unreadable(&error))
+        let source = Source::file(&self.file).and_then(Source::buffered);
+        source.map_err(|error| unreadable(&self.file, &error))
     }
 
-    fn accept(&self, read: Result<Findings, TableError>) -> Result<(), Failure> {
-        let findings = read.map_err(|error| self.unreadable(&error))?;
+    fn accept(&self, findings: &Findings) -> Result<(), Failure> {
         sites_file::log_notes(&self.file, &findings.notes());
         let Some(bad) = findings.bad_lines.first() else {
             return Ok(());
@@ -141,10 +136,6 @@ impl Register {
             findings.bad_count
         );
         Err(Failure::usage(format!("{}: {bad}", self.file.display())).next(next))
-    }
-
-    fn unreadable(&self, error: &TableError) -> Failure {
-        Failure::usage(format!("cannot read {}: {error}", self.file.display()))
     }
 }
 

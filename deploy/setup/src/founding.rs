@@ -4,13 +4,14 @@
 
 use std::time::Duration;
 
-use quorate_client::{AdminClient, Operator, StockClient, Terminal, TerminalIdentity};
+use quorate_client::{AdminClient, AdminError, Operator, StockClient, Terminal, TerminalIdentity};
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
         self, ExpectArchiveRequest, FoundClusterRequest, GetStatusRequest, GetStatusResponse,
-        GetUpgradeRequest, PutProgramRequest,
+        GetUpgradeRequest, PutProgramRequest, SetImportGuardsRequest,
     },
+    limits::MASS_CHANGE_PERCENT_DEFAULT,
     v1::GetStockRequest,
 };
 use quorate_shell::{
@@ -89,21 +90,40 @@ impl Founder {
 
     /// Makes it a problem if no archiver ever reports. A cluster of an earlier version cannot note that, and works without it.
     pub(crate) async fn expect_archive(&self) {
-        let noted = async {
-            // A node that is down must not keep the cluster from opening.
-            let _still_earlier = self
-                .env
-                .timeout(self.time_limit, self.await_version())
-                .await;
-            let request = ExpectArchiveRequest { expected: true };
-            let noted = self
-                .operator
-                .change(request, AdminClient::expect_archive, self.time_limit);
-            noted.await.map_err(Failure::from)
-        };
-        if let Err(failure) = noted.await {
+        let request = ExpectArchiveRequest { expected: true };
+        let noted = self
+            .operator
+            .change(request, AdminClient::expect_archive, self.time_limit);
+        if let Err(failure) = self.with_latest_version(noted).await {
             tracing::warn!(%failure, "the cluster will not notice if its archiver never starts");
         }
+    }
+
+    /// Turns on the stops before an import that only new clusters have by default. A cluster of an earlier version works without them.
+    pub(crate) async fn guard_imports(&self) {
+        let request = SetImportGuardsRequest {
+            approval_required: None,
+            mass_change_percent: Some(MASS_CHANGE_PERCENT_DEFAULT.into()),
+            date_required: Some(true),
+        };
+        let set = self
+            .operator
+            .change(request, AdminClient::set_import_guards, self.time_limit);
+        if let Err(failure) = self.with_latest_version(set).await {
+            tracing::warn!(%failure, "imports have no guards yet: see `quorate admin register guards`");
+        }
+    }
+
+    async fn with_latest_version<T>(
+        &self,
+        call: impl Future<Output = Result<T, AdminError>>,
+    ) -> Result<T, Failure> {
+        // A node that is down must not keep the cluster from opening.
+        let _still_earlier = self
+            .env
+            .timeout(self.time_limit, self.await_version())
+            .await;
+        Ok(call.await?)
     }
 
     /// Waits until every shard has a leader.

@@ -22,5 +22,6 @@ pub mod pki;
 mod print_files;
 pub mod recover;
 pub mod register_file;
+pub mod register_import;
 pub mod resources;
 mod successor;

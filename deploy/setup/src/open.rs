@@ -143,6 +143,9 @@ pub(crate) async fn found(
     if !was_open && bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists()) {
         founder.expect_archive().await;
     }
+    if !was_open && status.programs.is_empty() {
+        founder.guard_imports().await;
+    }
     Ok((status, was_open))
 }
 

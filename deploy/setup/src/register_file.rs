@@ -1,20 +1,29 @@
 //! Reads the file of a register on a thread of its own, at most one batch ahead of the import.
 
-use std::{fs, ops::ControlFlow, path::Path};
+use std::{
+    fs,
+    ops::ControlFlow,
+    path::{Path, PathBuf},
+};
 
+use data_encoding::HEXLOWER;
 use jiff::{Timestamp, civil::Date};
 use quorate_files::{
     Findings, Source, TableError,
     register::{self, RegisterContext},
 };
 use quorate_link::Env;
-use quorate_proto::{admin::ImportedRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
+use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
 use quorate_shell::exit::Failure;
+use sha2::{Digest as _, Sha256};
 use tokio::sync::{mpsc, oneshot};
 
-/// What is to be read.
+/// What is to be read. It can be read several times.
+#[derive(Clone)]
 pub struct RegisterFile {
-    /// The table.
+    /// For messages.
+    pub path: PathBuf,
+    /// The table. A pipe must be [buffered](Source::buffered).
     pub source: Source<'static>,
     /// Whose register it is.
     pub program: Program,
@@ -25,42 +34,55 @@ pub struct RegisterFile {
 }
 
 /// A file that is being read. Dropping `batches` ends that.
-pub struct Reading {
+pub(crate) struct Reading<Row> {
     /// None is empty.
-    pub batches: mpsc::Receiver<Vec<ImportedRow>>,
-    /// The last line of each batch. It is here before its batch.
-    pub last_lines: std::sync::mpsc::Receiver<u64>,
+    pub(crate) batches: mpsc::Receiver<Vec<Row>>,
     /// Ready after the last batch.
-    pub findings: oneshot::Receiver<Result<Findings, TableError>>,
+    pub(crate) findings: oneshot::Receiver<Result<Findings, Failure>>,
 }
 
 impl RegisterFile {
-    /// Starts the thread.
-    pub fn read(self, env: &Env) -> Result<Reading, Failure> {
+    /// The SHA-256 hash of its bytes, in hexadecimal digits.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn sha256(&self) -> Result<String, Failure> {
+        let mut hash = Sha256::new();
+        let read = self.source.for_each_chunk(|chunk| hash.update(chunk));
+        read.map_err(|error| unreadable(&self.path, &error))?;
+        Ok(HEXLOWER.encode(&hash.finalize()))
+    }
+
+    /// Starts the thread. `prepare` gets each batch there, and may end the reading with an error.
+    pub(crate) fn read<Row: Send + 'static>(
+        &self,
+        env: &Env,
+        mut prepare: impl FnMut(Vec<FileRow>) -> Result<Vec<Row>, Failure> + Send + 'static,
+    ) -> Result<Reading<Row>, Failure> {
         let (batch_sender, batches) = mpsc::channel(1);
-        let (line_sender, last_lines) = std::sync::mpsc::channel();
         let (findings_sender, findings) = oneshot::channel();
-        let now_ms = env.unix_ms();
+        let (file, now_ms) = (self.clone(), env.unix_ms());
         let read = async move {
-            let send = |batch: Vec<ImportedRow>| {
-                let Some(last) = batch.last() else {
+            let mut failure = None;
+            let mut send = |batch: Vec<FileRow>| {
+                if batch.is_empty() || failure.is_some() {
                     return ControlFlow::Continue(());
-                };
-                if line_sender.send(last.line).is_err()
-                    || batch_sender.blocking_send(batch).is_err()
-                {
-                    return ControlFlow::Break(());
                 }
-                ControlFlow::Continue(())
+                let prepared = prepare(batch).map_err(|error| failure = Some(error));
+                if prepared.is_ok_and(|rows| batch_sender.blocking_send(rows).is_ok()) {
+                    ControlFlow::Continue(())
+                } else {
+                    ControlFlow::Break(())
+                }
             };
             let context = RegisterContext {
-                program: &self.program,
-                scheme: &self.scheme,
+                program: &file.program,
+                scheme: &file.scheme,
                 now_ms,
             };
             let mut batch = Vec::new();
-            let read = register::read(self.source, &context, |row| {
-                if row.line >= self.from_line {
+            let read = register::read(file.source, &context, |row| {
+                if row.line >= file.from_line {
                     batch.push(row);
                 }
                 if batch.len() < REGISTER_ROWS_PER_REQUEST_MAX {
@@ -68,17 +90,21 @@ impl RegisterFile {
                 }
                 send(std::mem::take(&mut batch))
             });
+            let _last = send(batch);
+            let read = read.map_err(|error| unreadable(&file.path, &error));
             // Nobody waits after an error of the import.
-            let _aborted = (send(batch), findings_sender.send(read));
+            let _aborted = findings_sender.send(failure.map_or(read, Err));
         };
         env.spawn_blocking("register", read)
             .map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
-        Ok(Reading {
-            batches,
-            last_lines,
-            findings,
-        })
+        Ok(Reading { batches, findings })
     }
+}
+
+/// The failure for a table that cannot be read.
+#[must_use]
+pub fn unreadable(path: &Path, error: &TableError) -> Failure {
+    Failure::usage(format!("cannot read {}: {error}", path.display()))
 }
 
 /// The day on which a file was last changed, but no later than today. Unlike today, it is the same when the import is repeated.

@@ -5,11 +5,14 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use quorate_proto::admin::{ImportRegisterRequest, ImportRegisterResponse, ImportedRow};
+use quorate_proto::admin::{
+    FileRow, ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
+    ImportedRow,
+};
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Status, Streaming};
+use tonic::{Request, Response, Status, Streaming};
 
 use crate::{
     error::{AdminError, Failed},
@@ -37,12 +40,29 @@ pub struct RegisterImportError {
     pub source: AdminError,
 }
 
+/// The request of a call that imports rows.
+trait Call: Clone + Send + Sized + 'static {
+    type Row: Clone + Send;
+    type Answer: Send;
+
+    /// A request after the first of a stream. Batches count from 0.
+    fn batch(index: u32, rows: Vec<Self::Row>) -> Self;
+
+    fn open(
+        client: &mut AdminClient,
+        requests: Request<ReceiverStream<Self>>,
+    ) -> impl Future<Output = Result<Response<Streaming<Self::Answer>>, Status>> + Send;
+
+    fn is_heartbeat(answer: &Self::Answer) -> bool;
+}
+
 /// What outlives a stream.
-struct Import<Answered> {
-    start: ImportRegisterRequest,
-    batches: mpsc::Receiver<Vec<ImportedRow>>,
+struct Import<C: Call, Answered> {
+    start: C,
+    batches: mpsc::Receiver<Vec<C::Row>>,
     /// Oldest first.
-    unanswered: VecDeque<Vec<ImportedRow>>,
+    unanswered: VecDeque<Vec<C::Row>>,
+    batches_done: u32,
     rows_done: u64,
     answered: Answered,
     silence_max: Duration,
@@ -62,11 +82,43 @@ impl Operator {
         silence_max: Duration,
         answered: impl FnMut(ImportRegisterResponse) + Send,
     ) -> Result<(), RegisterImportError> {
-        let first = Some(std::mem::take(&mut start.rows)).filter(|rows| !rows.is_empty());
+        let first = std::mem::take(&mut start.rows);
+        self.import(start, first, batches, silence_max, answered)
+            .await
+    }
+
+    /// As [`Self::import_register`], for a plan or a numbered import. The batches count from 0, and none may be empty.
+    ///
+    /// # Errors
+    /// See [`RegisterImportError`].
+    pub async fn import_rows(
+        &self,
+        mut start: ImportRowsRequest,
+        batches: mpsc::Receiver<Vec<FileRow>>,
+        silence_max: Duration,
+        answered: impl FnMut(ImportRowsResponse) + Send,
+    ) -> Result<(), RegisterImportError> {
+        let first = std::mem::take(&mut start.rows);
+        self.import(start, first, batches, silence_max, answered)
+            .await
+    }
+
+    async fn import<C: Call>(
+        &self,
+        start: C,
+        first: Vec<C::Row>,
+        batches: mpsc::Receiver<Vec<C::Row>>,
+        silence_max: Duration,
+        answered: impl FnMut(C::Answer) + Send,
+    ) -> Result<(), RegisterImportError> {
         let mut import = Import {
             start,
             batches,
-            unanswered: first.into_iter().collect(),
+            unanswered: Some(first)
+                .into_iter()
+                .filter(|rows| !rows.is_empty())
+                .collect(),
+            batches_done: 0,
             rows_done: 0,
             answered,
             silence_max: silence_max.max(SILENCE_MIN),
@@ -100,50 +152,97 @@ impl Operator {
     }
 }
 
-impl<Answered: FnMut(ImportRegisterResponse)> Import<Answered> {
+impl<C: Call, Answered: FnMut(C::Answer)> Import<C, Answered> {
     /// Sends everything that has no answer yet over one stream.
     async fn stream(&mut self, operator: &Operator, mut client: AdminClient) -> Result<(), Status> {
         let silence_max = self.silence_max;
         let (requests, queue) = mpsc::channel(UNANSWERED_MAX);
         // There is room for every request without an answer. If the stream has ended, its answers say why.
         let send = |request| drop(requests.try_send(request));
-        let with = |rows: &[ImportedRow]| ImportRegisterRequest {
-            rows: rows.to_vec(),
-            ..ImportRegisterRequest::default()
-        };
         send(self.start.clone());
-        let opened = client.import_register(Request::new(ReceiverStream::new(queue)));
+        let opened = C::open(&mut client, Request::new(ReceiverStream::new(queue)));
         let mut answers = operator.in_time(silence_max, opened).await?.into_inner();
-        next_answer(operator, &mut answers, silence_max).await?;
-        self.unanswered.iter().for_each(|rows| send(with(rows)));
+        next_answer::<C>(operator, &mut answers, silence_max).await?;
+        for (index, rows) in (self.batches_done..).zip(&self.unanswered) {
+            send(C::batch(index, rows.clone()));
+        }
         loop {
             while self.unanswered.len() < UNANSWERED_MAX
                 && let Some(rows) = self.batches.recv().await
             {
-                send(with(&rows));
+                let index = self.batches_done + self.unanswered.len() as u32;
+                send(C::batch(index, rows.clone()));
                 self.unanswered.push_back(rows);
             }
             let Some(rows) = self.unanswered.front().map(Vec::len) else {
                 return Ok(());
             };
-            let answer = next_answer(operator, &mut answers, silence_max).await?;
+            let answer = next_answer::<C>(operator, &mut answers, silence_max).await?;
             self.unanswered.pop_front();
+            self.batches_done += 1;
             self.rows_done += rows as u64;
             (self.answered)(answer);
         }
     }
 }
 
-async fn next_answer(
+async fn next_answer<C: Call>(
     operator: &Operator,
-    answers: &mut Streaming<ImportRegisterResponse>,
+    answers: &mut Streaming<C::Answer>,
     silence_max: Duration,
-) -> Result<ImportRegisterResponse, Status> {
+) -> Result<C::Answer, Status> {
     loop {
         match operator.in_time(silence_max, answers.message()).await? {
-            Some(answer) if answer.is_heartbeat => {}
+            Some(answer) if C::is_heartbeat(&answer) => {}
             Some(answer) => return Ok(answer),
             None => return Err(Status::unavailable("the stream ended early")),
         }
+    }
+}
+
+impl Call for ImportRegisterRequest {
+    type Row = ImportedRow;
+    type Answer = ImportRegisterResponse;
+
+    fn batch(_: u32, rows: Vec<ImportedRow>) -> Self {
+        Self {
+            rows,
+            ..Self::default()
+        }
+    }
+
+    async fn open(
+        client: &mut AdminClient,
+        requests: Request<ReceiverStream<Self>>,
+    ) -> Result<Response<Streaming<Self::Answer>>, Status> {
+        client.import_register(requests).await
+    }
+
+    fn is_heartbeat(answer: &Self::Answer) -> bool {
+        answer.is_heartbeat
+    }
+}
+
+impl Call for ImportRowsRequest {
+    type Row = FileRow;
+    type Answer = ImportRowsResponse;
+
+    fn batch(batch: u32, rows: Vec<FileRow>) -> Self {
+        Self {
+            batch,
+            rows,
+            ..Self::default()
+        }
+    }
+
+    async fn open(
+        client: &mut AdminClient,
+        requests: Request<ReceiverStream<Self>>,
+    ) -> Result<Response<Streaming<Self::Answer>>, Status> {
+        client.import_rows(requests).await
+    }
+
+    fn is_heartbeat(answer: &Self::Answer) -> bool {
+        answer.is_heartbeat
     }
 }

@@ -80,6 +80,7 @@ use quorate_proto::{
     command::GatewayCommand,
     deferred::DeferredWrite,
     ids::ClusterVersion,
+    register::statement::Statement,
     shard_map::ShardMap,
 };
 use tonic::{Request, Response, Status, Streaming};
@@ -280,8 +281,77 @@ impl Admin for Services {
         request: Request<Streaming<admin::ImportRegisterRequest>>,
     ) -> Reply<Self::ImportRegisterStream> {
         let call = self.admit(&request, &IMPORT_REGISTER).await?;
-        let responses = register::import(self.shared.clone(), request.into_inner(), call).await?;
+        let requests = request.into_inner();
+        let responses = register::unnumbered::import(self.shared.clone(), requests, call).await?;
         Ok(Response::new(responses))
+    }
+
+    async fn begin_import(
+        &self,
+        request: Request<admin::BeginImportRequest>,
+    ) -> Reply<admin::BeginImportResponse> {
+        let call = self.admit(&request, &IMPORT_REGISTER).await?;
+        let import = Some(register::imports::begin(&self.shared, request.get_ref(), call).await?);
+        Ok(Response::new(admin::BeginImportResponse { import }))
+    }
+
+    type ImportRowsStream = BoxStream<'static, Result<admin::ImportRowsResponse, Status>>;
+
+    async fn import_rows(
+        &self,
+        request: Request<Streaming<admin::ImportRowsRequest>>,
+    ) -> Reply<Self::ImportRowsStream> {
+        let call = self.admit(&request, &PLAN_IMPORT).await?;
+        let requests = request.into_inner();
+        let responses = register::numbered::import(self.shared.clone(), requests, call).await?;
+        Ok(Response::new(responses))
+    }
+
+    async fn end_lacking(
+        &self,
+        request: Request<admin::EndLackingRequest>,
+    ) -> Reply<admin::EndLackingResponse> {
+        let call = self.admit(&request, &END_LACKING).await?;
+        let import = register::scan::end_lacking(&self.shared, request.get_ref(), call).await?;
+        let import = Some(import);
+        Ok(Response::new(admin::EndLackingResponse { import }))
+    }
+
+    async fn undo_import(
+        &self,
+        request: Request<admin::UndoImportRequest>,
+    ) -> Reply<admin::UndoImportResponse> {
+        let call = self.admit(&request, &UNDO_IMPORT).await?;
+        let import = Some(register::scan::undo(&self.shared, request.get_ref(), call).await?);
+        Ok(Response::new(admin::UndoImportResponse { import }))
+    }
+
+    async fn list_imports(
+        &self,
+        request: Request<admin::ListImportsRequest>,
+    ) -> Reply<admin::ListImportsResponse> {
+        let call = self.admit(&request, &LIST_IMPORTS).await?;
+        let list = register::imports::list(&self.shared, request.get_ref(), &call.admitted);
+        Ok(Response::new(list.await?))
+    }
+
+    async fn count_register(
+        &self,
+        request: Request<admin::CountRegisterRequest>,
+    ) -> Reply<admin::CountRegisterResponse> {
+        let call = self.admit(&request, &COUNT_REGISTER).await?;
+        let counted = register::scan::count(&self.shared, request.get_ref(), &call.admitted);
+        Ok(Response::new(counted.await?))
+    }
+
+    async fn set_import_guards(
+        &self,
+        request: Request<admin::SetImportGuardsRequest>,
+    ) -> Reply<admin::SetImportGuardsResponse> {
+        let subject = register::imports::describe_guards;
+        let (request, admitted) = self.audited(request, &SET_IMPORT_GUARDS, subject).await?;
+        let guards = Some(register::imports::set_guards(&self.shared, &request, &admitted).await?);
+        Ok(Response::new(admin::SetImportGuardsResponse { guards }))
     }
 
     type ListSitesStream = BoxStream<'static, Result<ListSitesResponse, Status>>;
@@ -712,11 +782,31 @@ impl Admin for Services {
         let subject = format!(
             "{}, {}: {}",
             subject(&person),
-            holder::describe(&entitlement),
+            holder::describe(&Statement::of(entitlement)),
             request.reason
         );
         let admitted = call.record(shared, &subject).await?;
         let response = holder::set(shared, &person, entitlement, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn correct_register_row(
+        &self,
+        mut request: Request<admin::CorrectRegisterRowRequest>,
+    ) -> Reply<admin::CorrectRegisterRowResponse> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &SET_REGISTER_ROW).await?;
+        let response = holder::correct(&self.shared, id, request.get_ref(), call).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn set_hold(
+        &self,
+        mut request: Request<admin::SetHoldRequest>,
+    ) -> Reply<admin::SetHoldResponse> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &SET_HOLD).await?;
+        let response = holder::set_hold(&self.shared, id, request.get_ref(), call).await?;
         Ok(Response::new(response))
     }
 

@@ -19,6 +19,7 @@ use quorate_proto::{
     encoding::DecodeError,
     ids::{PepperEpoch, ProgramId, ShardId, SiteCode, SiteKey},
     program::Program,
+    register::import::{Guards, Import},
     sale::Sale,
     set_aside::SetAsideRecord,
     site::SiteRecord,
@@ -301,10 +302,11 @@ fn count_row(
         counts.rows += 1;
         if let Some(serial) = previous.and(record.copied_serial) {
             counts.copied_rows += 1;
-            counts.copied_blocks += u64::from(serial > 0);
+            counts.copied_blocks += u64::from(serial > 0 || record.copied_hold.is_some());
         }
     } else if previous.is_some_and(|it| epoch == Some(it.oldest_epoch())) {
-        let is_block = record.row.as_ref().is_some_and(|row| row.card_serial > 0);
+        let row = record.row.as_ref();
+        let is_block = row.is_some_and(|row| row.card_serial > 0 || row.is_held());
         counts.previous_rows += 1;
         counts.previous_blocks += u64::from(is_block);
     }
@@ -348,6 +350,8 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
         Some(StateKind::UnsoldRequest) => decode::<UnsoldRequest>(value),
         Some(StateKind::CountedLine) => decode::<CountedLine>(value),
         Some(StateKind::SetAside) => decode::<SetAsideRecord>(value),
+        Some(StateKind::ImportGuards) => decode::<Guards>(value),
+        Some(StateKind::Import) => decode::<Import>(value),
         None => Err(DecodeError::invalid("key", "does not belong here")),
     }
 }

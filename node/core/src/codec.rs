@@ -15,6 +15,7 @@ use quorate_proto::{
     encoding::{self, DecodeError},
     ids::ClusterVersion,
     program::Program,
+    register::import::{Guards, Import},
     sale::Sale,
     set_aside::SetAsideRecord,
     site::SiteRecord,
@@ -60,6 +61,8 @@ stored! {
     AuditEntry = "audit entry";
     ClusterView = "cluster view";
     DayCounts = "day counts";
+    Guards = "guards of imports";
+    Import = "import";
     OutboxRow = "outbox row";
     Program = "program";
     Sale = "older sale";

@@ -1,6 +1,6 @@
 //! Keeps trust withdrawn when a shard goes back in time.
 //!
-//! A [`Distrust`] collects revocations, blocks, suspensions and withdrawals of codes from later rows and commands, and applies them to an earlier state
+//! A [`Distrust`] collects revocations, blocks, holds, suspensions and withdrawals of codes from later rows and commands, and applies them to an earlier state
 //! with the ledger's own commands.
 //!
 //! Invariants: it never gives trust; what the state has already changes nothing, so the rows and commands may overlap with it.
@@ -13,7 +13,7 @@ use quorate_proto::{
     fleet::WithdrawCodes,
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
     outcome::Outcome,
-    register::BlockCards,
+    register::{BlockCards, Hold, statement::SetHold},
     site::{KeyId, RevocationOrder, SiteRecord},
 };
 
@@ -32,6 +32,8 @@ type PublicKey = [u8; 32];
 pub struct Distrust {
     /// By the key of the holder's record.
     cards: BTreeMap<Vec<u8>, BlockCards>,
+    /// By the same key: the latest order, also if it is a release.
+    holds: BTreeMap<Vec<u8>, SetHold>,
     keys: BTreeSet<PublicKey>,
     sites: BTreeMap<SiteCode, SiteOrders>,
 }
@@ -41,11 +43,13 @@ pub struct Distrust {
 pub struct Reapplied {
     /// Holders whose cards were blocked.
     pub card_blocks: u64,
+    /// Holders who were put on hold.
+    pub holds: u64,
     /// Devices that were revoked.
     pub revocations: u64,
     /// Sites that were suspended or closed.
     pub suspensions: u64,
-    /// The holders whose cards could not be blocked, as the audit log names them: their pepper or their program is of a later time.
+    /// The holders whose block or hold could not be applied, as the audit log names them: their pepper or their program is of a later time.
     pub blocks_refused: Vec<String>,
 }
 
@@ -98,7 +102,10 @@ impl Distrust {
                 || !site.withdrawals.is_empty()
                 || site.suspension.is_some_and(|it| it.suspended)
         };
-        self.cards.is_empty() && self.keys.is_empty() && !self.sites.values().any(has_orders)
+        self.cards.is_empty()
+            && !self.holds.values().any(|it| it.hold.is_held)
+            && self.keys.is_empty()
+            && !self.sites.values().any(has_orders)
     }
 
     /// Takes what a row of a later state says.
@@ -112,6 +119,9 @@ impl Distrust {
                 let record: CitizenRecord = codec::decode_unchecked(value).map_err(damaged)?;
                 if let Some((row, name)) = record.row.zip(keys::name_of_record(key)) {
                     self.block(name.citizen, name.program, row.card_serial);
+                    if let Some(hold) = row.hold {
+                        self.hold(name.citizen, name.program, hold);
+                    }
                 }
             }
             Some(StateKind::Site) => self.note_site(codec::decode(value).map_err(damaged)?),
@@ -125,6 +135,7 @@ impl Distrust {
     pub fn note_command(&mut self, command: &CommandBody, at_ms: i64) {
         match command {
             CommandBody::BlockCards(it) => self.block(it.citizen, it.program, it.below_serial),
+            CommandBody::SetHold(it) => self.hold(it.citizen, it.program, it.hold),
             CommandBody::BlockKey { public_key } => drop(self.keys.insert(*public_key)),
             CommandBody::RevokeDevice(it) => {
                 let site = self.sites.entry(it.site_code).or_default();
@@ -179,6 +190,11 @@ impl Distrust {
                 earlier.block_cards(key, *block)?;
             }
         }
+        for (key, order) in &self.holds {
+            if order.hold.is_held && earlier.owns(order.citizen.position()) {
+                earlier.hold(key, *order)?;
+            }
+        }
         for (code, orders) in &self.sites {
             if earlier.owns(SiteKey::of(code).position()) {
                 for revoked in &orders.revocations {
@@ -212,6 +228,19 @@ impl Distrust {
         known.below_serial = known.below_serial.max(below_serial);
     }
 
+    fn hold(&mut self, citizen: CitizenKey, program: ProgramId, hold: Hold) {
+        let new = SetHold {
+            citizen,
+            program,
+            hold,
+        };
+        let known = self.holds.entry(keys::citizen(&citizen, &program));
+        let known = known.or_insert(new);
+        if known.hold.ordered_ms < hold.ordered_ms {
+            *known = new;
+        }
+    }
+
     fn note_site(&mut self, site: SiteRecord) {
         let orders = self.sites.entry(site.profile.code).or_default();
         if let Some(codes) = &site.codes {
@@ -243,6 +272,7 @@ impl Reapplied {
     /// Adds what was changed in another shard.
     pub fn add(&mut self, other: &Self) {
         self.card_blocks += other.card_blocks;
+        self.holds += other.holds;
         self.revocations += other.revocations;
         self.suspensions += other.suspensions;
         self.blocks_refused.extend_from_slice(&other.blocks_refused);
@@ -297,6 +327,23 @@ impl Earlier<'_> {
             self.done.card_blocks += 1;
         } else {
             self.done.blocks_refused.push(pseudonym(&block.citizen));
+        }
+        Ok(())
+    }
+
+    fn hold(&mut self, key: &[u8], mut order: SetHold) -> Result<(), CoreError> {
+        let row = self.load_unchecked(key)?.and_then(|it| it.row);
+        let stored = row.and_then(|it| it.hold);
+        if stored.is_some_and(|it| it.is_held || it.ordered_ms >= order.hold.ordered_ms) {
+            return Ok(());
+        }
+        // The order's own time is in this shard's future.
+        let after_ms = stored.map_or(0, |it| it.ordered_ms + 1);
+        order.hold.ordered_ms = self.facts.clock_ms.max(after_ms);
+        if self.run(CommandBody::SetHold(order))? {
+            self.done.holds += 1;
+        } else {
+            self.done.blocks_refused.push(pseudonym(&order.citizen));
         }
         Ok(())
     }

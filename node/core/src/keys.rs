@@ -23,7 +23,8 @@
 //! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
 //! 0x05 ‖ ring position (8) ‖ kind (1) ‖ …                 the audit log
-//!        kind 0x01 last entry, 0x02 entry ‖ number (8)
+//!        kind 0x01 last entry, 0x02 entry ‖ number (8), 0x03 guards of imports,
+//!        0x04 import ‖ program id ‖ 0x00 ‖ complement of its number (4), so that the newest comes first
 //! 0x06 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id
 //!                                                         notes of records that are set aside
 //! ```
@@ -82,6 +83,8 @@ const SITE_COUNTED: u8 = 0x08;
 
 const AUDIT_LAST: u8 = 0x01;
 const AUDIT_ENTRY: u8 = 0x02;
+const AUDIT_GUARDS: u8 = 0x03;
+const AUDIT_IMPORT: u8 = 0x04;
 
 /// Kinds of site keys.
 const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_COUNTED;
@@ -379,6 +382,25 @@ pub fn audit_entry(number: u64) -> Vec<u8> {
 pub fn audit_entries_after(number: u64) -> (Vec<u8>, Vec<u8>) {
     let end = prefix_range(audit_key(AUDIT_ENTRY, &[])).1;
     (audit_entry(number.saturating_add(1)), end)
+}
+
+/// What the cluster demands of imports.
+#[must_use]
+pub fn import_guards() -> Vec<u8> {
+    audit_key(AUDIT_GUARDS, &[])
+}
+
+/// One import into a register.
+#[must_use]
+pub fn import(program: &ProgramId, number: u32) -> Vec<u8> {
+    let suffix = two_texts(program.as_bytes(), &(!number).to_be_bytes());
+    audit_key(AUDIT_IMPORT, &suffix)
+}
+
+/// The `[first, end)` range of the imports into a register up to this number, newest first.
+#[must_use]
+pub fn imports_through(program: &ProgramId, number: u32) -> (Vec<u8>, Vec<u8>) {
+    (import(program, number), import(program, 0))
 }
 
 fn audit_key(kind: u8, suffix: &[u8]) -> Vec<u8> {
@@ -690,6 +712,10 @@ pub enum StateKind {
     CountedLine,
     /// The note that a citizen record is set aside.
     SetAside,
+    /// What the cluster demands of imports.
+    ImportGuards,
+    /// An import into a register.
+    Import,
 }
 
 impl StateKind {
@@ -730,7 +756,12 @@ impl StateKind {
                 _ => None,
             },
             (UNCONFIRMED, 37..) => Some(Self::UnconfirmedSlip),
-            (AUDIT, 10 | 18) => Some(Self::AuditEntry),
+            (AUDIT, 10..) => match (key[9], key.len()) {
+                (AUDIT_GUARDS, 10) => Some(Self::ImportGuards),
+                (AUDIT_IMPORT, 16..) => Some(Self::Import),
+                (AUDIT_LAST, 10) | (AUDIT_ENTRY, 18) => Some(Self::AuditEntry),
+                _ => None,
+            },
             (SET_ASIDE, DATA_PROGRAM_AT..) => Some(Self::SetAside),
             _ => None,
         }
@@ -803,6 +834,8 @@ pub fn describe(key: &[u8]) -> String {
             format!("unconfirmed slip at {:02x}{:02x}…", key[1], key[2])
         }
         Some(StateKind::AuditEntry) => "entry of the audit log".to_owned(),
+        Some(StateKind::ImportGuards) => "guards of imports".to_owned(),
+        Some(StateKind::Import) => "import into a register".to_owned(),
         Some(StateKind::EarlierProgram) => format!("earlier program of shard {}", group()),
         Some(StateKind::UnsoldRequest) => format!("older request at {:02x}{:02x}…", key[1], key[2]),
         Some(StateKind::SetAside) => {

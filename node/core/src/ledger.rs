@@ -12,6 +12,7 @@
 //! | a holder's record | `record` and `usage` (what is stored), `account` (at an instant), `outside` (what it has no room for), `rebuild` |
 //! | decisions | `judge`, `ration`, `eligible`, `flags`, `earlier` (what held before) |
 //! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `register` |
+//! | files of a register | `imports` (their list and guards), `register::numbered` (their rows), `register::scan` |
 //! | sites | `site`, `stock`, `deliver`, `counted`, `listing` |
 //! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
 //! | entries of cluster versions 1 to 5 | `fifth` |
@@ -38,6 +39,7 @@ mod flags;
 mod fleet;
 mod history;
 mod import;
+mod imports;
 mod judge;
 mod kept_slip;
 mod listing;
@@ -84,6 +86,7 @@ pub use record::{
     CitizenRecord, CountedSession, DayUnits, Denial, DenialDetails, EarlyVoid, OlderSales,
     RevokedKey, SiteSessions, StockJournal,
 };
+pub use register::mark::ImportMark;
 pub use repair::{RefillPlan, RepairFacts};
 pub use rows::{facts, program_versions, programs};
 pub use set_aside::records_set_aside;

@@ -77,6 +77,12 @@ pub const FLAGS_FOLLOWED_MAX: usize = 16;
 /// one a day during the retention time.
 pub const EARLIER_ROWS_KEPT_MAX: usize = 64;
 
+/// Stored rows in one page of a scan of a register: they cost a shard about as much as a full command of an import.
+pub const SCANNED_ROWS_MAX: usize = 1000;
+
+/// How far a correction or a hold may be dated after the shard's clock, milliseconds. Until then, no other one could follow it.
+pub const ORDER_AHEAD_MS_MAX: i64 = 60_000;
+
 /// Sales to one person that one site may undo on one day; an operator may undo more. A clerk corrects a mistake once or
 /// twice, and a client that sells and voids in a loop fills the person's record.
 pub const VOIDS_PER_DAY_MAX: usize = 8;

@@ -188,6 +188,8 @@ impl Redistribution {
                 | StateKind::RevokedKey
                 | StateKind::UnsoldRequest
                 | StateKind::SetAside
+                | StateKind::ImportGuards
+                | StateKind::Import
                 | StateKind::AuditEntry,
             ) => self.place(key.to_vec(), value.to_vec(), placed)?,
             // Derived from other rows, or about the old cluster: its terminals log in again.

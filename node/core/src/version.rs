@@ -62,6 +62,16 @@ fn is_of_sixth(command: &CommandBody) -> bool {
     match command {
         CommandBody::AcceptStock(_) | CommandBody::RebuildRecord(_) => true,
         CommandBody::IssueCodes(_) | CommandBody::WithdrawCodes(_) => true,
+        CommandBody::CorrectRow(_)
+        | CommandBody::SetHold(_)
+        | CommandBody::ImportRows(_)
+        | CommandBody::ScanRegister(_)
+        | CommandBody::AdvanceImport(_)
+        | CommandBody::SetImportGuards(_) => true,
+        CommandBody::SetRegisterRow(set) => set.entitlement.from.is_some(),
+        CommandBody::ImportRegisterRows(import) => {
+            import.rows.iter().any(|(_, row)| row.from.is_some())
+        }
         CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
             review.original.is_some()
         }

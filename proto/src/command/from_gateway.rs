@@ -11,7 +11,12 @@ use crate::{
     backup::Restore,
     fleet::{IssueCodes, WithdrawCodes},
     ids::SiteCode,
-    register::{BlockCards, ImportRegisterRows, SetRegisterRow},
+    register::{
+        BlockCards, ImportRegisterRows, SetRegisterRow,
+        import::{AdvanceImport, ImportRows, SetGuards},
+        scan::Scan,
+        statement::{CorrectRow, SetHold},
+    },
     repair::Refill,
     set_aside::RecordName,
     site::SiteProfile,
@@ -141,6 +146,24 @@ pub enum GatewayCommand {
     /// See [`CommandBody::WithdrawCodes`].
     #[n(39)]
     WithdrawCodes(#[n(0)] WithdrawCodes),
+    /// See [`CommandBody::CorrectRow`].
+    #[n(40)]
+    CorrectRow(#[n(0)] CorrectRow),
+    /// See [`CommandBody::SetHold`].
+    #[n(41)]
+    SetHold(#[n(0)] SetHold),
+    /// See [`CommandBody::ImportRows`].
+    #[n(42)]
+    ImportRows(#[n(0)] ImportRows),
+    /// See [`CommandBody::ScanRegister`].
+    #[n(43)]
+    ScanRegister(#[n(0)] Scan),
+    /// See [`CommandBody::AdvanceImport`].
+    #[n(44)]
+    AdvanceImport(#[n(0)] AdvanceImport),
+    /// See [`CommandBody::SetImportGuards`].
+    #[n(45)]
+    SetImportGuards(#[n(0)] SetGuards),
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -186,6 +209,12 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::RebuildRecord(record) => Self::RebuildRecord(record),
             GatewayCommand::IssueCodes(codes) => Self::IssueCodes(codes),
             GatewayCommand::WithdrawCodes(codes) => Self::WithdrawCodes(codes),
+            GatewayCommand::CorrectRow(row) => Self::CorrectRow(row),
+            GatewayCommand::SetHold(hold) => Self::SetHold(hold),
+            GatewayCommand::ImportRows(rows) => Self::ImportRows(rows),
+            GatewayCommand::ScanRegister(scan) => Self::ScanRegister(scan),
+            GatewayCommand::AdvanceImport(step) => Self::AdvanceImport(step),
+            GatewayCommand::SetImportGuards(guards) => Self::SetImportGuards(guards),
         }
     }
 }

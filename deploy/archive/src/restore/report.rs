@@ -92,6 +92,7 @@ impl<'r> Restored<'r> {
         result["applied_again"] = json!({
             "revocations": self.reapplied.revocations,
             "card_blocks": self.reapplied.card_blocks,
+            "holds": self.reapplied.holds,
             "suspensions": self.reapplied.suspensions,
             "card_blocks_refused": self.reapplied.blocks_refused,
         });
@@ -137,6 +138,7 @@ pub fn applied_again(reapplied: &Reapplied) -> Option<String> {
     let counts = [
         (reapplied.revocations, "revocation"),
         (reapplied.card_blocks, "card block"),
+        (reapplied.holds, "hold"),
         (reapplied.suspensions, "suspension"),
     ];
     let counts = counts.iter().filter(|(count, _)| *count > 0);

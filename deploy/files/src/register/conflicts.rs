@@ -6,7 +6,7 @@ use std::{
     mem,
 };
 
-use quorate_proto::admin::ImportedRow;
+use quorate_proto::admin::FileRow;
 
 use crate::limits::{CONFLICTS_LISTED_MAX, HOLDERS_REMEMBERED};
 
@@ -27,14 +27,14 @@ struct Seen {
 }
 
 impl Conflicts {
-    pub(super) fn add(&mut self, row: &ImportedRow) {
+    pub(super) fn add(&mut self, row: &FileRow) {
         if self.newer.len() == HOLDERS_REMEMBERED {
             mem::swap(&mut self.newer, &mut self.older);
             self.newer.clear();
         }
         let hasher = BuildHasherDefault::<DefaultHasher>::new();
         let holder = hasher.hash_one(row.citizen.as_ref().map(|id| &id.number));
-        let (line, values) = (row.line, hasher.hash_one(&row.entitlement));
+        let (line, values) = (row.line, hasher.hash_one(&row.values));
         let earlier = self.newer.insert(holder, Seen { line, values });
         let earlier = earlier.as_ref().or_else(|| self.older.get(&holder));
         if let Some(earlier) = earlier.filter(|it| it.values != values) {

@@ -107,7 +107,7 @@ fn left_now(program: &Program, lines: &[LineBalance]) -> (&'static str, String) 
 fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str, String)> {
     let row = holder.row.clone().unwrap_or_default();
     let mut about = vec![("class", holder.holder_class.clone())];
-    // A row without a date only blocks cards.
+    // A row without a date only has a block or a hold.
     let listed = row.entitlement.filter(|_| row.dated_at.is_some());
     let listed = listed.map(|it| {
         let end = match (&*it.until, &*it.then) {
@@ -116,9 +116,20 @@ fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str,
             (until, then) => format!(" until {until}, then {then}"),
         };
         let dated = time::day(row.dated_at, program.zone());
-        format!("{}{end}; members: {}; dated {dated}", it.class, it.members)
+        let start = match &*row.first_day {
+            "" => String::new(),
+            first_day => format!(" from {first_day}"),
+        };
+        format!(
+            "{}{start}{end}; members: {}; dated {dated}",
+            it.class, it.members
+        )
     });
     about.push(("register", listed.unwrap_or_else(|| "no row".to_owned())));
+    if row.is_held {
+        let since = time::day(row.hold_changed_at, program.zone());
+        about.push(("on hold", format!("since {since}: nothing is sold")));
+    }
     if program.cards().is_some() {
         about.push(match row.card_serial {
             0 => ("cards", "none is blocked".to_owned()),

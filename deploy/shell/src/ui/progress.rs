@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, fmt, time::Duration};
 
-use indicatif::{ProgressBar, ProgressState, ProgressStyle};
+use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 use quorate_link::Env;
 
 use crate::ui::output::Output;
@@ -12,6 +12,9 @@ const REDRAW: Duration = Duration::from_millis(200);
 
 /// Work that makes no progress for this long stands still. An election is shorter.
 pub const STALL_TIME: Duration = Duration::from_secs(5);
+
+/// For `with_finish`: the bar disappears when it is dropped.
+pub const CLEAR: ProgressFinish = ProgressFinish::AndClear;
 
 /// A bar that counts up to `total`.
 pub fn counter(what: &'static str, total: u64, output: Output) -> ProgressBar {

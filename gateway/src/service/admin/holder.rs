@@ -1,26 +1,31 @@
-//! One holder: their row of the register, their limits and denials, and their cards.
+//! One holder: their row of the register and their hold, their limits and denials, and their cards.
 
 use std::time::Duration;
 
+use prost_types::Timestamp;
+use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
-        BlockCardsRequest, BlockCardsResponse, DeniedSale, GetHolderResponse,
+        BlockCardsRequest, BlockCardsResponse, CorrectRegisterRowRequest,
+        CorrectRegisterRowResponse, DeniedSale, GetHolderResponse, SetHoldRequest, SetHoldResponse,
         SetRegisterRowRequest, SetRegisterRowResponse,
     },
     command::GatewayCommand,
     ids::{CitizenKey, ClusterVersion},
-    limits::CORRECTION_TEXT_BYTES_MAX,
+    limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     query::Query,
     register::{
-        self, BlockCards, Entitlement, HolderAnswer, RegisterRow, RowOutcome, SetRegisterRow,
+        self, BlockCards, Entitlement, Hold, HolderAnswer, RowChange, RowOutcome, SetRegisterRow,
+        statement::{CorrectRow, SetHold, Statement},
     },
-    time::timestamp,
+    time::{timestamp, unix_ms},
 };
 use tonic::Status;
 
 use super::{
-    Admitted,
+    Admitted, Unrecorded,
     card_serial::{KnownCards, may_have_lost_blocks},
+    subject,
 };
 use crate::{answers, auth::Person, dispatch::Answered, errors, parse, service::Shared};
 
@@ -75,20 +80,16 @@ pub(super) async fn entitlement(
 }
 
 /// For the audit log.
-pub(super) fn describe(entitlement: &Entitlement) -> String {
-    let Entitlement {
-        class,
-        members,
-        until,
-        then,
-    } = entitlement;
-    let until = until
-        .map(|date| format!(" until {date}"))
-        .unwrap_or_default();
-    let then = then
-        .map(|class| format!(", then {class}"))
-        .unwrap_or_default();
-    format!("class {class}{until}{then}, members {members}")
+pub(super) fn describe(statement: &Statement) -> String {
+    let row = &statement.values;
+    let parts = [
+        row.from.map(|date| format!(" from {date}")),
+        row.until.map(|date| format!(" until {date}")),
+        row.then.map(|class| format!(", then {class}")),
+        (!statement.omits(Statement::MEMBERS)).then(|| format!(", members {}", row.members)),
+    ];
+    let parts: String = parts.into_iter().flatten().collect();
+    format!("class {}{parts}", row.class)
 }
 
 pub(super) async fn set(
@@ -105,10 +106,80 @@ pub(super) async fn set(
             dated_ms: None,
         })
     };
-    let row = change(shared, person, command, admitted.deadline).await?;
+    let row = change(shared, person, command, admitted.deadline)
+        .await?
+        .row;
     Ok(SetRegisterRowResponse {
         row: Some((&row).into()),
     })
+}
+
+pub(super) async fn correct(
+    shared: &Shared,
+    id: Option<ClearId>,
+    request: &CorrectRegisterRowRequest,
+    call: Unrecorded,
+) -> Result<CorrectRegisterRowResponse, Status> {
+    let deadline = call.admitted.deadline;
+    let person = shared.person(id, &request.program, deadline).await?;
+    parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let decided_ms = decided_ms(request.decided_at)?;
+    let map = shared.shard_map(deadline).await?;
+    let program = super::register::program_of_sixth(&map, &request.program)?;
+    let statement = Statement::read(&request.values.clone().unwrap_or_default(), program);
+    let statement = statement
+        .map_err(|error| errors::invalid(&format!("values.{}", error.field), error.to_string()))?;
+    let (who, what) = (subject(&person), describe(&statement));
+    let about = format!("{who}, {what}: {}", request.reason);
+    let _admitted = call.record(shared, &about).await?;
+    let command = |citizen| {
+        GatewayCommand::CorrectRow(CorrectRow {
+            citizen,
+            program: person.record.program,
+            statement,
+            decided_ms,
+        })
+    };
+    let outcome = change(shared, &person, command, deadline).await?;
+    Ok(CorrectRegisterRowResponse {
+        row: Some((&outcome.row).into()),
+        is_outdated: outcome.change == RowChange::Outdated,
+    })
+}
+
+pub(super) async fn set_hold(
+    shared: &Shared,
+    id: Option<ClearId>,
+    request: &SetHoldRequest,
+    call: Unrecorded,
+) -> Result<SetHoldResponse, Status> {
+    let deadline = call.admitted.deadline;
+    let person = shared.person(id, &request.program, deadline).await?;
+    let reason = parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let hold = Hold::new(request.is_held, decided_ms(request.decided_at)?);
+    let map = shared.shard_map(deadline).await?;
+    super::register::program_of_sixth(&map, &request.program)?;
+    let what = if hold.is_held { "on hold" } else { "released" };
+    let about = format!("{}, {what}: {reason}", subject(&person));
+    let _admitted = call.record(shared, &about).await?;
+    let command = |citizen| {
+        GatewayCommand::SetHold(SetHold {
+            citizen,
+            program: person.record.program,
+            hold,
+        })
+    };
+    let outcome = change(shared, &person, command, deadline).await?;
+    Ok(SetHoldResponse {
+        row: Some((&outcome.row).into()),
+        is_outdated: outcome.change == RowChange::Outdated,
+    })
+}
+
+fn decided_ms(time: Option<Timestamp>) -> Result<i64, Status> {
+    let decided_ms = time.as_ref().and_then(unix_ms);
+    let decided_ms = decided_ms.filter(|it| (0..=TIME_MS_MAX).contains(it));
+    decided_ms.ok_or_else(|| errors::invalid("decided_at", "a time after 1970 is required"))
 }
 
 pub(super) async fn block_cards(
@@ -142,7 +213,9 @@ pub(super) async fn block_cards(
             below_serial,
         })
     };
-    let row = change(shared, person, command, admitted.deadline).await?;
+    let row = change(shared, person, command, admitted.deadline)
+        .await?
+        .row;
     Ok(BlockCardsResponse {
         row: Some((&row).into()),
     })
@@ -168,11 +241,11 @@ async fn change(
     person: &Person,
     command: impl Fn(CitizenKey) -> GatewayCommand,
     deadline: Duration,
-) -> Result<RegisterRow, Status> {
+) -> Result<RowOutcome, Status> {
     let changed = shared
         .shards
         .write_about::<RowOutcome>(&person.record, command, deadline)
         .await;
     let changed = changed.map_err(|error| errors::call(error, None, shared.env()))?;
-    Ok(changed.answer.row)
+    Ok(changed.answer)
 }

@@ -30,6 +30,13 @@ const fn permission(action: &'static str, roles: &'static [OperatorRole]) -> Per
 
 pub(super) const IMPORT_SITES: Permission = permission("import-sites", &[Registrar]);
 pub(super) const IMPORT_REGISTER: Permission = permission("import-register", &[Registrar]);
+pub(super) const PLAN_IMPORT: Permission = permission("plan-import", &[Registrar]);
+pub(super) const END_LACKING: Permission = permission("end-lacking", &[Registrar]);
+pub(super) const UNDO_IMPORT: Permission = permission("undo-import", &[Registrar]);
+pub(super) const SET_IMPORT_GUARDS: Permission = permission("set-import-guards", &[Registrar]);
+pub(super) const LIST_IMPORTS: Permission = permission("list-imports", &[Auditor, Registrar]);
+pub(super) const COUNT_REGISTER: Permission =
+    permission("count-register", &[Auditor, Registrar, RuleMaker]);
 pub(super) const SUSPEND_SITE: Permission = permission("suspend-site", &[Registrar]);
 pub(super) const ENROLL_DEVICE: Permission = permission("enroll-device", &[Registrar]);
 pub(super) const ISSUE_ENROLLMENT_CODE: Permission =
@@ -52,6 +59,7 @@ pub(super) const SETTLE_SALE: Permission = permission("settle-sale", &[Support])
 pub(super) const GET_HOLDER: Permission = permission("get-holder", &[Registrar, Support]);
 pub(super) const SET_REGISTER_ROW: Permission =
     permission("set-register-row", &[Registrar, Support]);
+pub(super) const SET_HOLD: Permission = permission("set-hold", &[Registrar, Support]);
 pub(super) const BLOCK_CARDS: Permission = permission("block-cards", &[Registrar, Support]);
 pub(super) const REVIEW_LARGE_SALE: Permission = permission("review-large-sale", &[Support]);
 pub(super) const REPORT_OVER_QUOTA: Permission =

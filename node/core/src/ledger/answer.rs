@@ -20,9 +20,10 @@ use super::{
     decide::{self, Decision},
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
-    fleet, history, outside, pepper,
+    fleet, history, imports, outside, pepper,
     record::RevokedKey,
-    register, reports,
+    register::{self, Register},
+    reports,
     rows::{self, KnownProgram},
     set_aside, sites,
 };
@@ -162,6 +163,17 @@ impl<'v> Answerer<'v> {
                 Answer::KeyHolders(fleet::key_holders(state, &self.facts, public_key, page)?)
             }
             Query::Fleet(page) => Answer::Fleet(fleet::list(state, &self.facts, page)?),
+            Query::Imports(list) => Answer::Imports(imports::list(state, &self.facts, list)?),
+            Query::PlanRows(rows) => {
+                let known = self.program(&rows.program)?;
+                let register = Register::at(&self.facts, &known, now_ms)?;
+                Answer::RowEffects(register::numbered::plan(state, shard, &register, rows)?)
+            }
+            Query::ScanRegister(scan) => {
+                let known = self.program(&scan.program)?;
+                let register = Register::at(&self.facts, &known, now_ms)?;
+                Answer::Scanned(register::scan::count(state, &register, scan)?)
+            }
             Query::Audit { after, entries_max } => {
                 check_owner(&self.facts, audit::POSITION)?;
                 let entries = keys::audit_entries_after(*after);
@@ -226,14 +238,7 @@ impl<'v> Answerer<'v> {
         now_ms: i64,
     ) -> Result<(Account, Rc<KnownProgram>), Undecided> {
         pepper::check_person(self.state, self.shard, &self.facts, citizen, id)?;
-        let known = match self.programs.entry(*id) {
-            Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(entry) => {
-                let known = rows::load_program(self.state, self.shard, id)?;
-                entry.insert(known.map(Rc::new))
-            }
-        };
-        let known = known.clone().ok_or_else(|| unknown_program(id))?;
+        let known = self.program(id)?;
         let key = keys::citizen(citizen, id);
         let stored = self.state.get(&key).map_err(CoreError::from)?;
         let record = stored
@@ -241,6 +246,17 @@ impl<'v> Answerer<'v> {
             .map_or(Ok(Default::default()), codec::decode_for_query);
         let record = rows::checked_record(&key, record)?;
         Ok((Account::new(key, record, now_ms), known))
+    }
+
+    fn program(&mut self, id: &ProgramId) -> Result<Rc<KnownProgram>, Undecided> {
+        let known = match self.programs.entry(*id) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(entry) => {
+                let known = rows::load_program(self.state, self.shard, id)?;
+                entry.insert(known.map(Rc::new))
+            }
+        };
+        Ok(known.clone().ok_or_else(|| unknown_program(id))?)
     }
 }
 

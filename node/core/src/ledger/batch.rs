@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
-    fleet, pepper, register, repair, restore,
+    fleet, imports, pepper, register, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
@@ -139,6 +139,12 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::SetRegisterRow(command) => register::set(step, command),
         CommandBody::ImportRegisterRows(command) => register::import(step, command),
         CommandBody::BlockCards(command) => register::block_cards(step, command),
+        CommandBody::CorrectRow(command) => register::correct(step, command),
+        CommandBody::SetHold(command) => register::set_hold(step, command),
+        CommandBody::ImportRows(command) => register::numbered::write(step, command),
+        CommandBody::ScanRegister(scan) => register::scan::change(step, scan),
+        CommandBody::AdvanceImport(command) => imports::advance(step, command),
+        CommandBody::SetImportGuards(command) => imports::set_guards(step, command),
         CommandBody::AcceptStock(command) => stock::accept(step, command),
         CommandBody::RebuildRecord(name) => set_aside::rebuild(step, name),
     }

@@ -1,6 +1,6 @@
 //! What held at an earlier instant: the version of the program, and the holder's row of the register. A slip is judged by these.
 //!
-//! A version of a program holds until the shard has the next one, and a card until it is blocked. A row holds from its date on,
+//! A version of a program holds until the shard has the next one, a card until it is blocked, and a hold until it is lifted. A row holds from its date on,
 //! also if its file is imported later. Both histories begin with cluster version 6, and are kept for the program's period.
 
 use std::rc::Rc;
@@ -10,7 +10,7 @@ use quorate_proto::{
     encoding::added_list,
     ids::ProgramId,
     program::Program,
-    register::{Entitlement, RegisterRow},
+    register::{Entitlement, Hold, RegisterRow},
 };
 
 use super::{
@@ -29,6 +29,9 @@ pub struct EarlierRows {
     entitlements: Vec<(i64, Option<Entitlement>)>,
     #[cbor(n(1), with = "added_list", has_nil)]
     card_serials: Vec<(i64, u32)>,
+    /// Whether the holder was on hold.
+    #[cbor(n(2), with = "added_list", has_nil)]
+    holds: Vec<(i64, bool)>,
 }
 
 /// What held when a sale was made.
@@ -68,6 +71,9 @@ pub(super) fn row_at(record: &CitizenRecord, at_ms: i64) -> RegisterRow {
             row.entitlement = entitlement.unwrap_or_default();
         }
         row.card_serial = held_at(&earlier.card_serials, at_ms).unwrap_or(row.card_serial);
+        if let Some(is_held) = held_at(&earlier.holds, at_ms) {
+            row.hold = is_held.then(|| Hold::new(true, at_ms.max(0)));
+        }
     }
     row
 }
@@ -92,6 +98,19 @@ pub(super) fn note_row(
         let serials = &mut record.earlier.get_or_insert_default().card_serials;
         push(serials, now_ms, before.card_serial);
     }
+    if row.is_held() != before.is_held() {
+        let holds = &mut record.earlier.get_or_insert_default().holds;
+        push(holds, now_ms, before.is_held());
+    }
+}
+
+/// Notes that a row has its earlier values again. Those in between count as never having held.
+pub(super) fn note_undo(record: &mut CitizenRecord, restored: &Entitlement) {
+    if let Some(earlier) = &mut record.earlier {
+        let ended = |(_, held): &mut (i64, Option<_>)| held.unwrap_or_default() == *restored;
+        earlier.entitlements.pop_if(ended);
+    }
+    record.earlier.take_if(|it| **it == EarlierRows::default());
 }
 
 /// Erases what held only until this instant or earlier. Returns whether the record has changed.
@@ -99,7 +118,7 @@ pub(super) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
     let Some(earlier) = &mut record.earlier else {
         return false;
     };
-    let count = |it: &EarlierRows| it.entitlements.len() + it.card_serials.len();
+    let count = |it: &EarlierRows| it.entitlements.len() + it.card_serials.len() + it.holds.len();
     let before = count(earlier);
     earlier
         .entitlements
@@ -107,6 +126,7 @@ pub(super) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
     earlier
         .card_serials
         .retain(|(until_ms, _)| *until_ms > erased_ms);
+    earlier.holds.retain(|(until_ms, _)| *until_ms > erased_ms);
     let left = count(earlier);
     record.earlier.take_if(|_| left == 0);
     left < before

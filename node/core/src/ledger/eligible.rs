@@ -182,9 +182,11 @@ fn relief(
     Ok(relief_ms)
 }
 
-/// When the holder's class ends, if that is after this instant and inside the calendar.
+/// When the holder's class next begins or ends, if that is after this instant and inside the calendar.
 fn change_of_class(known: &KnownProgram, holder: &Holder<'_>, at_ms: i64) -> Option<i64> {
-    let until = holder.row.entitlement.until?;
-    let end_ms = known.calendar.days_after(until, 1, at_ms).ok()?;
-    (end_ms > at_ms).then_some(end_ms)
+    let row = &holder.row.entitlement;
+    let days = [(row.from, 0), (row.until, 1)].into_iter();
+    days.filter_map(|(day, after)| known.calendar.days_after(day?, after, at_ms).ok())
+        .filter(|change_ms| *change_ms > at_ms)
+        .min()
 }

@@ -3,6 +3,7 @@
 //! Invariants: a shard decides only under the newest pepper that it knows, so its records under the previous one are frozen;
 //! only frozen records are copied; until the previous pepper is retired, nothing is decided about a person before the copy is
 //! complete; each page is copied once. So at any time at most one record of a person can change, and it has all their sales.
+//! Only sweeps and scans of the register, which name no person, change frozen records too.
 
 use quorate_proto::{
     backup::StoredRow,
@@ -156,7 +157,9 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.denials = frozen.denials;
                 record.early_voids = frozen.early_voids;
                 record.copied_serial = frozen.row.as_ref().map(|row| row.card_serial);
+                record.copied_hold = frozen.row.iter().any(|it| it.is_held()).then_some(true);
                 record.row = frozen.row;
+                record.import = frozen.import;
                 record.totals = frozen.totals;
                 record.usage = frozen.usage;
                 record.was_cut = frozen.was_cut;
@@ -338,7 +341,7 @@ pub(super) fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
 }
 
 /// That of the previous pepper, until it is retired.
-fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
+pub(super) fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
     let peppers = facts.peppers.filter(|peppers| peppers.previous.is_some());
     peppers.map(Peppers::oldest_epoch)
 }

@@ -40,7 +40,7 @@ pub(super) struct Line {
 /// The limits of one rule that apply to a holder on one day.
 #[derive(Clone, Debug)]
 pub(super) struct Entitled<'p> {
-    /// All of the rule's.
+    /// All of the rule's; none for a holder on hold.
     limits: Cow<'p, [Limit]>,
     pub(super) class: ClassId,
     pub(super) members: u16,
@@ -105,7 +105,12 @@ impl<'p> Entitled<'p> {
     ) -> Option<Self> {
         let rule = rule.filter(|rule| rule.is_open_on(date))?;
         Some(Self {
-            limits: rule.limits(claims.birth_year),
+            // Without a limit that covers it, no product is sold, not even under an exception.
+            limits: if row.is_held() {
+                Cow::Borrowed(&[])
+            } else {
+                rule.limits(claims.birth_year)
+            },
             class: row.entitlement.class_on(date),
             members: row.entitlement.members,
         })

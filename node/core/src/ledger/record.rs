@@ -9,7 +9,7 @@ use quorate_proto::{
     stock::StockChange,
 };
 
-use super::{earlier::EarlierRows, outside::Outside, usage::Usage};
+use super::{earlier::EarlierRows, outside::Outside, register::mark::ImportMark, usage::Usage};
 use crate::{
     codec::{ENTRY_BYTES, Stored, check},
     limits,
@@ -61,6 +61,12 @@ pub struct CitizenRecord {
     /// Set while the record is set aside: since when, Unix milliseconds. Its invariants may be broken.
     #[n(12)]
     pub set_aside_ms: Option<i64>,
+    /// The last numbered import that wrote `row`.
+    #[n(13)]
+    pub import: Option<Box<ImportMark>>,
+    /// Set beside `copied_serial` if the holder was on hold at that time. Never `Some(false)`.
+    #[n(14)]
+    pub copied_hold: Option<bool>,
 }
 
 impl CitizenRecord {

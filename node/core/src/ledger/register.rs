@@ -1,50 +1,81 @@
 //! The register. A holder's row is a part of their record, so it is split, backed up, copied and verified with it.
 //!
 //! Invariants: a row is replaced only by one of the same or a later date, so an import can be repeated and an operator's correction
-//! survives it; no import lowers the serial of a card. The gateway has checked the classes.
+//! survives it; no import lowers the serial of a card, or lifts a hold. The gateway has checked the classes.
+
+mod edit;
+pub(super) mod mark;
+pub(super) mod numbered;
+pub(super) mod scan;
 
 use jiff::civil::Date;
 use quorate_proto::{
     ids::{CitizenKey, ClassId, ProgramId},
-    outcome::Outcome,
+    outcome::{CommandError, CommandErrorKind, Outcome},
     program::{Allowance, Program},
     register::{
         BlockCards, DeniedSale, Entitlement, HolderAnswer, ImportOutcome, ImportRegisterRows,
-        RegisterRow, RowChange, RowOutcome, SetRegisterRow,
+        RegisterRow, RowOutcome, SetRegisterRow,
+        statement::{CorrectRow, SetHold, Statement},
     },
     sale::Claims,
 };
 
+use self::edit::Edit;
 use super::{
     account::Account,
-    earlier,
     errors::{Undecided, unknown_program},
+    facts::ShardFacts,
     history,
     ration::Ration,
     record::CitizenRecord,
     rows::{self, KnownProgram},
     step::Step,
 };
-use crate::{error::CoreError, keys};
+use crate::{error::CoreError, keys, limits};
 
-/// What a command does to a row.
-#[derive(Clone, Copy)]
-enum Edit {
-    /// With the date of the file, Unix milliseconds.
-    File(Entitlement, i64),
-    Correction(Entitlement),
-    /// Of the cards below this serial.
-    Block(u32),
+/// One shard's part of a register at an instant.
+pub(super) struct Register<'s> {
+    facts: &'s ShardFacts,
+    now_ms: i64,
+    today: Date,
+    counts_members_of_others: bool,
+}
+
+impl<'s> Register<'s> {
+    pub(super) fn at(
+        facts: &'s ShardFacts,
+        known: &KnownProgram,
+        now_ms: i64,
+    ) -> Result<Self, CoreError> {
+        Ok(Self {
+            facts,
+            now_ms,
+            today: known.calendar.day(now_ms)?.date,
+            counts_members_of_others: counts_members_of_others(&known.program),
+        })
+    }
+
+    /// Whether these values give more than no row would, today or later.
+    fn gives_more(&self, row: &Entitlement) -> bool {
+        row.last_day() >= self.today || (row.members > 1 && self.counts_members_of_others)
+    }
 }
 
 /// Sets one row.
 pub(super) fn set(step: &mut Step<'_, '_>, command: &SetRegisterRow) -> Result<Outcome, Undecided> {
+    let statement = Statement::of(command.entitlement);
     let edit = match command.dated_ms {
-        Some(dated_ms) => Edit::File(command.entitlement, dated_ms),
-        None => Edit::Correction(command.entitlement),
+        Some(dated_ms) => Edit::File(statement, dated_ms),
+        None => Edit::Correction(statement, None),
     };
-    let outcome = change(step, &command.citizen, &command.program, edit)?;
-    Ok(Outcome::RegisterRow(outcome))
+    change(step, &command.citizen, &command.program, edit).map(Outcome::RegisterRow)
+}
+
+/// Sets one row, unless it is newer.
+pub(super) fn correct(step: &mut Step<'_, '_>, command: &CorrectRow) -> Result<Outcome, Undecided> {
+    let edit = Edit::Correction(command.statement, Some(command.decided_ms));
+    change(step, &command.citizen, &command.program, edit).map(Outcome::RegisterRow)
 }
 
 /// Sets the rows of those holders whose records this shard can change now.
@@ -57,7 +88,7 @@ pub(super) fn import(
         .ok_or_else(|| unknown_program(program))?;
     let mut changes = Vec::with_capacity(command.rows.len());
     for (citizen, entitlement) in &command.rows {
-        let edit = Edit::File(*entitlement, command.dated_ms);
+        let edit = Edit::File(Statement::of(*entitlement), command.dated_ms);
         changes.push(match change(step, citizen, program, edit) {
             Ok(outcome) => Some(outcome.change),
             Err(Undecided::Refused(_)) => None,
@@ -73,8 +104,13 @@ pub(super) fn block_cards(
     command: &BlockCards,
 ) -> Result<Outcome, Undecided> {
     let edit = Edit::Block(command.below_serial);
-    let outcome = change(step, &command.citizen, &command.program, edit)?;
-    Ok(Outcome::RegisterRow(outcome))
+    change(step, &command.citizen, &command.program, edit).map(Outcome::RegisterRow)
+}
+
+/// Puts a holder on hold or releases them, unless a later order has arrived.
+pub(super) fn set_hold(step: &mut Step<'_, '_>, command: &SetHold) -> Result<Outcome, Undecided> {
+    let edit = Edit::Hold(command.hold);
+    change(step, &command.citizen, &command.program, edit).map(Outcome::RegisterRow)
 }
 
 /// What the help desk sees of a holder.
@@ -117,10 +153,21 @@ pub(super) fn holder(
     })
 }
 
+/// Erases what only undoes or orders a change of this instant or earlier. Returns whether the record has changed.
+pub(super) fn erase_orders(record: &mut CitizenRecord, erased_ms: i64) -> bool {
+    let mark = record.import.take_if(|it| it.begun_ms() <= erased_ms);
+    let row = record.row.as_deref_mut();
+    let release = row.and_then(|row| {
+        row.hold
+            .take_if(|it| !it.is_held && it.ordered_ms <= erased_ms)
+    });
+    mark.is_some() || release.is_some()
+}
+
 /// Erases a row that has meant the same as no row for the program's period. Returns whether the record has changed.
 ///
-/// Two things stay: a block of cards, because the cards would be valid again, and the date of a row that was cut, because an
-/// older file would bring the holder back.
+/// Three things stay: a block of cards and a hold, because the holder could buy again, and the date of a row that was cut, because
+/// an older file would bring the holder back.
 pub(super) fn erase_lapsed(
     step: &Step<'_, '_>,
     record: &mut CitizenRecord,
@@ -133,11 +180,13 @@ pub(super) fn erase_lapsed(
     // The rows under both peppers are counted to show that all were copied, so an empty one must stay meanwhile.
     let is_counted = step.facts.peppers.is_some_and(|it| it.previous.is_some());
     let is_old = row.dated_ms.map_or(is_sixth, |it| it <= erased_ms);
-    if erased_ms < 0 || !is_old || (is_counted && !is_sixth) {
+    // A file with an old date may have ended the row only yesterday.
+    let can_be_undone = record.import.as_ref().is_some_and(|it| it.has_replaced());
+    if erased_ms < 0 || !is_old || can_be_undone || (is_counted && !is_sixth) {
         return Ok(false);
     }
     let entitlement = row.entitlement;
-    let has_ended = match last_day(&entitlement) {
+    let has_ended = match entitlement.last_day() {
         Date::MIN => true,
         Date::MAX => false,
         last => last < known.calendar.day(erased_ms)?.date,
@@ -150,27 +199,16 @@ pub(super) fn erase_lapsed(
     let rest = RegisterRow {
         dated_ms: row.dated_ms.filter(|_| was_cut),
         card_serial: row.card_serial,
+        hold: row.hold,
         ..RegisterRow::default()
     };
     let rest = (is_counted || rest != RegisterRow::default()).then_some(rest);
     record.row = rest.map(Box::new);
     record.copied_serial.take_if(|_| !is_counted);
+    record.copied_hold.take_if(|_| !is_counted);
     record.was_cut.take_if(|_| !was_cut);
+    record.import.take_if(|_| rest != Some(row));
     Ok(rest != Some(row))
-}
-
-/// The last day on which a holder has a class other than [`ClassId::other`]; [`Date::MIN`] and [`Date::MAX`] for never and for ever.
-fn last_day(entitlement: &Entitlement) -> Date {
-    let other = ClassId::other();
-    match entitlement.until {
-        _ if entitlement.class_on(Date::MAX) != other
-            || entitlement.then.is_some_and(|it| it != other) =>
-        {
-            Date::MAX
-        }
-        Some(until) if entitlement.class != other => until,
-        _ => Date::MIN,
-    }
 }
 
 /// Whether the size of a household matters also without a class.
@@ -192,55 +230,33 @@ fn change(
         .ok_or_else(|| unknown_program(program))?;
     let key = keys::citizen(citizen, program);
     let mut record = rows::load_record(&*step.overlay, &key)?;
-    let before = record.row.as_deref().copied().unwrap_or_default();
-    let mut row = before;
-    let (change, is_cut) = match edit {
-        Edit::File(entitlement, dated_ms) => {
-            // The two files may arrive in either order.
-            let longest = last_day(&entitlement).max(last_day(&before.entitlement));
-            (
-                replace(&mut row, entitlement, dated_ms),
-                last_day(&row.entitlement) < longest,
-            )
-        }
-        Edit::Correction(entitlement) => {
-            // A correction is later than any file so far, whatever that was dated.
-            let after_ms = row.dated_ms.map_or(i64::MIN, |it| it.saturating_add(1));
-            (
-                replace(&mut row, entitlement, step.now_ms.max(after_ms)),
-                true,
-            )
-        }
-        Edit::Block(below_serial) if below_serial <= row.card_serial => {
-            (RowChange::Unchanged, false)
-        }
-        Edit::Block(below_serial) => {
-            row.card_serial = below_serial;
-            (RowChange::Replaced, false)
-        }
-    };
-    let was_cut = record.was_cut;
-    if step.facts.is_sixth() {
-        earlier::note_row(&mut record, &before, &row, step.now_ms);
-        if is_cut || change == RowChange::Added {
-            record.was_cut = Some(is_cut);
-        }
+    let (before, was_cut) = (edit::row_of(&record), record.was_cut);
+    check_time(&edit, &before, step.now_ms)?;
+    let change = edit.apply(&mut record, step.now_ms, step.facts.is_sixth());
+    let row = edit::row_of(&record);
+    if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms)
+        && let Some(mark) = &mut record.import
+    {
+        mark.supersede();
     }
     if row != before || record.was_cut != was_cut {
-        record.row = Some(Box::new(row));
         rows::store(step.overlay, key, &record);
     }
     Ok(RowOutcome { change, row })
 }
 
-fn replace(row: &mut RegisterRow, entitlement: Entitlement, dated_ms: i64) -> RowChange {
-    let change = match row.dated_ms {
-        None => RowChange::Added,
-        Some(_) if row.entitlement == entitlement => RowChange::Unchanged,
-        Some(stored_ms) if stored_ms > dated_ms => return RowChange::Outdated,
-        Some(_) => RowChange::Replaced,
+/// Refuses an order from the future, which would outdate all others until then. One that directly follows such a stored time, which
+/// a wrong clock has left, is accepted.
+fn check_time(edit: &Edit, row: &RegisterRow, now_ms: i64) -> Result<(), CommandError> {
+    let (at_ms, stored_ms) = match edit {
+        Edit::Correction(_, Some(decided_ms)) => (*decided_ms, row.dated_ms),
+        Edit::Hold(hold) => (hold.ordered_ms, row.hold.map(|it| it.ordered_ms)),
+        _ => return Ok(()),
     };
-    row.entitlement = entitlement;
-    row.dated_ms = row.dated_ms.max(Some(dated_ms));
-    change
+    let latest_ms = now_ms.saturating_add(limits::ORDER_AHEAD_MS_MAX);
+    if at_ms <= latest_ms.max(stored_ms.map_or(0, |it| it.saturating_add(1))) {
+        return Ok(());
+    }
+    let why = "the time is ahead of the ledger's: check the caller's clock";
+    Err(CommandError::new(CommandErrorKind::InTheFuture, why))
 }

@@ -5,6 +5,7 @@
 //! changes nothing.
 
 use quorate_proto::{
+    audit::POSITION,
     backup::{BackupId, Restore, RestoreStep, StoredRow},
     command::CommandBody,
     counts::ShardTotals,
@@ -79,6 +80,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
             match StateKind::of(&row.0) {
                 Some(StateKind::Applied | StateKind::LastSplit | StateKind::Facts) => {}
                 Some(StateKind::AuditEntry) => log.push(row),
+                Some(StateKind::ImportGuards) => {}
                 _ => return Err(not_empty(step).into()),
             }
         }
@@ -88,6 +90,10 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
     let actions = rows::decoded(entries.collect(), |_, value| codec::decode(value))?;
     for (key, _) in log {
         step.overlay.delete(key);
+    }
+    if step.facts.is_sixth() && step.facts.owns(POSITION) {
+        // The cluster continues the backup's, with its guards or without any.
+        step.overlay.delete(keys::import_guards());
     }
     step.facts.restored = Some(RestoredBackup {
         backup,
@@ -118,6 +124,8 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
             | StateKind::OlderSale
             | StateKind::UnsoldRequest
             | StateKind::SetAside
+            | StateKind::ImportGuards
+            | StateKind::Import
             | StateKind::Site
             | StateKind::Stock
             | StateKind::StockJournal

@@ -113,7 +113,8 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         return Ok(());
     };
     let erased_ms = step.erased_through_ms(&known);
-    let is_due = register::erase_lapsed(step, &mut account.record, &known)?
+    let is_due = register::erase_orders(&mut account.record, erased_ms)
+        | register::erase_lapsed(step, &mut account.record, &known)?
         | earlier::erase_rows(&mut account.record, erased_ms);
     let is_converted = is_of_fifth && account.is_sixth();
     if is_due || is_converted || account.has_deletable(&known)? || account.record.is_empty() {

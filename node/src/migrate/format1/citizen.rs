@@ -17,6 +17,8 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         copying_after: None,
         row: None,
         copied_serial: None,
+        copied_hold: None,
+        import: None,
         totals: Vec::new(),
         earlier: None,
         outside: None,

@@ -1,46 +1,50 @@
-//! `quorate admin register import`.
+//! `quorate admin register import`: plans, checks the plan, and writes.
+//!
+//! Invariant: every stop but the last comes before the first row is written. The last one comes before the first holder is ended.
 
-use std::path::{Path, PathBuf};
+mod report;
+mod stops;
+
+use std::path::PathBuf;
 
 use clap::Args;
 use jiff::civil::Date;
-use quorate_client::AdminError;
-use quorate_files::{Findings, Source, TableError};
+use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{ImportRegisterRequest, ImportRegisterResponse},
+    admin::{
+        EndLackingRequest, ImportState, ListImportsResponse, RegisterImport,
+        count_register_request::Only,
+    },
     ids::ProgramId,
     program::Program,
 };
-use quorate_setup::register_file::{Reading, RegisterFile, day_of};
+use quorate_setup::{
+    register_file::{RegisterFile, day_of, unreadable},
+    register_import::{self, Importer, Pass},
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
-    ui::{
-        output::{Painter, Style, counted, counted_as, facts, table, thousands},
-        progress, time,
-    },
+    sheet_args::SheetArgs,
+    table_args::TableArgs,
+    ui::{output::counted, time},
 };
-use serde::Serialize;
 
-/// Bad rows that are listed as text, and in JSON.
-const BAD_ROWS_LISTED: usize = 20;
-const BAD_ROWS_KEPT: usize = 10_000;
-
-/// Where no bar is shown, a line is printed after this many rows: about one a minute.
-const PROGRESS_ROWS: u64 = 1_000_000;
+use self::{report::Report, stops::Stops};
+use super::count::{self, Counts};
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx or .ods with the columns id and class, and optionally members, until and then
+    /// CSV or a workbook with the columns id and class, and optionally members, first_day, until and then
     file: PathBuf,
 
     /// The program [default: the context's]
     #[arg(long, value_name = "ID")]
     program: Option<ProgramId>,
 
-    /// The day whose state the file has. Rows of later files, and corrections from that day on, stay [default: the day on which the
-    /// file was last changed]
+    /// The day whose state the file has. Rows of later files, and corrections from that day on, stay [default: that of an earlier
+    /// import of the same file, or else the day on which the file was last changed]
     #[arg(long, value_name = "DATE", value_parser = time::parse_date)]
     dated: Option<Date>,
 
@@ -48,138 +52,92 @@ pub(crate) struct ImportArgs {
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
-    /// Continue an import that has stopped: earlier lines are only checked
+    /// Import only the rest of a file: earlier lines are only checked. With --all-sheets, line 5 of the second sheet is 20000005
     #[arg(long, value_name = "N", default_value_t = 1)]
     from_line: u64,
 
-    /// Check every row, and change nothing
+    /// Check every row and show the effect, but change nothing
     #[arg(long)]
     dry_run: bool,
+
+    /// The file has every holder: end the rations of those that it lacks
+    #[arg(long, conflicts_with = "from_line")]
+    complete: bool,
+
+    /// Go on even if a large share of the holders is ended, reduced or given another class
+    #[arg(long)]
+    allow_mass_change: bool,
+
+    /// As the second operator: approve and make the import with this number, from your own copy of its file
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
+    approve: Option<u32>,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
-/// What an import has done.
-#[derive(Debug, Default, Serialize)]
-struct Report {
-    program: String,
-    dated: String,
-    dry_run: bool,
-    valid: u64,
-    added: u64,
-    replaced: u64,
-    unchanged: u64,
-    outdated: u64,
-    /// The first ones.
-    left_out: Vec<LeftOut>,
-    left_out_count: u64,
-    notes: Vec<String>,
-    /// The first line whose row may not be in place.
-    #[serde(skip)]
-    next_line: u64,
+/// Where the date of a file comes from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum DatedBy {
+    Operator,
+    /// The import with this number has had the same bytes.
+    Original(u32),
+    FileSystem,
 }
 
-#[derive(Debug, Serialize)]
-struct LeftOut {
-    line: u64,
-    /// Empty: the line as a whole.
-    column: String,
-    message: String,
+/// One run of the command.
+struct Run<'c> {
+    args: &'c ImportArgs,
+    importer: Importer<'c>,
+    report: Report,
+    /// The rows that are written so far.
+    done: Pass,
 }
 
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
     let path = &args.file;
-    let source = Source::file(path).map_err(|error| unreadable(path, &error))?;
+    let source = args.sheets.choose(args.table.open(path)?).buffered();
+    let source = source.map_err(|error| unreadable(path, &error))?;
     let program = super::with_register(context.program(args.program)?, context).await?;
-    let env = context.file.on_cluster_clock(&context.env);
-    let dated = args
-        .dated
-        .unwrap_or_else(|| day_of(path, &program, env.unix_ms()));
-    let mut report = Report {
-        program: program.id().to_string(),
-        dated: dated.to_string(),
-        dry_run: args.dry_run,
-        next_line: args.from_line,
-        ..Report::default()
-    };
+    let history = register_import::history(&program, context).await?;
+    let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+    let dated = args.dated.unwrap_or_else(|| day_of(path, &program, now_ms));
     let file = RegisterFile {
-        source: source.sheet(args.sheet.as_deref()),
-        scheme: scheme(args.id_scheme, &program, context)?,
+        path: path.clone(),
+        source,
+        scheme: scheme(args.id_scheme.clone(), &program, context)?,
         program,
         from_line: args.from_line,
     };
-    let (reading, interrupted) = (file.read(&env)?, process::shutdown_signal()?);
+    let mut run = Run {
+        report: Report::new(&file, args.dry_run, args.complete)?,
+        importer: Importer {
+            context,
+            file,
+            dated: dated.to_string(),
+        },
+        args: &args,
+        done: Pass::default(),
+    };
+    let interrupted = process::shutdown_signal()?;
     let imported = tokio::select! {
         biased;
-        imported = import(reading, path, &mut report, context) => imported,
+        imported = run.import(history) => imported,
         () = interrupted => Err(Failure::new(Exit::Unknown, "it was interrupted")),
     };
-    report.add_findings(imported.map_err(|cause| report.stopped_by(cause))?);
-    if report.valid == 0 && report.left_out_count == 0 {
-        let from = (args.from_line > 1).then(|| format!(" from line {} on", args.from_line));
-        let what = format!("{} has no rows{}", path.display(), from.unwrap_or_default());
-        return Err(Failure::usage(what));
-    }
+    imported.map_err(|cause| run.stopped_by(cause))?;
+    let report = &run.report;
     context
         .output
-        .print(&report, |painter| report.render(painter))?;
-    Ok(match report.left_out_count {
-        0 => Exit::Ok,
-        _ => Exit::Usage,
+        .print(report, |painter| report.render(painter))?;
+    Ok(if report.left_out_count == 0 {
+        Exit::Ok
+    } else {
+        Exit::Usage
     })
-}
-
-async fn import(
-    reading: Reading,
-    path: &Path,
-    report: &mut Report,
-    context: &CliContext,
-) -> Result<Findings, Failure> {
-    let Reading {
-        mut batches,
-        last_lines,
-        findings,
-    } = reading;
-    // A file without a valid row does not reach the cluster or its audit log.
-    if let Some(rows) = batches.recv().await {
-        let start = ImportRegisterRequest {
-            program: report.program.clone(),
-            dated: report.dated.clone(),
-            dry_run: report.dry_run,
-            rows,
-        };
-        let (operator, output) = (context.operator()?, context.output);
-        let bar = progress::ticker("rows", output);
-        let shown = bar.clone();
-        let answered = move |answer| {
-            let before = report.valid;
-            report.add(answer, last_lines.try_recv().ok());
-            shown.set_position(report.valid);
-            if shown.is_hidden() && before / PROGRESS_ROWS < report.valid / PROGRESS_ROWS {
-                let (rows, line) = (thousands(report.valid), report.next_line);
-                output.print_progress(&format!("{rows} rows; next is line {line}"));
-            }
-        };
-        let imported = operator.import_register(start, batches, context.time_limit, answered);
-        let imported = imported.await;
-        bar.finish_and_clear();
-        imported.map_err(|error| match error.source {
-            // Earlier rows may be in place, which the code for an outage would deny.
-            AdminError::Unavailable(outage) if error.rows_done > 0 => {
-                Failure::from(AdminError::OutcomeUnknown(outage))
-            }
-            cause => cause.into(),
-        })?;
-    }
-    let read = findings.await;
-    let read = read.map_err(|_| Failure::unexpected("the reading thread has ended"))?;
-    read.map_err(|error| unreadable(path, &error))
-}
-
-fn unreadable(path: &Path, error: &TableError) -> Failure {
-    Failure::usage(format!("cannot read {}: {error}", path.display()))
 }
 
 /// The scheme of the IDs in a file.
@@ -205,127 +163,180 @@ pub(in crate::commands::admin) fn scheme(
     Ok(scheme.to_owned())
 }
 
-impl Report {
-    fn add(&mut self, answer: ImportRegisterResponse, last_line: Option<u64>) {
-        self.next_line = last_line.map_or(self.next_line, |line| line + 1);
-        self.valid += u64::from(answer.valid);
-        self.added += u64::from(answer.added);
-        self.replaced += u64::from(answer.replaced);
-        self.unchanged += u64::from(answer.unchanged);
-        self.outdated += u64::from(answer.outdated);
-        self.left_out_count += answer.refused.len() as u64;
-        self.left_out
-            .extend(answer.refused.into_iter().map(|row| LeftOut {
-                line: row.line,
-                column: row.field,
-                message: row.message,
-            }));
-        self.left_out.truncate(BAD_ROWS_KEPT);
+impl Run<'_> {
+    async fn import(&mut self, history: Option<ListImportsResponse>) -> Result<(), Failure> {
+        let Some(ListImportsResponse { imports, guards }) = history else {
+            return self.import_unnumbered().await;
+        };
+        let dated_by = self.recall(&imports)?;
+        let plan = self.importer.plan().await?;
+        self.note(&plan)?;
+        if plan.rows() == 0 {
+            return Ok(());
+        }
+        let stops = Stops {
+            guards: guards.unwrap_or_default(),
+            is_complete: self.report.complete,
+            allows_mass_change: self.args.allow_mass_change,
+            dated_by,
+        };
+        let mut register = Counts::default();
+        if stops.needs_count(&plan) {
+            register = self
+                .count(Only::EndableBy(self.importer.dated.clone()))
+                .await?;
+        }
+        if stops.is_complete {
+            self.report.set_lacking(register.without(&plan));
+        }
+        self.report.note_date(dated_by);
+        let checked = stops.check(&plan, self.report.lacking, register.holders());
+        if self.args.dry_run {
+            self.report.would_stop = checked.err().map(|stop| stop.to_string());
+            return Ok(());
+        }
+        let output = self.importer.context.output;
+        output.print_progress(&self.report.render_plan(checked.is_err()));
+        checked?;
+        let (sha256, approves) = (&self.report.sha256, self.args.approve.unwrap_or(0));
+        let begun = self
+            .importer
+            .begin(&plan, sha256, stops.is_complete, approves);
+        let import = begun.await?;
+        self.report.number = Some(import.number);
+        if import.state() == ImportState::AwaitsApproval {
+            self.report.awaits_approval = true;
+            return Ok(());
+        }
+        self.importer
+            .write(import.number, &plan, &mut self.done)
+            .await?;
+        self.report.set_rows(&self.done);
+        if stops.is_complete {
+            self.end_lacking(&import, &stops, register.holders())
+                .await?;
+        }
+        Ok(())
     }
 
-    fn add_findings(&mut self, findings: Findings) {
-        self.notes = findings.notes();
-        self.left_out_count += findings.bad_count as u64;
-        self.left_out
-            .extend(findings.bad_lines.into_iter().map(|row| LeftOut {
-                line: row.line,
-                column: row.column.to_owned(),
-                message: row.message,
-            }));
-        self.left_out.sort_by_key(|row| row.line);
-        self.left_out.truncate(BAD_ROWS_KEPT);
+    async fn import_unnumbered(&mut self) -> Result<(), Failure> {
+        if self.args.complete || self.args.approve.is_some() {
+            let what = "--complete and --approve need cluster version 6";
+            return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
+        }
+        let importer = &self.importer;
+        importer
+            .write_unnumbered(self.args.dry_run, &mut self.done)
+            .await?;
+        let done = std::mem::take(&mut self.done);
+        self.note(&done)
     }
 
-    /// Says how to continue, if any row is in place.
+    /// Takes the date from an earlier import of the same bytes, and from a proposal also whether the file is complete.
+    fn recall(&mut self, newest_first: &[RegisterImport]) -> Result<DatedBy, Failure> {
+        let (args, sha256) = (self.args, &self.report.sha256);
+        if let Some(number) = args.approve {
+            let proposal = newest_first
+                .iter()
+                .find(|it| it.number == number)
+                .ok_or_else(|| {
+                    Failure::usage(format!("there is no import {number}"))
+                        .next("list them with `quorate admin register imports`")
+                })?;
+            self.report.complete |= proposal.is_complete;
+            if args.dated.is_none() {
+                self.importer.dated.clone_from(&proposal.dated);
+            }
+        }
+        if args.dated.is_some() || args.approve.is_some() {
+            return Ok(DatedBy::Operator);
+        }
+        let Some(original) = newest_first.iter().find(|it| it.file_sha256 == *sha256) else {
+            return Ok(DatedBy::FileSystem);
+        };
+        self.importer.dated.clone_from(&original.dated);
+        Ok(DatedBy::Original(original.number))
+    }
+
+    /// Reports the first pass over the file.
+    fn note(&mut self, pass: &Pass) -> Result<(), Failure> {
+        if pass.rows() == 0 && pass.left_out() == 0 {
+            let (path, line) = (self.args.file.display(), self.args.from_line);
+            let from = (line > 1).then(|| format!(" from line {line} on"));
+            return Err(Failure::usage(format!(
+                "{path} has no rows{}",
+                from.unwrap_or_default()
+            )));
+        }
+        self.report.dated.clone_from(&self.importer.dated);
+        self.report.set_rows(pass);
+        self.args.table.save(&pass.findings.dialect)
+    }
+
+    /// The plan cannot tell two holders from two rows of one, so those that the file lacks are counted again, now exactly.
+    async fn end_lacking(
+        &mut self,
+        import: &RegisterImport,
+        stops: &Stops,
+        holders: u64,
+    ) -> Result<(), Failure> {
+        let lacking = self.count(Only::LackingIn(import.number)).await?;
+        self.report.set_lacking(lacking);
+        stops.check_ending(&self.done, self.report.lacking, holders)?;
+        if import.state() == ImportState::Done && self.report.lacking == 0 {
+            return Ok(());
+        }
+        let request = EndLackingRequest {
+            program: self.report.program.clone(),
+            number: import.number,
+        };
+        let context = self.importer.context;
+        let step = async || {
+            let ended = context.change(request.clone(), AdminClient::end_lacking);
+            Ok(ended.await?.import.unwrap_or_default())
+        };
+        super::history::until_scanned(step, context).await.map(drop)
+    }
+
+    async fn count(&self, only: Only) -> Result<Counts, Failure> {
+        count::count(&self.report.program, Some(only), self.importer.context).await
+    }
+
+    /// Says how to continue, if any row may be in place.
     fn stopped_by(&self, cause: Failure) -> Failure {
-        if self.valid == 0 || self.dry_run {
-            return cause;
-        }
-        let what = format!(
-            "the import stopped after {}: {}",
-            counted(self.valid, "row"),
-            cause.what
-        );
-        let (dated, line) = (&self.dated, self.next_line);
-        Failure { what, ..cause }.next(format!(
-            "run it again, or continue with --dated {dated} --from-line {line}"
-        ))
-    }
-
-    fn render(&self, painter: Painter) -> String {
-        let program = &self.program;
-        let mut about = vec![("dated", self.dated.clone())];
-        let headline = if self.dry_run {
-            let rows = counted_as(self.valid, "row is", "rows are");
-            format!("dry run: {rows} valid for {program}; nothing was changed")
-        } else {
-            about.extend([
-                ("added", thousands(self.added)),
-                ("replaced", thousands(self.replaced)),
-                ("unchanged", thousands(self.unchanged)),
-                ("outdated", thousands(self.outdated)),
-            ]);
-            let rows = counted_as(self.valid, "row was", "rows were");
-            format!("{rows} imported into the register of {program}")
+        let (rows, dated) = (counted(self.done.rows(), "row"), &self.importer.dated);
+        let (what, next) = match (self.report.number, self.done.last_line) {
+            (Some(number), _) => (
+                format!("import {number} stopped after {rows}"),
+                format!(
+                    "{}; `quorate admin register undo {number}` takes it back",
+                    cause
+                        .next
+                        .as_deref()
+                        .filter(|_| cause.exit == Exit::Usage)
+                        .unwrap_or("run it again, and it keeps its number")
+                ),
+            ),
+            (None, Some(line)) if !self.args.dry_run => (
+                format!("the import stopped after {rows}"),
+                format!(
+                    "run it again, or continue with --dated {dated} --from-line {}",
+                    line + 1
+                ),
+            ),
+            _ => return cause,
         };
-        about.push(("left out", thousands(self.left_out_count)));
-        let mut text = format!(
-            "{}\n{}",
-            painter.paint(Style::Good, &headline),
-            facts(about)
-        );
-        if !self.left_out.is_empty() {
-            let rows = self.left_out.iter().take(BAD_ROWS_LISTED);
-            let rows = rows.map(|row| {
-                [
-                    row.line.to_string(),
-                    row.column.clone(),
-                    row.message.clone(),
-                ]
-            });
-            let title = painter.paint(Style::Warning, "these rows were left out:");
-            text += &format!(
-                "\n\n{title}\n{}",
-                table(["line", "column", "why"], &[0], rows)
-            );
+        // The code for an outage would say that nothing was done.
+        let is_partly_done = cause.exit == Exit::Unavailable && self.done.rows() > 0;
+        Failure {
+            what: format!("{what}: {}", cause.what),
+            exit: if is_partly_done {
+                Exit::Unknown
+            } else {
+                cause.exit
+            },
+            ..cause
         }
-        let (more, kept) = (
-            self.left_out_count.saturating_sub(BAD_ROWS_LISTED as u64),
-            self.left_out.len(),
-        );
-        if more > 0 {
-            text += &format!("\nand {more} more: `-o json` lists {kept}");
-        }
-        let outdated = "outdated rows keep the values of a later file or correction".to_owned();
-        for note in self
-            .notes
-            .iter()
-            .chain((self.outdated > 0).then_some(&outdated))
-        {
-            text.push('\n');
-            text += &painter.paint(Style::Warning, &format!("note: {note}"));
-        }
-        text
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_import_that_stops_names_the_line_after_the_last_answer() {
-        let mut report = Report {
-            dated: "2026-05-14".to_owned(),
-            ..Report::default()
-        };
-        let stopped = |report: &Report| report.stopped_by(Failure::usage("lost")).to_string();
-        assert_eq!(stopped(&report), "lost");
-        let answer = ImportRegisterResponse {
-            valid: 10_000,
-            ..ImportRegisterResponse::default()
-        };
-        report.add(answer, Some(10_007));
-        assert!(stopped(&report).ends_with("--dated 2026-05-14 --from-line 10008"));
+        .next(next)
     }
 }

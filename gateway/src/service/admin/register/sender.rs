@@ -11,8 +11,11 @@ use quorate_proto::{
     ids::{CitizenKey, ProgramId},
     limits::REGISTER_ROWS_PER_COMMAND_MAX,
     outcome::CommandErrorKind,
+    query::Query,
     register::{
         Entitlement, ImportOutcome, ImportRegisterRows, RowChange, RowOutcome, SetRegisterRow,
+        import::{self, ImportRows, RowEffects, Stamp},
+        statement::RowEffect,
     },
     shard_map::ShardMap,
 };
@@ -27,19 +30,16 @@ use crate::{
 
 /// A valid row.
 pub(super) struct Row {
-    /// In the file.
-    pub(super) line: u64,
-    /// Under the pepper that was current when the row was read.
-    pub(super) citizen: CitizenKey,
+    /// With the key under the pepper that was current when the row was read.
+    pub(super) row: import::Row,
     pub(super) record: RecordKeys,
-    pub(super) entitlement: Entitlement,
 }
 
 /// What has become of a row.
-pub(super) enum Written {
-    Change(RowChange),
-    /// The holder's record is set aside, so the row on this line was not written.
-    SetAside(u64),
+pub(super) struct Written {
+    pub(super) line: u64,
+    /// `None`: the holder's record is set aside, so the row was not written.
+    pub(super) effect: Option<RowEffect>,
 }
 
 /// What the commands of one import have in common.
@@ -47,7 +47,16 @@ pub(super) enum Written {
 pub(super) struct Sender<'a> {
     pub(super) shared: &'a Shared,
     pub(super) program: ProgramId,
-    pub(super) dated_ms: i64,
+    pub(super) job: Job,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Job {
+    /// Asks what the rows would do.
+    Plan(Stamp),
+    Write(Stamp),
+    /// Writes rows of this date, Unix milliseconds, as every cluster version can. Their effects only say whether they changed.
+    Unnumbered(i64),
 }
 
 /// Returns when this gateway has not rejected a terminal for a while.
@@ -57,12 +66,22 @@ pub(super) async fn wait_for_terminals(shared: &Shared) {
     }
 }
 
+/// Leaves a shard time for sales if the command that was sent at this time, by the monotonic clock, shows that it is busy.
+pub(super) async fn rest_if_slow(shared: &Shared, started: Duration) {
+    let took = shared.env().monotonic() - started;
+    if took > limits::REGISTER_COMMAND_TIME_TARGET {
+        shared.env().sleep(took.min(limits::REGISTER_PAUSE)).await;
+    }
+}
+
 impl Sender<'_> {
     /// Writes all rows. Returns a result for each, in no particular order.
     pub(super) async fn send(self, map: &ShardMap, rows: Vec<Row>) -> Result<Vec<Written>, Status> {
         let mut by_shard: BTreeMap<_, Vec<Row>> = BTreeMap::new();
         for row in rows {
-            let shard = map.shard_at(row.citizen.position()).map(|info| info.shard);
+            let shard = map
+                .shard_at(row.row.citizen.position())
+                .map(|info| info.shard);
             by_shard.entry(shard).or_default().push(row);
         }
         let shards = by_shard.into_values().map(|rows| self.send_to_shard(rows));
@@ -81,7 +100,10 @@ impl Sender<'_> {
             let mut left = Vec::new();
             for row in rows {
                 match together.next().flatten() {
-                    Some(change) => changes.push(Written::Change(change)),
+                    Some(effect) => changes.push(Written {
+                        line: row.row.line,
+                        effect: Some(effect),
+                    }),
                     None => left.push(row),
                 }
             }
@@ -100,15 +122,40 @@ impl Sender<'_> {
         self,
         rows: &[Row],
         deadline: Duration,
-    ) -> Result<Vec<Option<RowChange>>, CallError> {
-        let command = GatewayCommand::ImportRegisterRows(ImportRegisterRows {
-            program: self.program,
-            dated_ms: self.dated_ms,
-            rows: rows.iter().map(|it| (it.citizen, it.entitlement)).collect(),
-        });
-        let shards = &self.shared.shards;
-        let written = shards.write::<ImportOutcome>(rows[0].citizen, &command, deadline);
-        Ok(written.await?.answer.changes)
+    ) -> Result<Vec<Option<RowEffect>>, CallError> {
+        // A shard would refuse the whole command for a row that is alone.
+        let [first, _, ..] = rows else {
+            return Ok(Vec::new());
+        };
+        let (shards, program, target) = (&self.shared.shards, self.program, first.row.citizen);
+        let rows = rows.iter().map(|it| it.row);
+        let with = |stamp| ImportRows {
+            program,
+            stamp,
+            rows: rows.clone().collect(),
+        };
+        Ok(match self.job {
+            Job::Plan(stamp) => {
+                let query = Query::PlanRows(with(stamp));
+                let planned = shards.read::<RowEffects>(target, &query, deadline);
+                planned.await?.answer.rows
+            }
+            Job::Write(stamp) => {
+                let command = GatewayCommand::ImportRows(with(stamp));
+                let written = shards.write::<RowEffects>(target, &command, deadline);
+                written.await?.answer.rows
+            }
+            Job::Unnumbered(dated_ms) => {
+                let command = GatewayCommand::ImportRegisterRows(ImportRegisterRows {
+                    program,
+                    dated_ms,
+                    rows: rows.map(|it| (it.citizen, it.statement.values)).collect(),
+                });
+                let written = shards.write::<ImportOutcome>(target, &command, deadline);
+                let changes = written.await?.answer.changes.into_iter();
+                changes.map(|change| change.map(bare_effect)).collect()
+            }
+        })
     }
 
     async fn write_singly(
@@ -121,22 +168,45 @@ impl Sender<'_> {
     }
 
     async fn write(self, row: &Row, deadline: Duration) -> Result<Written, CallError> {
-        let command = |citizen| {
-            GatewayCommand::SetRegisterRow(SetRegisterRow {
-                citizen,
-                program: self.program,
-                entitlement: row.entitlement,
-                dated_ms: Some(self.dated_ms),
-            })
+        let effect = match self.write_alone(row, deadline).await {
+            Err(CallError::Rejected(error)) if error.kind == CommandErrorKind::SetAside => None,
+            written => Some(written?),
         };
-        let shards = &self.shared.shards;
-        let written = shards.write_about::<RowOutcome>(&row.record, command, deadline);
-        match written.await {
-            Err(CallError::Rejected(error)) if error.kind == CommandErrorKind::SetAside => {
-                Ok(Written::SetAside(row.line))
+        let line = row.row.line;
+        Ok(Written { line, effect })
+    }
+
+    async fn write_alone(self, row: &Row, deadline: Duration) -> Result<RowEffect, CallError> {
+        let (shards, program, record) = (&self.shared.shards, self.program, &row.record);
+        let alone = |stamp, citizen: CitizenKey| ImportRows {
+            program,
+            stamp,
+            rows: vec![import::Row { citizen, ..row.row }],
+        };
+        let mut effects: RowEffects = match self.job {
+            Job::Plan(stamp) => {
+                let query = |citizen| Query::PlanRows(alone(stamp, citizen));
+                shards.read_about(record, query, deadline).await?.answer
             }
-            written => Ok(Written::Change(written?.answer.change)),
-        }
+            Job::Write(stamp) => {
+                let command = |citizen| GatewayCommand::ImportRows(alone(stamp, citizen));
+                shards.write_about(record, command, deadline).await?.answer
+            }
+            Job::Unnumbered(dated_ms) => {
+                let command = |citizen| {
+                    GatewayCommand::SetRegisterRow(SetRegisterRow {
+                        citizen,
+                        program,
+                        entitlement: row.row.statement.values,
+                        dated_ms: Some(dated_ms),
+                    })
+                };
+                let written = shards.write_about::<RowOutcome>(record, command, deadline);
+                return Ok(bare_effect(written.await?.answer.change));
+            }
+        };
+        let effect = effects.rows.pop().flatten();
+        effect.ok_or(CallError::Failed(Failure::Internal))
     }
 
     /// Writes when terminals leave room, rests if that was slow, and tries again while a shard is busy or has no leader.
@@ -152,10 +222,7 @@ impl Sender<'_> {
             attempts += 1;
             match write(started + limits::REGISTER_COMMAND_TIMEOUT).await {
                 Ok(written) => {
-                    let took = env.monotonic() - started;
-                    if took > limits::REGISTER_COMMAND_TIME_TARGET {
-                        env.sleep(took.min(limits::REGISTER_PAUSE)).await;
-                    }
+                    rest_if_slow(self.shared, started).await;
                     return Ok(written);
                 }
                 // Sales have filled the shard's queue, and come first for as long as they do.
@@ -170,9 +237,23 @@ impl Sender<'_> {
     }
 }
 
+fn bare_effect(change: RowChange) -> RowEffect {
+    RowEffect {
+        change,
+        before: Entitlement::default(),
+        stated: None,
+        was_endable: false,
+        is_repeated: false,
+    }
+}
+
 /// How many of the first rows can be written at the same time: no holder has two of them.
 fn distinct_holders(rows: &[&Row]) -> usize {
     let count = rows.len().min(limits::REGISTER_SINGLE_ROWS_AT_ONCE);
-    let is_repeated = |at: &usize| rows[..*at].iter().any(|it| it.citizen == rows[*at].citizen);
+    let is_repeated = |at: &usize| {
+        rows[..*at]
+            .iter()
+            .any(|it| it.row.citizen == rows[*at].row.citizen)
+    };
     (1..count).find(is_repeated).unwrap_or(count)
 }

@@ -197,6 +197,7 @@ fn entitlement(row: &Row) -> Entitlement {
         members: row.members,
         until: row.until,
         then: row.then.as_deref().map(parse),
+        from: None,
     }
 }
 

@@ -1,0 +1,156 @@
+//! When an import stops before it changes the register. The stops guard against mistakes; a second operator guards against more.
+
+use quorate_proto::{
+    admin::{EffectKind, ImportEffect, ImportGuards},
+    ids::ClassId,
+    limits::MASS_CHANGE_PERCENT_DEFAULT,
+};
+use quorate_setup::register_import::Pass;
+use quorate_shell::{
+    exit::Failure,
+    ui::output::{counted, counted_as, thousands},
+};
+
+use super::DatedBy;
+
+/// A change of so few holders is never a mass change, however small the register is.
+const FEW_HOLDERS: u64 = 2;
+
+/// What the cluster demands, and what the operator has said.
+pub(super) struct Stops {
+    pub(super) guards: ImportGuards,
+    pub(super) is_complete: bool,
+    pub(super) allows_mass_change: bool,
+    pub(super) dated_by: DatedBy,
+}
+
+impl Stops {
+    /// Whether the register must be counted, which reads all of it.
+    pub(super) fn needs_count(&self, plan: &Pass) -> bool {
+        self.is_complete || self.percent().is_some() && losers(plan) > FEW_HOLDERS
+    }
+
+    /// `lacking`: the holders that a complete file would end. `holders`: all who have a ration.
+    pub(super) fn check(&self, plan: &Pass, lacking: u64, holders: u64) -> Result<(), Failure> {
+        let changed = plan.count(&[EffectKind::Ended, EffectKind::Reduced, EffectKind::Changed]);
+        let is_undated = self.guards.date_required && self.dated_by == DatedBy::FileSystem;
+        if is_undated && changed + lacking > 0 {
+            let what = format!(
+                "the file would change {}, and its date is only that of the file system, which a copy renews",
+                counted(changed + lacking, "stored row")
+            );
+            return Err(Failure::usage(what).next("give the day whose state it has with --dated"));
+        }
+        self.check_ending(plan, lacking, holders)
+    }
+
+    /// The same, without what only concerns the start.
+    pub(super) fn check_ending(
+        &self,
+        rows: &Pass,
+        lacking: u64,
+        holders: u64,
+    ) -> Result<(), Failure> {
+        if self.is_complete && rows.left_out() > 0 {
+            let left_out = counted_as(rows.left_out(), "row is", "rows are");
+            let what = format!("{left_out} left out, and a complete file would end their holders");
+            return Err(
+                Failure::usage(what).next("correct them, or import the file without --complete")
+            );
+        }
+        let affected = losers(rows) + lacking;
+        match self.percent() {
+            Some(percent) if affected > FEW_HOLDERS && affected * 100 > holders * percent => {
+                let what = format!(
+                    "the file would end, reduce or reclassify {} of {}, which is more than {percent} %",
+                    thousands(affected),
+                    counted(holders, "holder")
+                );
+                Err(Failure::usage(what)
+                    .next("check the file; if it is right, add --allow-mass-change"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// `None`: no share is too large.
+    fn percent(&self) -> Option<u64> {
+        let percent = match self.guards.mass_change_percent {
+            0 if self.is_complete => MASS_CHANGE_PERCENT_DEFAULT.into(),
+            percent => percent.into(),
+        };
+        (percent > 0 && !self.allows_mass_change).then_some(percent)
+    }
+}
+
+/// The holders who may get less. Nothing here knows which of two classes gets more.
+fn losers(rows: &Pass) -> u64 {
+    let may_lose = |it: &&ImportEffect| match it.kind() {
+        EffectKind::Ended | EffectKind::Reduced => true,
+        EffectKind::Changed => it.class != it.becomes && it.class != ClassId::other().as_str(),
+        _ => false,
+    };
+    rows.effects
+        .iter()
+        .filter(may_lose)
+        .map(|it| it.holders)
+        .sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn plan(kind: EffectKind, class: &str, becomes: &str, holders: u64) -> Pass {
+        let mut plan = Pass::default();
+        plan.effects.push(ImportEffect {
+            kind: kind.into(),
+            class: class.to_owned(),
+            becomes: becomes.to_owned(),
+            holders,
+            ..ImportEffect::default()
+        });
+        plan
+    }
+
+    fn stops(mass_change_percent: u32, is_complete: bool) -> Stops {
+        Stops {
+            guards: ImportGuards {
+                mass_change_percent,
+                ..ImportGuards::default()
+            },
+            is_complete,
+            allows_mass_change: false,
+            dated_by: DatedBy::FileSystem,
+        }
+    }
+
+    #[test]
+    fn only_what_may_take_away_from_many_is_a_mass_change() {
+        use EffectKind::{Added, Changed, Ended, Reduced};
+        for (plan, is_mass) in [
+            (plan(Ended, "van", "other", 11), true),
+            (plan(Ended, "van", "other", 10), false),
+            (plan(Reduced, "van", "van", 11), true),
+            (plan(Changed, "van", "car", 11), true),
+            (plan(Changed, "van", "van", 100), false),
+            (plan(Changed, "other", "van", 100), false),
+            (plan(Added, "other", "van", 1000), false),
+        ] {
+            assert_eq!(
+                stops(10, false).check(&plan, 0, 100).is_err(),
+                is_mass,
+                "{plan:?}"
+            );
+            assert!(stops(0, false).check(&plan, 0, 100).is_ok());
+        }
+    }
+
+    #[test]
+    fn a_complete_file_stops_also_where_the_cluster_has_no_guard() {
+        let plan = plan(EffectKind::Ended, "van", "other", 5);
+        assert!(stops(0, true).check(&plan, 5, 100).is_ok());
+        assert!(stops(0, true).check(&plan, 6, 100).is_err());
+        assert!(stops(20, true).check(&plan, 6, 100).is_ok());
+    }
+}

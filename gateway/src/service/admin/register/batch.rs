@@ -1,0 +1,121 @@
+//! Checks the rows of one request, and turns their IDs into keys.
+//!
+//! Invariant: a refusal names the line of a row, and none of its values.
+
+use std::sync::Arc;
+
+use quorate_link::ClearId;
+use quorate_proto::{
+    admin::RefusedRow,
+    ids::ProgramId,
+    limits::REGISTER_ROWS_PER_REQUEST_MAX,
+    pepper::Peppers,
+    program::{Program, contract::FieldError},
+    register::{import, statement::Statement},
+    shard_map::ShardMap,
+    status::{ErrorReason, reason_of},
+    v1::CitizenId,
+};
+use tonic::Status;
+
+use super::sender::{self, Row};
+use crate::{auth::take_id, errors, limits, service::Shared};
+
+/// A row as it has arrived. Its ID is overwritten however the call ends.
+pub(super) struct Sent<Values> {
+    pub(super) line: u64,
+    pub(super) id: Option<ClearId>,
+    pub(super) values: Values,
+}
+
+/// The rows of a request, valid or not.
+pub(super) struct Checked {
+    /// By which they were checked.
+    pub(super) map: Arc<ShardMap>,
+    pub(super) rows: Vec<Row>,
+    pub(super) refused: Vec<RefusedRow>,
+}
+
+impl<Values> Sent<Values> {
+    pub(super) fn new(line: u64, mut citizen: Option<CitizenId>, values: Values) -> Self {
+        let id = take_id(&mut citizen);
+        Self { line, id, values }
+    }
+}
+
+/// Waits until terminals leave room. `read` gets every row, in order. An error is not the fault of a row.
+pub(super) async fn check<Values>(
+    shared: &Shared,
+    program: ProgramId,
+    batch: Vec<Sent<Values>>,
+    mut read: impl FnMut(&Sent<Values>, &Program) -> Result<Statement, FieldError>,
+) -> Result<Checked, Status> {
+    if batch.len() > REGISTER_ROWS_PER_REQUEST_MAX {
+        let why = format!("a request has at most {REGISTER_ROWS_PER_REQUEST_MAX} rows");
+        return Err(errors::invalid("rows", why));
+    }
+    sender::wait_for_terminals(shared).await;
+    let deadline = shared.env().monotonic() + limits::REGISTER_COMMAND_TIMEOUT;
+    let map = shared.shard_map(deadline).await?;
+    let peppers = shared.peppers(deadline).await?;
+    let program = super::program(&map, program.as_str())?;
+    let (mut rows, mut refused) = (Vec::with_capacity(batch.len()), Vec::new());
+    for (index, sent) in batch.into_iter().enumerate() {
+        if index % limits::REGISTER_ROWS_READ_AT_ONCE == 0 {
+            tokio::task::yield_now().await;
+        }
+        let (line, statement) = (sent.line, read(&sent, program));
+        match row(shared, (program, peppers), sent.id, line, statement)? {
+            Ok(row) => rows.push(row),
+            Err(error) => refused.push(RefusedRow {
+                line,
+                field: error.field,
+                message: error.why,
+            }),
+        }
+    }
+    Ok(Checked { map, rows, refused })
+}
+
+/// The refusal of a row whose holder's record is set aside.
+pub(super) fn set_aside(line: u64) -> RefusedRow {
+    RefusedRow {
+        line,
+        field: "id".to_owned(),
+        message: errors::SET_ASIDE.to_owned(),
+    }
+}
+
+fn row(
+    shared: &Shared,
+    (program, peppers): (&Program, Peppers),
+    id: Option<ClearId>,
+    line: u64,
+    statement: Result<Statement, FieldError>,
+) -> Result<Result<Row, FieldError>, Status> {
+    let wrong_id = |why: &str| {
+        Ok(Err(FieldError {
+            field: "id".to_owned(),
+            why: why.to_owned(),
+        }))
+    };
+    let is_listed = |id: &ClearId| program.id_scheme_names().any(|name| name == id.scheme);
+    if id.as_ref().is_some_and(|id| !is_listed(id)) {
+        return wrong_id("the program does not accept IDs of this scheme");
+    }
+    let person = match shared.auth.person(id, program.id().as_str(), peppers) {
+        Ok(person) => person,
+        Err(status) if reason_of(&status) == Some(ErrorReason::InvalidCitizenId) => {
+            return wrong_id(status.message());
+        }
+        Err(status) => return Err(status),
+    };
+    Ok(statement.map(|statement| Row {
+        row: import::Row {
+            citizen: person.citizen,
+            line,
+            statement,
+        },
+        record: person.record,
+    }))
+}

@@ -1,0 +1,237 @@
+//! Begins and lists numbered imports, and sets their guards. The shard of the audit log decides every step.
+
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use quorate_proto::{
+    admin::{
+        BeginImportRequest, ImportGuards, ImportState, ListImportsRequest, ListImportsResponse,
+        RegisterImport, SetImportGuardsRequest,
+    },
+    audit::POSITION,
+    command::GatewayCommand,
+    ids::{ClusterVersion, ProgramId},
+    limits::{IMPORT_BATCHES_MAX, IMPORT_NAME_BYTES_MAX, PAGE_ROWS_MAX},
+    program::Program,
+    query::Query,
+    register::{
+        BatchDigest,
+        import::{
+            AdvanceImport, File, Guards, Import, Imports, ListImports, SetGuards, State, Step,
+        },
+    },
+    time::{parse_date, timestamp},
+};
+use tonic::Status;
+
+use super::super::{Admitted, Unrecorded};
+use crate::{directory::Target, errors, parse, service::Shared};
+
+const KEEPER: Target = Target::Position(POSITION);
+
+pub(in crate::service::admin) async fn begin(
+    shared: &Shared,
+    request: &BeginImportRequest,
+    call: Unrecorded,
+) -> Result<RegisterImport, Status> {
+    let map = shared.shard_map(call.admitted.deadline).await?;
+    let program = super::program_of_sixth(&map, &request.program)?;
+    let file = file(request, program, shared.env().unix_ms())?;
+    let complete = if file.is_complete { " complete" } else { "" };
+    let approving =
+        (request.approves > 0).then(|| format!(", approving import {}", request.approves));
+    let subject = format!(
+        "program {}, a{complete} file of {}{}; sha256 {}, file {}",
+        program.id(),
+        request.dated,
+        approving.unwrap_or_default(),
+        HEXLOWER.encode(&file.sha256),
+        file.name
+    );
+    let admitted = call.record(shared, &subject).await?;
+    let step = Step::Begin(file);
+    let import = advance(shared, program.id(), request.approves, step, &admitted).await?;
+    Ok(to_message(&import, program))
+}
+
+pub(in crate::service::admin) async fn list(
+    shared: &Shared,
+    request: &ListImportsRequest,
+    admitted: &Admitted,
+) -> Result<ListImportsResponse, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+    let named = Some(&request.program).filter(|it| !it.is_empty());
+    let program = named.map(|id| super::program(&map, id)).transpose()?;
+    let or_all = |number: u32, all: u32| if number == 0 { all } else { number.min(all) };
+    let query = ListImports {
+        program: program.map(Program::id),
+        through: or_all(request.through, u32::MAX),
+        rows_max: or_all(request.limit, PAGE_ROWS_MAX),
+    };
+    let Imports { guards, imports } = read(shared, query, admitted).await?;
+    let imports = imports
+        .iter()
+        .filter_map(|it| Some(to_message(it, program?)));
+    Ok(ListImportsResponse {
+        imports: imports.collect(),
+        guards: Some(guards_to_message(guards)),
+    })
+}
+
+/// For the audit log.
+pub(in crate::service::admin) fn describe_guards(request: &SetImportGuardsRequest) -> String {
+    let parts = [
+        request
+            .approval_required
+            .map(|it| format!("approval required: {it}")),
+        request
+            .mass_change_percent
+            .map(|it| format!("mass change: {it} percent")),
+        request
+            .date_required
+            .map(|it| format!("date required: {it}")),
+    ];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+}
+
+pub(in crate::service::admin) async fn set_guards(
+    shared: &Shared,
+    request: &SetImportGuardsRequest,
+    admitted: &Admitted,
+) -> Result<ImportGuards, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+    if request.mass_change_percent > Some(100) {
+        return Err(errors::invalid("mass_change_percent", "must be 0 to 100"));
+    }
+    let command = GatewayCommand::SetImportGuards(SetGuards {
+        operator: admitted.operator.clone(),
+        approval_required: request.approval_required,
+        mass_change_percent: request.mass_change_percent.map(|it| it as u8),
+        date_required: request.date_required,
+    });
+    let set = shared.write(KEEPER, command, None, admitted.deadline);
+    Ok(guards_to_message(set.await?.answer))
+}
+
+pub(super) async fn guards(shared: &Shared, admitted: &Admitted) -> Result<Guards, Status> {
+    let query = ListImports {
+        program: None,
+        through: 0,
+        rows_max: 1,
+    };
+    Ok(read(shared, query, admitted).await?.guards)
+}
+
+pub(super) async fn find(
+    shared: &Shared,
+    program: ProgramId,
+    number: u32,
+    admitted: &Admitted,
+) -> Result<Import, Status> {
+    let query = ListImports {
+        program: Some(program),
+        through: number,
+        rows_max: 1,
+    };
+    let found = read(shared, query, admitted).await?.imports.pop();
+    let missing = || {
+        errors::invalid(
+            "number",
+            format!("program {program} has no import {number}"),
+        )
+    };
+    found.filter(|it| it.number == number).ok_or_else(missing)
+}
+
+/// Returns the import after the step.
+pub(super) async fn advance(
+    shared: &Shared,
+    program: ProgramId,
+    number: u32,
+    step: Step,
+    admitted: &Admitted,
+) -> Result<Import, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    let command = GatewayCommand::AdvanceImport(AdvanceImport {
+        program,
+        operator: admitted.operator.clone(),
+        history: map.view().history(),
+        number,
+        step,
+    });
+    let advanced = shared.write::<Box<Import>>(KEEPER, command, None, admitted.deadline);
+    Ok(*advanced.await?.answer)
+}
+
+pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
+    let (state, cursor) = match import.state {
+        State::AwaitsApproval => (ImportState::AwaitsApproval, None),
+        State::Writing => (ImportState::Writing, None),
+        State::Written => (ImportState::Written, None),
+        State::Ending(cursor) => (ImportState::Ending, Some(cursor)),
+        State::Done => (ImportState::Done, None),
+        State::Undoing(cursor) => (ImportState::Undoing, Some(cursor)),
+        State::Undone => (ImportState::Undone, None),
+    };
+    let (file, counts) = (&import.file, &import.counts);
+    RegisterImport {
+        number: import.number,
+        state: state.into(),
+        file_name: file.name.clone(),
+        file_sha256: HEXLOWER.encode(&file.sha256),
+        dated: super::day(program, file.dated_ms).to_string(),
+        is_complete: file.is_complete,
+        operator: import.operator.clone(),
+        approver: import.approver.clone().unwrap_or_default(),
+        begun_at: Some(timestamp(import.begun_ms)),
+        added: counts.added,
+        changed: counts.changed,
+        ended: counts.ended,
+        unchanged: counts.unchanged,
+        outdated: counts.outdated,
+        refused: counts.refused,
+        lacking: import.lacking,
+        undone_by: import.undone_by.clone().unwrap_or_default(),
+        restored: import.restored,
+        superseded: import.superseded,
+        scanned_percent: cursor.map_or(0, |it| (it.position.get() / (u64::MAX / 100)) as u32),
+    }
+}
+
+async fn read(shared: &Shared, query: ListImports, admitted: &Admitted) -> Result<Imports, Status> {
+    let read = shared.read(KEEPER, Query::Imports(query), admitted.deadline);
+    Ok(read.await?.answer)
+}
+
+fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<File, Status> {
+    let digests = &request.batch_digests;
+    if !(1..=IMPORT_BATCHES_MAX).contains(&digests.len()) || digests.iter().any(|it| it.len() != 32)
+    {
+        let why = format!("an import has 1 to {IMPORT_BATCHES_MAX} digests of 32 bytes");
+        return Err(errors::invalid("batch_digests", why));
+    }
+    let sha256 = HEXLOWER_PERMISSIVE
+        .decode(request.file_sha256.as_bytes())
+        .ok();
+    let sha256 = sha256.and_then(|bytes| bytes.try_into().ok());
+    let wrong_hash = || errors::invalid("file_sha256", "must be 64 hexadecimal digits");
+    // A time in a file's name can look like an ID, which is no reason to refuse it.
+    let name = parse::without_ids(&request.file_name);
+    Ok(File {
+        name: parse::line("file_name", &name, IMPORT_NAME_BYTES_MAX)?,
+        sha256: sha256.ok_or_else(wrong_hash)?,
+        dated_ms: super::start_ms(parse_date(&request.dated), program, now_ms)?,
+        is_complete: request.is_complete,
+        batches: digests.len() as u32,
+        content: BatchDigest::of_all(digests),
+    })
+}
+
+fn guards_to_message(guards: Guards) -> ImportGuards {
+    ImportGuards {
+        approval_required: guards.approval_required,
+        lifting_proposed_by: guards.lifting_proposed_by.unwrap_or_default(),
+        mass_change_percent: guards.mass_change_percent.into(),
+        date_required: guards.date_required,
+    }
+}

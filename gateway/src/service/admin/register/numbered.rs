@@ -1,0 +1,266 @@
+//! Says what the rows of a file would do, or writes them for an import that has begun.
+//!
+//! Invariants: only a batch whose digest the import has named is written; a batch is counted once, after its rows are in place.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream::try_unfold};
+use jiff::civil::Date;
+use quorate_proto::{
+    admin::{
+        EffectExample, EffectKind, ImportEffect, ImportRowsRequest, ImportRowsResponse, RowValues,
+    },
+    ids::{ClassId, ProgramId},
+    program::contract::FieldError,
+    register::{
+        BatchDigest, RowChange,
+        import::{Import, RowCounts, Stamp, Step},
+        statement::{RowEffect, Statement},
+    },
+    time::parse_date,
+};
+use tonic::{Status, Streaming};
+
+use super::{
+    super::{Admitted, Unrecorded},
+    Responses,
+    batch::{self, Checked, Sent},
+    imports,
+    sender::{Job, Sender, Written},
+};
+use crate::{admission, errors, limits, service::Shared};
+
+/// The rows of a request, and which batch they are.
+type Batch = (u32, Vec<Sent<Option<RowValues>>>);
+
+/// A stream whose first request was valid.
+struct Stream {
+    shared: Arc<Shared>,
+    program: ProgramId,
+    purpose: Purpose,
+    admitted: Admitted,
+}
+
+enum Purpose {
+    Plan(Stamp),
+    /// The import as of its last step, and the digests of its batches.
+    Write(Box<Import>, Vec<Bytes>),
+}
+
+/// Returns a response for each request. A plan enters the audit log here, and an import did when it began.
+pub(in crate::service::admin) async fn import(
+    shared: Arc<Shared>,
+    mut requests: Streaming<ImportRowsRequest>,
+    call: Unrecorded,
+) -> Result<Responses<ImportRowsResponse>, Status> {
+    let first = requests.message().await.map_err(admission::with_reason)?;
+    let mut first = first.unwrap_or_default();
+    let batch = take_rows(&mut first);
+    let map = shared.shard_map(call.admitted.deadline).await?;
+    let program = super::program_of_sixth(&map, &first.program)?;
+    let env = shared.env().clone();
+    let (purpose, admitted) = if first.number == 0 {
+        let dated_ms = super::start_ms(parse_date(&first.dated), program, env.unix_ms())?;
+        let subject = format!("program {}, a file of {}", program.id(), first.dated);
+        let admitted = call.record(&shared, &subject).await?;
+        (Purpose::Plan(Stamp::planned(dated_ms)), admitted)
+    } else {
+        let import = imports::find(&shared, program.id(), first.number, &call.admitted).await?;
+        if BatchDigest::of_all(&first.batch_digests) != import.file.content {
+            let why = format!("these are not the digests of import {}", first.number);
+            return Err(errors::invalid("batch_digests", why));
+        }
+        let purpose = Purpose::Write(Box::new(import), first.batch_digests);
+        (purpose, call.admitted)
+    };
+    let stream = Stream {
+        program: program.id(),
+        shared,
+        purpose,
+        admitted,
+    };
+    let start = (stream, requests, Some(batch));
+    let responses = try_unfold(start, |(mut stream, mut requests, first)| async move {
+        let batch = match first {
+            Some(batch) => batch,
+            None => match requests.message().await.map_err(admission::with_reason)? {
+                Some(mut request) => take_rows(&mut request),
+                None => return Ok(None),
+            },
+        };
+        let response = stream.answer(batch).await?;
+        Ok(Some((response, (stream, requests, None))))
+    });
+    let heartbeat = || ImportRowsResponse {
+        is_heartbeat: true,
+        ..ImportRowsResponse::default()
+    };
+    Ok(super::with_heartbeats(responses.boxed(), heartbeat, env))
+}
+
+fn take_rows(request: &mut ImportRowsRequest) -> Batch {
+    let rows = std::mem::take(&mut request.rows).into_iter();
+    let rows = rows.map(|it| Sent::new(it.line, it.citizen, it.values));
+    (request.batch, rows.collect())
+}
+
+impl Stream {
+    async fn answer(&mut self, (index, sent): Batch) -> Result<ImportRowsResponse, Status> {
+        if sent.is_empty() {
+            return Ok(ImportRowsResponse::default());
+        }
+        let (shared, program) = (&*self.shared, self.program);
+        let (mut digest, is_write) = (
+            BatchDigest::default(),
+            matches!(self.purpose, Purpose::Write(..)),
+        );
+        let checked = batch::check(shared, program, sent, |sent, program| {
+            if is_write {
+                let id = sent.id.as_ref().map(|id| (&*id.scheme, id.number.as_str()));
+                digest.add(sent.line, id.unwrap_or_default(), sent.values.as_ref());
+            }
+            if sent.line == 0 {
+                let (field, why) = (String::new(), "lines count from 1".to_owned());
+                return Err(FieldError { field, why });
+            }
+            Statement::read(
+                sent.values.as_ref().unwrap_or(&RowValues::default()),
+                program,
+            )
+        });
+        let Checked {
+            map,
+            rows,
+            mut refused,
+        } = checked.await?;
+        let now_ms = shared.env().unix_ms();
+        let (job, is_counted) = match &self.purpose {
+            Purpose::Plan(stamp) => (Job::Plan(*stamp), false),
+            Purpose::Write(import, digests) => {
+                let open = import.check_open(map.view().history(), now_ms);
+                open.map_err(|why| errors::invalid("number", why))?;
+                check_batch(import, digests, index, &digest.finish())?;
+                (Job::Write(import.stamp()), index < import.batches_done)
+            }
+        };
+        let sender = Sender {
+            shared,
+            program,
+            job,
+        };
+        let mut written = sender.send(&map, rows).await?;
+        written.sort_by_key(|it| it.line);
+        let mut effects = Effects::on(super::day(super::program(&map, program.as_str())?, now_ms));
+        for Written { line, effect } in written {
+            match effect {
+                // The caller repeats a whole file, and learns that nothing has changed.
+                Some(effect) if effect.is_repeated && is_counted => {
+                    effects.add(line, &unchanged(&effect))
+                }
+                Some(effect) => effects.add(line, &effect),
+                None => refused.push(batch::set_aside(line)),
+            }
+        }
+        let response = ImportRowsResponse {
+            is_heartbeat: false,
+            effects: effects.by_kind.into_values().collect(),
+            refused,
+        };
+        if let Purpose::Write(import, _) = &mut self.purpose {
+            let step = Step::Wrote {
+                batch: index,
+                counts: counts(&response),
+            };
+            self.admitted.deadline = shared.env().monotonic() + limits::REGISTER_COMMAND_TIMEOUT;
+            **import =
+                imports::advance(shared, program, import.number, step, &self.admitted).await?;
+        }
+        Ok(response)
+    }
+}
+
+fn check_batch(
+    import: &Import,
+    digests: &[Bytes],
+    index: u32,
+    digest: &[u8],
+) -> Result<(), Status> {
+    let number = import.number;
+    if index > import.batches_done {
+        let why = format!("import {number} lacks batch {}", import.batches_done);
+        return Err(errors::invalid("batch", why));
+    }
+    if digests.get(index as usize).is_none_or(|it| it != digest) {
+        let why = format!(
+            "these are not the rows with which import {number} began: has the file changed?"
+        );
+        return Err(errors::invalid("rows", why));
+    }
+    Ok(())
+}
+
+fn unchanged(effect: &RowEffect) -> RowEffect {
+    RowEffect {
+        change: RowChange::Unchanged,
+        before: effect.after(),
+        stated: None,
+        ..*effect
+    }
+}
+
+fn counts(response: &ImportRowsResponse) -> RowCounts {
+    let mut counts = RowCounts {
+        refused: response.refused.len() as u64,
+        ..RowCounts::default()
+    };
+    for effect in &response.effects {
+        *match effect.kind() {
+            EffectKind::Added => &mut counts.added,
+            EffectKind::Ended => &mut counts.ended,
+            EffectKind::Changed | EffectKind::Reduced => &mut counts.changed,
+            EffectKind::Outdated => &mut counts.outdated,
+            EffectKind::Unchanged | EffectKind::Unspecified => &mut counts.unchanged,
+        } += effect.holders;
+    }
+    counts
+}
+
+/// The rows of a batch, by their effect and today's classes.
+struct Effects {
+    today: Date,
+    by_kind: BTreeMap<(EffectKind, ClassId, ClassId), ImportEffect>,
+}
+
+impl Effects {
+    const fn on(today: Date) -> Self {
+        Self {
+            today,
+            by_kind: BTreeMap::new(),
+        }
+    }
+
+    fn add(&mut self, line: u64, row: &RowEffect) {
+        let (kind, today) = (row.kind(self.today), self.today);
+        let (class, becomes) = (row.before.class_on(today), row.after().class_on(today));
+        let new = || ImportEffect {
+            kind: kind.into(),
+            class: class.to_string(),
+            becomes: becomes.to_string(),
+            ..ImportEffect::default()
+        };
+        let effect = self
+            .by_kind
+            .entry((kind, class, becomes))
+            .or_insert_with(new);
+        effect.holders += 1;
+        effect.endable += u64::from(row.was_endable);
+        if kind != EffectKind::Unchanged && effect.examples.len() < limits::REGISTER_EXAMPLES_MAX {
+            effect.examples.push(EffectExample {
+                line,
+                stored: (kind != EffectKind::Added).then(|| (&row.before).into()),
+                in_file: Some((&row.stated.unwrap_or(row.before)).into()),
+            });
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! Walks over a register, for about a second with each call: to count it, to end the holders that a file lacks, or to undo an import.
+//!
+//! Invariants: the import remembers how far its walk is, so any gateway can continue it; no page is sent while this gateway rejects
+//! terminals.
+
+use quorate_proto::{
+    admin::{
+        ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest, RegisterImport,
+        UndoImportRequest, count_register_request::Only,
+    },
+    command::GatewayCommand,
+    ids::{ProgramId, RingPosition},
+    limits::CORRECTION_TEXT_BYTES_MAX,
+    query::Query,
+    register::{
+        import::{Cursor, Import, Stamp, State, Step},
+        scan::{self, Job, Scan, Scanned},
+    },
+    time::parse_date,
+};
+use tonic::Status;
+
+use super::{
+    super::{Admitted, Unrecorded},
+    imports, sender,
+};
+use crate::{directory::Target, errors, limits, parse, service::Shared};
+
+#[derive(Clone, Copy)]
+enum Mode {
+    Count,
+    Change,
+}
+
+pub(in crate::service::admin) async fn count(
+    shared: &Shared,
+    request: &CountRegisterRequest,
+    admitted: &Admitted,
+) -> Result<CountRegisterResponse, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    let program = super::program_of_sixth(&map, &request.program)?;
+    let find = |number| imports::find(shared, program.id(), number, admitted);
+    let job = match &request.only {
+        None => Job::Count,
+        Some(Only::EndableBy(dated)) => {
+            let dated_ms = super::start_ms(parse_date(dated), program, shared.env().unix_ms())?;
+            Job::EndLacking(Stamp::planned(dated_ms))
+        }
+        Some(Only::LackingIn(number)) => Job::EndLacking(find(*number).await?.stamp()),
+        Some(Only::UndoneWith(number)) => Job::Undo(find(*number).await?.stamp()),
+    };
+    let scan = Scan {
+        program: program.id(),
+        from: RingPosition(request.from),
+        job,
+    };
+    shared.admission.ensure_not_busy()?;
+    let scanned = walk(shared, scan, Mode::Count, admitted).await?;
+    Ok(CountRegisterResponse {
+        next: scanned.next.map_or(0, RingPosition::get),
+        classes: scanned.classes.iter().map(to_message).collect(),
+        superseded: scanned.superseded,
+        previous_rows: scanned.frozen,
+        previous_found: scanned.frozen_found,
+        copied_rows: scanned.copied,
+    })
+}
+
+pub(in crate::service::admin) async fn end_lacking(
+    shared: &Shared,
+    request: &EndLackingRequest,
+    call: Unrecorded,
+) -> Result<RegisterImport, Status> {
+    let import = (&*request.program, request.number);
+    work(shared, import, Step::EndLacking, "", call).await
+}
+
+pub(in crate::service::admin) async fn undo(
+    shared: &Shared,
+    request: &UndoImportRequest,
+    call: Unrecorded,
+) -> Result<RegisterImport, Status> {
+    let reason = parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
+    let import = (&*request.program, request.number);
+    work(shared, import, Step::Undo, &reason, call).await
+}
+
+/// Begins the walk of this step unless it is under way, and continues it.
+async fn work(
+    shared: &Shared,
+    (program, number): (&str, u32),
+    step: Step,
+    reason: &str,
+    call: Unrecorded,
+) -> Result<RegisterImport, Status> {
+    let map = shared.shard_map(call.admitted.deadline).await?;
+    let program = super::program_of_sixth(&map, program)?;
+    let id = program.id();
+    let mut import = imports::find(shared, id, number, &call.admitted).await?;
+    let is_under_way = matches!(
+        (&step, import.state),
+        (Step::EndLacking, State::Ending(_)) | (Step::Undo, State::Undoing(_))
+    );
+    let admitted = if is_under_way {
+        call.admitted
+    } else {
+        let colon = if reason.is_empty() { "" } else { ": " };
+        let subject = format!("program {id}, import {number}{colon}{reason}");
+        let admitted = call.record(shared, &subject).await?;
+        import = imports::advance(shared, id, number, step.clone(), &admitted).await?;
+        admitted
+    };
+    let (cursor, job) = match (step, import.state) {
+        (Step::EndLacking, State::Ending(cursor)) => {
+            let open = import.check_open(map.view().history(), shared.env().unix_ms());
+            open.map_err(|why| errors::invalid("number", why))?;
+            (cursor, Job::EndLacking(import.stamp()))
+        }
+        (Step::Undo, State::Undoing(cursor)) => (cursor, Job::Undo(import.stamp())),
+        _ => return Ok(imports::to_message(&import, program)),
+    };
+    if shared.admission.ensure_not_busy().is_ok() {
+        import = change(shared, id, &import, (cursor, job), &admitted).await?;
+    } else {
+        shared.env().sleep(limits::REGISTER_PAUSE).await;
+    }
+    Ok(imports::to_message(&import, program))
+}
+
+/// Changes the next pages, and notes that in the import.
+async fn change(
+    shared: &Shared,
+    program: ProgramId,
+    import: &Import,
+    (cursor, job): (Cursor, Job),
+    admitted: &Admitted,
+) -> Result<Import, Status> {
+    let from = cursor.position;
+    let scanned = walk(shared, Scan { program, from, job }, Mode::Change, admitted).await?;
+    let has_two_peppers = shared.peppers(admitted.deadline).await?.previous.is_some();
+    let second_walk = (has_two_peppers && !cursor.is_second_walk).then_some(Cursor {
+        is_second_walk: true,
+        ..Cursor::START
+    });
+    let next = scanned.next.map(|position| Cursor { position, ..cursor });
+    let step = Step::Scanned {
+        from: import.state,
+        next: next.or(second_walk),
+        rows: scanned.holders(),
+        superseded: scanned.superseded,
+    };
+    imports::advance(shared, program, import.number, step, admitted).await
+}
+
+/// One page or more. It leaves the call time to answer.
+async fn walk(
+    shared: &Shared,
+    mut scan: Scan,
+    mode: Mode,
+    admitted: &Admitted,
+) -> Result<Scanned, Status> {
+    let (env, deadline) = (shared.env(), admitted.deadline);
+    let until = super::super::deferred::step_deadline(shared, limits::REGISTER_SCAN_TIME, deadline);
+    let mut scanned = Scanned::default();
+    loop {
+        let (target, started) = (Target::Position(scan.from), env.monotonic());
+        let page = match mode {
+            Mode::Count => {
+                shared
+                    .read(target, Query::ScanRegister(scan), deadline)
+                    .await
+            }
+            Mode::Change => {
+                shared
+                    .write(target, GatewayCommand::ScanRegister(scan), None, deadline)
+                    .await
+            }
+        };
+        scanned.add(page?.answer);
+        match scanned.next {
+            Some(next) if env.monotonic() < until && shared.admission.ensure_not_busy().is_ok() => {
+                scan.from = next;
+            }
+            _ => return Ok(scanned),
+        }
+        sender::rest_if_slow(shared, started).await;
+    }
+}
+
+fn to_message(count: &scan::ClassCount) -> ClassCount {
+    ClassCount {
+        class: count.class.to_string(),
+        becomes: count.becomes.to_string(),
+        holders: count.holders,
+        members: count.members,
+        held: count.held,
+        not_begun: count.not_begun,
+    }
+}

@@ -1,0 +1,189 @@
+//! One page of a walk over a register: counts its rows, ends those that a complete file lacks, or undoes an import.
+//!
+//! Rows under the previous pepper are changed too, because their holders bring them along when they return.
+
+use quorate_proto::{
+    ids::{PepperEpoch, RingPosition},
+    outcome::Outcome,
+    register::{
+        Entitlement,
+        import::Stamp,
+        scan::{ClassCount, Job, Scan, Scanned},
+        statement::Statement,
+    },
+    ring::RingRange,
+};
+
+use super::{
+    Register,
+    edit::{Edit, row_of},
+    mark::{self, Fate, LACKING},
+};
+use crate::{
+    codec,
+    keys::{self, StateKind},
+    ledger::{
+        errors::{Undecided, check_owner, unknown_program},
+        pepper,
+        record::CitizenRecord,
+        rows::{self, Row},
+        step::Step,
+    },
+    limits,
+    state::StateReader,
+};
+
+/// What a job has found in a record.
+enum Found {
+    Nothing,
+    /// The values before the job. Those of the record are the ones after it.
+    Row(Entitlement),
+    /// The same, for a row that an earlier attempt has changed.
+    DoneBefore(Entitlement),
+    /// The job has changed only the date.
+    Date,
+    Superseded,
+}
+
+/// Does the job.
+pub(in crate::ledger) fn change(
+    step: &mut Step<'_, '_>,
+    scan: &Scan,
+) -> Result<Outcome, Undecided> {
+    let known = step.program(&scan.program)?;
+    let known = known.ok_or_else(|| unknown_program(&scan.program))?;
+    let register = Register::at(&step.facts, &known, step.now_ms)?;
+    let (page, mut scanned) = register.page(&*step.overlay, scan)?;
+    for (key, value) in page {
+        let record = codec::decode_unchecked(&value);
+        let mut record = record.map_err(|fault| rows::damaged(&key, fault))?;
+        let found = register.visit(&mut record, scan.job);
+        register.tally(&mut scanned, &key, &record, &found);
+        if scan.job != Job::Count && matches!(found, Found::Row(_) | Found::Date) {
+            rows::store(step.overlay, key, &record);
+        }
+    }
+    Ok(Outcome::Scanned(scanned))
+}
+
+/// Counts what the job has yet to do.
+pub(in crate::ledger) fn count(
+    state: &dyn StateReader,
+    register: &Register<'_>,
+    scan: &Scan,
+) -> Result<Scanned, Undecided> {
+    let (page, mut scanned) = register.page(state, scan)?;
+    for (key, value) in page {
+        let record = codec::decode_for_query(&value);
+        let mut record = record.map_err(|fault| rows::damaged(&key, fault))?;
+        let found = match register.visit(&mut record, scan.job) {
+            Found::DoneBefore(_) => Found::Nothing,
+            found => found,
+        };
+        register.tally(&mut scanned, &key, &record, &found);
+    }
+    Ok(scanned)
+}
+
+impl Register<'_> {
+    /// The program's records in the page, and a result that only says where the next page begins.
+    fn page(&self, state: &dyn StateReader, scan: &Scan) -> Result<(Vec<Row>, Scanned), Undecided> {
+        check_owner(self.facts, scan.from)?;
+        let last = self.facts.range.map_or(scan.from, RingRange::last);
+        let range = RingRange::new(scan.from, last).expect("the shard owns the position");
+        let (first, end) = keys::data_range(range);
+        let (mut page, is_full) = rows::page(state, &first, &end, limits::SCANNED_ROWS_MAX)?;
+        let after = |position: RingPosition| position.get().checked_add(1).map(RingPosition);
+        let cut_at = page.last().filter(|_| is_full);
+        let next = match cut_at.and_then(|(key, _)| keys::position_of(key)) {
+            None => after(last),
+            // One holder fills the page. Their records come before their other rows, so it has those.
+            Some(position) if position == scan.from => after(position),
+            Some(position) => Some(position),
+        };
+        let oldest = self.facts.peppers.map(|it| it.oldest_epoch());
+        page.retain(|(key, _)| {
+            StateKind::of(key) == Some(StateKind::Citizen)
+                && (next.is_none() || keys::position_of(key) < next)
+                && keys::epoch_of_citizen_key(key) >= oldest
+                && keys::program_of_citizen_key(key) == Some(scan.program)
+        });
+        let scanned = Scanned {
+            next,
+            ..Scanned::default()
+        };
+        Ok((page, scanned))
+    }
+
+    fn visit(&self, record: &mut CitizenRecord, job: Job) -> Found {
+        let row = row_of(record);
+        match job {
+            Job::Count if row.dated_ms.is_some() || row.is_held() => Found::Row(row.entitlement),
+            Job::Count => Found::Nothing,
+            Job::EndLacking(stamp) => self.end(record, stamp),
+            Job::Undo(stamp) => undo(record, stamp),
+        }
+    }
+
+    fn end(&self, record: &mut CitizenRecord, stamp: Stamp) -> Found {
+        let prior = mark::prior(record, stamp);
+        match mark::own(record, stamp) {
+            Some(own) if own.line == LACKING && own.fate.is_none() => {
+                Found::DoneBefore(prior.values)
+            }
+            None if self.is_endable(record, stamp) => {
+                let none = Statement {
+                    values: Entitlement::default(),
+                    omitted: 0,
+                };
+                Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, true);
+                mark::set(record, stamp, LACKING, prior);
+                Found::Row(prior.values)
+            }
+            _ => Found::Nothing,
+        }
+    }
+
+    fn tally(&self, scanned: &mut Scanned, key: &[u8], record: &CitizenRecord, found: &Found) {
+        let frozen: Option<PepperEpoch> = pepper::frozen_epoch(self.facts);
+        let before = match found {
+            Found::Row(before) | Found::DoneBefore(before) => Some(before),
+            _ => None,
+        };
+        if frozen.is_some() && keys::epoch_of_citizen_key(key) == frozen {
+            scanned.frozen += u64::from(record.row.is_some() || before.is_some());
+            scanned.frozen_found += u64::from(before.is_some());
+            return;
+        }
+        scanned.copied += u64::from(frozen.is_some() && record.copied_serial.is_some());
+        scanned.superseded += u64::from(matches!(found, Found::Superseded));
+        if let Some(before) = before {
+            let row = row_of(record);
+            scanned.count(ClassCount {
+                class: before.class_on(self.today),
+                becomes: row.entitlement.class_on(self.today),
+                holders: 1,
+                members: before.members.into(),
+                held: row.is_held().into(),
+                not_begun: (before.from > Some(self.today)).into(),
+            });
+        }
+    }
+}
+
+fn undo(record: &mut CitizenRecord, stamp: Stamp) -> Found {
+    let Some(own) = mark::own(record, stamp) else {
+        return Found::Nothing;
+    };
+    let (fate, has_changed, written) = (own.fate, own.has_changed(), row_of(record).entitlement);
+    if fate.is_none() {
+        mark::undo(record, stamp);
+    }
+    match (fate, has_changed) {
+        (None, true) => Found::Row(written),
+        (None, false) => Found::Date,
+        (Some(Fate::Undone), true) => Found::DoneBefore(written),
+        (Some(Fate::Superseded), true) => Found::Superseded,
+        (Some(_), false) => Found::Nothing,
+    }
+}

@@ -1,0 +1,272 @@
+//! What a file or an operator says about one holder, and what that does to the stored row.
+
+use jiff::civil::Date;
+use minicbor::{Decode, Encode};
+
+use super::{Entitlement, Hold, RowChange};
+use crate::{
+    admin::{self, EffectKind, RowValues},
+    encoding::field,
+    ids::{CitizenKey, ClassId, ProgramId},
+    program::{Program, contract::FieldError},
+    time::parse_date,
+};
+
+/// The values of a row, of which some may be omitted. An omitted value is not an empty one: it keeps what is stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Statement {
+    /// The defaults stand in for omitted values.
+    #[n(0)]
+    pub values: Entitlement,
+    /// A sum of [`Self::MEMBERS`], [`Self::FROM`], [`Self::UNTIL`] and [`Self::THEN`].
+    #[n(1)]
+    pub omitted: u8,
+}
+
+/// Corrects one row, unless it has a later date. From cluster version 6 on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct CorrectRow {
+    /// The holder.
+    #[n(0)]
+    pub citizen: CitizenKey,
+    /// In which program.
+    #[n(1)]
+    pub program: ProgramId,
+    /// The new values.
+    #[n(2)]
+    pub statement: Statement,
+    /// When the caller decided it, Unix milliseconds. Every attempt has the same time.
+    #[cbor(n(3), decode_with = "field::time_ms")]
+    pub decided_ms: i64,
+}
+
+/// Puts a holder on hold or releases them, unless a later order has arrived. From cluster version 6 on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct SetHold {
+    /// The holder.
+    #[n(0)]
+    pub citizen: CitizenKey,
+    /// In which program.
+    #[n(1)]
+    pub program: ProgramId,
+    /// The order.
+    #[n(2)]
+    pub hold: Hold,
+}
+
+/// What one row of a file did to the register, or would do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct RowEffect {
+    /// What happened.
+    #[n(0)]
+    pub change: RowChange,
+    /// The stored values.
+    #[n(1)]
+    pub before: Entitlement,
+    /// The values that replace them, or that are outdated. `None`: they are the same.
+    #[n(2)]
+    pub stated: Option<Entitlement>,
+    /// Whether a complete file would end this holder if it lacked them.
+    #[n(3)]
+    pub was_endable: bool,
+    /// Whether an earlier attempt has written the row. The effect is that of the first attempt.
+    #[n(4)]
+    pub is_repeated: bool,
+}
+
+impl Statement {
+    /// The number of members is omitted.
+    pub const MEMBERS: u8 = 1;
+    /// The first day is omitted.
+    pub const FROM: u8 = 2;
+    /// The last day is omitted.
+    pub const UNTIL: u8 = 4;
+    /// The class after the last day is omitted.
+    pub const THEN: u8 = 8;
+
+    /// The values of a message that has no field for a first day.
+    #[must_use]
+    pub const fn of(values: Entitlement) -> Self {
+        let omitted = if values.from.is_none() { Self::FROM } else { 0 };
+        Self { values, omitted }
+    }
+
+    /// Reads and checks the values of a row of this program.
+    ///
+    /// # Errors
+    /// As [`Entitlement::read`].
+    pub fn read(message: &RowValues, program: &Program) -> Result<Self, FieldError> {
+        let mut values = Entitlement::read(&message.into(), program)?;
+        let wrong = |why: &str| FieldError {
+            field: "first_day".to_owned(),
+            why: why.to_owned(),
+        };
+        if let Some(text) = message.first_day.as_deref().filter(|it| !it.is_empty()) {
+            let from =
+                parse_date(text).ok_or_else(|| wrong("must be a date such as 2026-05-14"))?;
+            if values.until.is_some_and(|until| until < from) {
+                return Err(wrong("is after the date in `until`"));
+            }
+            values.from = Some(from);
+        }
+        let omitted = [
+            (message.members.is_none(), Self::MEMBERS),
+            (message.first_day.is_none(), Self::FROM),
+            (message.until.is_none(), Self::UNTIL),
+            (message.then.is_none(), Self::THEN),
+        ];
+        let omitted = omitted.iter().filter(|(is_omitted, _)| *is_omitted);
+        Ok(Self {
+            values,
+            omitted: omitted.map(|(_, flag)| flag).sum(),
+        })
+    }
+
+    /// The row after this statement. Dates belong to their class, so a new class does not inherit them.
+    #[must_use]
+    pub fn applied_to(&self, stored: &Entitlement) -> Entitlement {
+        let mut row = self.values;
+        if self.omits(Self::MEMBERS) {
+            row.members = stored.members;
+        }
+        if row.class == stored.class {
+            if self.omits(Self::FROM) {
+                row.from = stored.from;
+            }
+            if self.omits(Self::UNTIL) {
+                row.until = stored.until;
+            }
+            if self.omits(Self::THEN) && row.until.is_some() {
+                row.then = stored.then;
+            }
+        }
+        row
+    }
+
+    /// Whether it omits the value with this flag.
+    #[must_use]
+    pub const fn omits(&self, value: u8) -> bool {
+        self.omitted & value != 0
+    }
+}
+
+impl RowEffect {
+    /// The stored values afterwards.
+    #[must_use]
+    pub fn after(&self) -> Entitlement {
+        let stated = self.stated.filter(|_| self.change != RowChange::Outdated);
+        stated.unwrap_or(self.before)
+    }
+
+    /// What it means for the holder from this local day on.
+    #[must_use]
+    pub fn kind(&self, today: Date) -> EffectKind {
+        let (before, after, other) = (self.before, self.after(), ClassId::other());
+        let loses_today = before.class_on(today) != other && after.class_on(today) == other;
+        let had_days = before.last_day() >= today;
+        let starts_later = after.from > before.from.max(Some(today));
+        match self.change {
+            RowChange::Added => EffectKind::Added,
+            RowChange::Unchanged => EffectKind::Unchanged,
+            RowChange::Outdated => EffectKind::Outdated,
+            RowChange::Replaced if loses_today || had_days && after.last_day() < today => {
+                EffectKind::Ended
+            }
+            RowChange::Replaced
+                if after.members < before.members
+                    || had_days && (after.last_day() < before.last_day() || starts_later) =>
+            {
+                EffectKind::Reduced
+            }
+            RowChange::Replaced => EffectKind::Changed,
+        }
+    }
+}
+
+/// Without the first day. Omitted values become empty ones.
+impl From<&RowValues> for admin::Entitlement {
+    fn from(values: &RowValues) -> Self {
+        Self {
+            class: values.class.clone(),
+            members: values.members.unwrap_or(1),
+            until: values.until.clone().unwrap_or_default(),
+            then: values.then.clone().unwrap_or_default(),
+        }
+    }
+}
+
+/// With the values that the row has.
+impl From<&Entitlement> for RowValues {
+    fn from(row: &Entitlement) -> Self {
+        Self {
+            class: row.class.to_string(),
+            members: Some(row.members.into()),
+            first_day: row.from.map(|it| it.to_string()),
+            until: row.until.map(|it| it.to_string()),
+            then: row.then.map(|it| it.to_string()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use jiff::civil::date;
+
+    use super::*;
+
+    /// From a text such as `van 2 5 20`: the class, the members, and the first and last day in May; 0 for none.
+    fn row(text: &str) -> Entitlement {
+        let words: Vec<_> = text.split(' ').collect();
+        let day = |word: &str| (word != "0").then(|| date(2026, 5, word.parse().unwrap()));
+        Entitlement {
+            class: words[0].parse().unwrap(),
+            members: words[1].parse().unwrap(),
+            from: day(words[2]),
+            until: day(words[3]),
+            then: None,
+        }
+    }
+
+    #[test]
+    fn an_omitted_value_keeps_what_is_stored_and_an_empty_one_does_not() {
+        let all = Statement::MEMBERS + Statement::FROM + Statement::UNTIL + Statement::THEN;
+        for (values, omitted, expected) in [
+            ("van 1 0 0", all, "van 4 5 20"),
+            ("van 1 0 0", 0, "van 1 0 0"),
+            ("van 2 0 0", Statement::UNTIL, "van 2 0 20"),
+            ("car 1 0 0", all, "car 4 0 0"),
+        ] {
+            let values = row(values);
+            let applied = Statement { values, omitted }.applied_to(&row("van 4 5 20"));
+            assert_eq!(applied, row(expected));
+        }
+    }
+
+    #[test]
+    fn whatever_takes_something_away_is_told_apart() {
+        for (before, after, expected) in [
+            ("van 1 0 0", "other 1 0 0", EffectKind::Ended),
+            ("van 1 0 0", "van 1 0 9", EffectKind::Ended),
+            ("van 1 0 0", "van 1 11 0", EffectKind::Ended),
+            ("van 1 15 0", "other 1 0 0", EffectKind::Ended),
+            ("van 1 0 0", "van 1 0 10", EffectKind::Reduced),
+            ("van 1 15 0", "van 1 16 0", EffectKind::Reduced),
+            ("van 3 0 0", "van 2 0 0", EffectKind::Reduced),
+            ("van 1 0 20", "van 2 3 25", EffectKind::Changed),
+            ("van 1 0 5", "van 1 0 4", EffectKind::Changed),
+            ("van 1 0 0", "car 1 0 0", EffectKind::Changed),
+        ] {
+            let effect = RowEffect {
+                change: RowChange::Replaced,
+                before: row(before),
+                stated: Some(row(after)),
+                was_endable: true,
+                is_repeated: false,
+            };
+            let kind = effect.kind(date(2026, 5, 10));
+            assert_eq!(kind, expected, "{before} to {after}");
+        }
+    }
+}

@@ -24,4 +24,7 @@ mod table;
 pub mod tills;
 pub mod written;
 
-pub use table::{BadLine, Findings, Source, TableError};
+pub use table::{
+    BadLine, Calendar, DateOrder, DecimalMark, Dialect, Findings, Separator, Source, TableError,
+    TableOptions, TextEncoding,
+};

@@ -3,9 +3,11 @@
 //! Rows are passed on one at a time. Invariants: every cell is passed on, or its row or column is named in the [`Findings`];
 //! memory does not grow with the number of bad rows; no message repeats a national ID.
 
+mod dialect;
 mod encoding;
 mod findings;
 mod header;
+mod options;
 mod row;
 mod source;
 #[cfg(test)]
@@ -15,10 +17,12 @@ mod workbook;
 
 use std::{collections::BTreeSet, io, ops::ControlFlow};
 
+pub use dialect::Dialect;
 pub(crate) use encoding::encoding_of;
 pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
+pub use options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, TextEncoding};
 pub(crate) use row::{Fault, Row, plain};
 pub use source::Source;
 

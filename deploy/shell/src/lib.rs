@@ -16,5 +16,6 @@ pub mod process;
 pub mod quantity;
 pub mod sites_file;
 pub mod streams;
+pub mod table_args;
 pub mod threads;
 pub mod ui;

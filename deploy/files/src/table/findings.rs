@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_proto::text;
 
-use super::Fault;
+use super::{Dialect, Fault};
 use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
 
 /// Characters of a name that a message repeats.
@@ -13,6 +13,8 @@ const QUOTED_CHARS_MAX: usize = 40;
 /// The bad rows of a table, and notes for its author. Of each, the first ones are kept and all are counted.
 #[derive(Debug, Default)]
 pub struct Findings {
+    /// How the table was read.
+    pub dialect: Dialect,
     /// The first rows that could not be read.
     pub bad_lines: Vec<BadLine>,
     /// All of them.

@@ -8,7 +8,7 @@ use std::{
 
 use zeroize::Zeroizing;
 
-use super::{Grid, TableError, text::Text, workbook};
+use super::{Grid, TableError, TableOptions, text::Text, workbook};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -20,6 +20,8 @@ const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 /// A file with a table.
 pub struct Source<'a> {
     content: Content<'a>,
+    /// `None`: the user cannot give any, so no message names one.
+    pub(super) options: Option<TableOptions>,
     /// `None`: the only sheet that has the columns.
     pub(super) sheet: Option<String>,
 }
@@ -44,8 +46,16 @@ impl<'a> Source<'a> {
     pub fn file(path: &Path) -> Result<Self, TableError> {
         Ok(Self {
             content: Content::File(File::open(path)?),
+            options: None,
             sheet: None,
         })
+    }
+
+    /// Says how the table is written, as far as the user has.
+    #[must_use]
+    pub fn options(self, options: TableOptions) -> Self {
+        let options = Some(options);
+        Self { options, ..self }
     }
 
     /// Chooses a sheet of a workbook by its name.
@@ -80,6 +90,7 @@ impl<'a> From<&'a [u8]> for Source<'a> {
     fn from(bytes: &'a [u8]) -> Self {
         Self {
             content: Content::Bytes(bytes),
+            options: None,
             sheet: None,
         }
     }

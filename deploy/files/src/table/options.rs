@@ -1,0 +1,188 @@
+//! What a user says about how a table is written. Whatever is left out is inferred.
+
+use std::{collections::BTreeMap, fmt, str::FromStr};
+
+use encoding_rs::{EUC_KR, Encoding};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, value},
+};
+
+/// The options of a table. They are also the keys of the file in which they are saved.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct TableOptions {
+    /// The encoding of a text that is not recognisably Unicode.
+    pub encoding: Option<TextEncoding>,
+    /// What stands between the cells of a text.
+    pub separator: Option<Separator>,
+    /// Decides what `1,250` and `1.250` are.
+    pub decimal_mark: Option<DecimalMark>,
+    /// Decides what `01/07/2026` is.
+    pub date_order: Option<DateOrder>,
+    /// Decides what the year 1448 is.
+    pub calendar: Option<Calendar>,
+    /// The headers of columns that are not read, whatever they hold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub ignore_columns: Vec<String>,
+    /// By the English name of a column, its header in the file.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub columns: BTreeMap<String, String>,
+}
+
+/// An encoding, written as its name on the Web or as that of its Windows code page.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct TextEncoding(pub(crate) &'static Encoding);
+
+/// The character between cells, written as itself or as `comma`, `semicolon`, `tab` or `bar`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub struct Separator(pub(crate) char);
+
+/// What stands before decimals. The other mark separates thousands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DecimalMark {
+    /// `1,234.5`
+    #[serde(alias = ".")]
+    Point,
+    /// `1.234,5`
+    #[serde(alias = ",")]
+    Comma,
+}
+
+/// The order of the numbers of a date. One that begins with a year of four digits is read under each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DateOrder {
+    /// `31/12/2026`
+    Dmy,
+    /// `12/31/2026`
+    Mdy,
+    /// `26/12/31`
+    Ymd,
+}
+
+/// The calendar of the dates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Calendar {
+    /// Every year is taken as it is written.
+    Gregorian,
+    /// Thailand's: 2569 is 2026.
+    Buddhist,
+    /// The solar calendar of Iran and Afghanistan: 1405 begins in March 2026.
+    Persian,
+    /// The lunar calendar, by Saudi Arabia's Umm al-Qura tables: 1448 begins in June 2026.
+    Hijri,
+    /// Taiwan's: 115 is 2026.
+    Minguo,
+}
+
+const SEPARATOR_NAMES: [(&str, char); 4] = [
+    ("comma", ','),
+    ("semicolon", ';'),
+    ("tab", '\t'),
+    ("bar", '|'),
+];
+
+/// Code pages whose number is no label on the Web.
+const CODE_PAGES: [(&str, &str); 5] = [
+    ("cp874", "windows-874"),
+    ("cp932", "shift_jis"),
+    ("cp936", "gbk"),
+    ("cp949", "euc-kr"),
+    ("cp950", "big5"),
+];
+
+impl FromStr for TextEncoding {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let mut pages = CODE_PAGES.iter();
+        let page = pages.find(|(name, _)| name.eq_ignore_ascii_case(text));
+        let label = page.map_or(text, |(_, label)| label);
+        let encoding = Encoding::for_label_no_replacement(label.as_bytes());
+        encoding
+            .map(Self)
+            .ok_or("must be an encoding such as utf-8, windows-1252, windows-1256 or cp949")
+    }
+}
+
+impl fmt::Display for TextEncoding {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // On the Web, the name EUC-KR stands for the larger code page.
+        if self.0 == EUC_KR {
+            return f.write_str("cp949");
+        }
+        f.write_str(&self.0.name().to_lowercase())
+    }
+}
+
+impl FromStr for Separator {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let named = SEPARATOR_NAMES.iter().find(|(name, _)| *name == text);
+        let own = text.parse().ok();
+        let own = own.filter(|it: &char| !it.is_alphanumeric() && !"\"\r\n ".contains(*it));
+        let separator = named.map(|(_, it)| *it).or(own);
+        separator
+            .map(Self)
+            .ok_or("must be comma, semicolon, tab, bar or one punctuation mark")
+    }
+}
+
+impl fmt::Display for Separator {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match SEPARATOR_NAMES.iter().find(|(_, it)| *it == self.0) {
+            Some((name, _)) => f.write_str(name),
+            None => self.0.fmt(f),
+        }
+    }
+}
+
+/// Gives a type its text in files from its text on the command line.
+macro_rules! saved_as_text {
+    ($($name:ty),*) => {$(
+        impl TryFrom<String> for $name {
+            type Error = &'static str;
+
+            fn try_from(text: String) -> Result<Self, Self::Error> {
+                text.parse()
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> Self {
+                value.to_string()
+            }
+        }
+    )*};
+}
+saved_as_text!(TextEncoding, Separator);
+
+/// Gives an enum its text on the command line from its text in files.
+macro_rules! written_as_saved {
+    ($($name:ty),*) => {$(
+        impl FromStr for $name {
+            type Err = value::Error;
+
+            fn from_str(text: &str) -> Result<Self, Self::Err> {
+                variant(text)
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                self.serialize(f)
+            }
+        }
+    )*};
+}
+written_as_saved!(DecimalMark, DateOrder, Calendar);
+
+fn variant<T: DeserializeOwned>(text: &str) -> Result<T, value::Error> {
+    T::deserialize(value::StringDeserializer::new(text.to_lowercase()))
+}

@@ -2,80 +2,48 @@
 //!
 //! Invariant: a text is accepted only if it can mean one thing.
 
-use std::ops::{Range, RangeInclusive};
+mod written;
 
 use jiff::{
     ToSpan as _,
     civil::{Date, Time},
 };
 
-use crate::table::plain;
+pub(crate) use self::written::{SHORT_YEAR, Written};
+use crate::table::{Calendar, plain};
 
 const DATE: &str = "a date is written as 2020-03-11";
 /// The error for a date such as 30 February.
 pub const NO_SUCH_DAY: &str = "the calendar has no such day";
 const TIME: &str = "a time is written as 09:05 or 09:05:30";
-const UNCLEAR: &str = "it is unclear which is the month and which is the day: write 2020-03-11";
-const OTHER_WEEKDAY: &str = "the date does not fall on that day of the week";
-
-/// What stands between the parts of a date, also of a Korean one.
-const SEPARATORS: &str = "-/., 년월일";
-
-const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
-];
-
-/// From Monday.
-const WEEKDAYS: [(&str, &str); 7] = [
-    ("월", "monday"),
-    ("화", "tuesday"),
-    ("수", "wednesday"),
-    ("목", "thursday"),
-    ("금", "friday"),
-    ("토", "saturday"),
-    ("일", "sunday"),
-];
 
 /// The names of the halves of a day, and whether it is the afternoon.
-const HALVES: [(&str, bool); 6] = [
-    ("오전", false),
-    ("오후", true),
-    ("am", false),
-    ("pm", true),
-    ("a.m.", false),
-    ("p.m.", true),
+#[rustfmt::skip]
+const HALVES: [(&str, bool); 22] = [
+    ("am", false), ("pm", true), ("a.m.", false), ("p.m.", true), ("a. m.", false), ("p. m.", true),
+    ("오전", false), ("오후", true), ("上午", false), ("下午", true), ("ص", false), ("م", true), ("ق.ظ", false), ("ب.ظ", true),
+    ("पूर्वाह्न", false), ("अपराह्न", true), ("முற்பகல்", false), ("பிற்பகல்", true), ("පෙ.ව.", false), ("ප.ව.", true),
+    ("pg", false), ("ptg", true),
 ];
 
-/// A cell that has lost its format shows the days since this one.
-const DAY_ZERO: Date = Date::constant(1899, 12, 30);
-
-/// Those of the years 2000 to 2099.
-const DAY_NUMBERS: RangeInclusive<i32> = 36_526..=73_050;
+/// Words for "o'clock".
+const CLOCK_WORDS: [&str; 4] = ["uhr", "hrs", "h", "น."];
 
 /// Reads a date that may have a time after it, as in `2020-03-11 09:05`. With `today`, `3월 11일` is the nearest such day.
 pub(crate) fn date_and_time(
     cell: &str,
     today: Option<Date>,
 ) -> Result<(Date, Option<Time>), &'static str> {
-    let text = plain(cell).to_lowercase();
-    // The longest end that is a time; a date has few words.
-    let starts = text.match_indices([' ', 't']).take(8);
-    let mut ends = starts.map(|(at, _)| (&text[..at], time(&text[at + 1..])));
-    match ends.find(|(_, time)| time.is_ok()) {
-        Some((text, time)) => Ok((day(text, today)?, time.ok())),
-        None => Ok((day(&text, today)?, None)),
+    let written = Written::parse(cell, today)?;
+    // Such a year has three digits, and only a table can say that it is of Taiwan's calendar.
+    if written
+        .year()
+        .is_some_and(|it| Calendar::Minguo.has_year(it))
+    {
+        return Err(DATE);
     }
+    // Without today, a year of two digits is refused.
+    Ok((written.day(None, None, None)?, written.time))
 }
 
 /// Reads a date. Midnight may follow: spreadsheet programs add it.
@@ -96,96 +64,7 @@ pub(crate) fn time_on(date: Date, cell: &str) -> Result<Time, &'static str> {
     })
 }
 
-/// A date with or without the day of the week, which must be right.
-fn day(text: &str, today: Option<Date>) -> Result<Date, &'static str> {
-    let text = text.replace('(', " (");
-    let mut weekday = None;
-    let mut words: Vec<_> = text.split(' ').collect();
-    words.retain(|word| {
-        let named = weekday_of(word).filter(|_| weekday.is_none());
-        weekday = weekday.or(named);
-        named.is_none()
-    });
-    let date = calendar_date(&words.join(" "), today)?;
-    let actual = date.weekday().to_monday_zero_offset() as usize;
-    if weekday.is_some_and(|named| named != actual) {
-        return Err(OTHER_WEEKDAY);
-    }
-    Ok(date)
-}
-
-/// From 0 for Monday.
-fn weekday_of(word: &str) -> Option<usize> {
-    // Alone, these two also mean month and day.
-    if matches!(word, "월" | "일") {
-        return None;
-    }
-    let word = word.trim_matches(['(', ')', ',', '.']);
-    let word = word.strip_suffix("요일").unwrap_or(word);
-    let is_it = |(korean, english): &(&str, &str)| word == *korean || abbreviates(word, english);
-    WEEKDAYS.iter().position(is_it)
-}
-
-fn abbreviates(word: &str, name: &str) -> bool {
-    word.len() >= 3 && name.starts_with(word)
-}
-
-/// Reads `2020-03-11`, `2020/3/11`, `2020. 3. 11`, `2020년 3월 11일`, `20200311`, `11 march 2020`; and `3/14/2020`, because
-/// there is no fourteenth month.
-fn calendar_date(text: &str, today: Option<Date>) -> Result<Date, &'static str> {
-    let is_separator = |letter: char| SEPARATORS.contains(letter);
-    let parts = text.split(is_separator).filter(|part| !part.is_empty());
-    let mut parts: Vec<&str> = parts.collect();
-    let named_month = parts.iter().enumerate().find_map(|(at, part)| {
-        let month = (1..).zip(MONTHS).find(|(_, name)| abbreviates(part, name));
-        month.map(|(month, _)| (at, month))
-    });
-    let named_month = named_month.map(|(at, month): (usize, i16)| {
-        parts.remove(at);
-        month
-    });
-    let numbers: Option<Vec<i16>> = parts.iter().map(|part| number(part)).collect();
-    let lengths: Vec<_> = parts.iter().map(|part| part.len()).collect();
-    match (named_month, &lengths[..], numbers.as_deref()) {
-        (Some(month), [1..=2, 4], Some(&[day, year]))
-        | (Some(month), [4, 1..=2], Some(&[year, day])) => of_parts(year, month, day),
-        (Some(_), ..) => Err(DATE),
-        (_, [8], _) => {
-            let part = |range: Range<usize>| parts[0].get(range).and_then(number).ok_or(DATE);
-            of_parts(part(0..4)?, part(4..6)?, part(6..8)?)
-        }
-        (_, [5], _) => {
-            let days = text.parse().ok().filter(|days| DAY_NUMBERS.contains(days));
-            days.map(|days: i32| DAY_ZERO + days.days()).ok_or(DATE)
-        }
-        (_, [4, 1..=2, 1..=2], Some(&[year, month, day])) => of_parts(year, month, day),
-        (_, [2, 1..=2, 1..=2], Some(&[year, month, day])) if text.contains('년') => {
-            of_parts(2000 + year, month, day)
-        }
-        (_, [1..=2, 1..=2], Some(&[month, day])) if text.contains('월') && !text.contains('년') =>
-        {
-            let today = today.ok_or(DATE)?;
-            let years = today.year() - 1..=today.year() + 1;
-            let dates = years.filter_map(|year| of_parts(year, month, day).ok());
-            let nearest = dates.min_by_key(|date| date.duration_since(today).abs());
-            nearest.ok_or(DATE)
-        }
-        (_, [1..=2, 1..=2, 4], Some(&[first, second, year])) => match (first > 12, second > 12) {
-            (true, false) => of_parts(year, second, first),
-            (false, true) => of_parts(year, first, second),
-            _ if first == second => of_parts(year, first, second),
-            _ => Err(UNCLEAR),
-        },
-        _ => Err(DATE),
-    }
-}
-
-fn of_parts(year: i16, month: i16, day: i16) -> Result<Date, &'static str> {
-    let small = |number: i16| i8::try_from(number).map_err(|_| DATE);
-    Date::new(year, small(month)?, small(day)?).map_err(|_| NO_SUCH_DAY)
-}
-
-/// Reads `09:05`, `9:05`, `9:05:30`, `9:05 AM`, `오후 3:05`, `10시 30분`, `오후 3시 반`.
+/// Reads `09:05`, `9:05`, `9:05:30`, `9:05 AM`, `9:05 a. m.`, `9h05`, `오후 3:05`, `10시 30분`, `오후 3시 반`.
 pub(crate) fn time(cell: &str) -> Result<Time, &'static str> {
     let text = plain(cell).to_lowercase();
     if let Some(time) = part_of_a_day(&text) {
@@ -210,7 +89,9 @@ pub(crate) fn time(cell: &str) -> Result<Time, &'static str> {
 
 /// Hour, minute and second. Parts of a second are dropped.
 fn clock_parts(clock: &str) -> Option<[i8; 3]> {
-    let parts = match clock.split_once('시') {
+    let with_colon = CLOCK_WORDS.iter().find_map(|word| clock.strip_suffix(word));
+    let clock = with_colon.filter(|it| it.contains(':')).unwrap_or(clock);
+    let parts = match clock.split_once(['시', 'h']) {
         Some((hour, "")) => vec![hour],
         Some((hour, rest)) if rest.trim() == "반" => vec![hour, "30"],
         Some((hour, rest)) => match rest.split_once('분').unwrap_or((rest, "")) {
@@ -281,6 +162,11 @@ mod tests {
             "17-Dec-2026",
             "Thursday, December 17, 2026",
             "46373",
+            "১৭/১২/২০২৬",
+            "١٧\u{200f}/١٢\u{200f}/٢٠٢٦",
+            "17 de diciembre de 2026",
+            "17. Dez. 2026",
+            "2026年12月17日",
         ] {
             assert_eq!(date(text), Ok(expected), "{text}");
         }
@@ -303,6 +189,8 @@ mod tests {
             "12/11/2026",
             "1/5/2026",
             "26-12-17",
+            "115/12/17",
+            "17 jui 2026",
             "2026-02-30",
             "2026-13-01",
             "13/13/2026",
@@ -340,6 +228,15 @@ mod tests {
             ("９：０５", 9, 5, 0),
             ("9:05:30.000", 9, 5, 30),
             ("0.4375", 10, 30, 0),
+            ("9:10 a. m.", 9, 10, 0),
+            ("9:10\u{202f}p.\u{a0}m.", 21, 10, 0),
+            ("9h10", 9, 10, 0),
+            ("21 h 10", 21, 10, 0),
+            ("9:10 Uhr", 9, 10, 0),
+            ("09:10 ص", 9, 10, 0),
+            ("\u{200f}٠٩:١٠ م", 21, 10, 0),
+            ("๐๙:๑๐ น.", 9, 10, 0),
+            ("下午 03:05", 15, 5, 0),
         ] {
             assert_eq!(
                 time(text),

@@ -31,6 +31,8 @@ pub struct LandmarksFile {
     pub landmarks: Vec<Landmark>,
     /// What was not read, or may be damaged.
     pub notes: Vec<String>,
+    /// How it was read.
+    pub dialect: crate::Dialect,
 }
 
 /// Why a file of places cannot be used.
@@ -80,7 +82,11 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<LandmarksFile, Landmark
             .first()
             .map(|first| format!("rows that are left out: {}; {first}", findings.bad_count)),
     );
-    Ok(LandmarksFile { landmarks, notes })
+    Ok(LandmarksFile {
+        landmarks,
+        notes,
+        dialect: findings.dialect,
+    })
 }
 
 #[cfg(test)]

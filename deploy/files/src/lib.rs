@@ -2,11 +2,13 @@
 //! ([`record`], [`level`]), the holders of a program ([`register`]), the sites that need enrolment codes ([`tills`]), and places
 //! to search for ([`landmarks`]).
 //!
-//! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx` or `.ods`. Each kind of file names its
+//! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx` or `.ods`. It settles one [`Dialect`]
+//! for the whole file, or refuses it. Each kind of file names its
 //! columns and reads the cells of a row. Every error names its line, and whatever is not read is named in a note.
 
 #![forbid(unsafe_code)]
 
+mod calendars;
 mod coordinates;
 mod counts;
 mod dates;
@@ -19,6 +21,7 @@ mod limits;
 pub mod paper_list;
 pub mod record;
 pub mod register;
+mod settings;
 pub mod sites;
 mod table;
 pub mod tills;

@@ -180,7 +180,8 @@ pub fn read<'a>(
         &LAYOUT_OF_ONE_PRODUCT
     };
     let mut entries = Vec::new();
-    let findings = table::read(source.into(), layout, |row| {
+    let source = source.into().within(crate::settings::of_list(context));
+    let findings = table::read(source, layout, |row| {
         let product = if has_choice { row.text(PRODUCT) } else { "" };
         entries.push(entry(row, product, context)?);
         Ok(())

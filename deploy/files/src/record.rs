@@ -53,6 +53,8 @@ pub struct Record {
     pub transitions: Vec<Transition>,
     /// What was not read, or may be damaged.
     pub notes: Vec<String>,
+    /// How it was read.
+    pub dialect: crate::Dialect,
 }
 
 /// The level of a site changed.
@@ -145,7 +147,11 @@ pub fn read<'a>(source: impl Into<Source<'a>>, only: Option<Only>) -> Result<Rec
     let mut notes = findings.notes();
     let repeated = count - transitions.len();
     notes.extend((repeated > 0).then(|| format!("{repeated} repeated levels are replayed once")));
-    Ok(Record { transitions, notes })
+    Ok(Record {
+        transitions,
+        notes,
+        dialect: findings.dialect,
+    })
 }
 
 fn transitions_of(row: &mut Row<'_>) -> Result<Vec<Transition>, Fault> {

@@ -89,7 +89,8 @@ pub fn read<'a>(
         }
         Ok(())
     };
-    let mut findings = table::read_while(source.into(), &layout, || is_wanted.get(), read_row)?;
+    let source = source.into().within(crate::settings::of_register(context));
+    let mut findings = table::read_while(source, &layout, || is_wanted.get(), read_row)?;
     if let Some((row, is_short)) = last.filter(|_| is_wanted.get()) {
         let (line, is_open) = (row.line, findings.open_line == Some(row.line));
         if is_open && is_short {

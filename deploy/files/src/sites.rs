@@ -91,6 +91,8 @@ pub struct SitesFile {
     pub bad_count: usize,
     /// What else was not read, or may be damaged.
     pub notes: Vec<String>,
+    /// How it was read.
+    pub dialect: crate::Dialect,
 }
 
 /// A row that was left out.
@@ -156,6 +158,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
     Ok(SitesFile {
         sites,
         notes: findings.notes(),
+        dialect: findings.dialect,
         bad_count: findings.bad_count,
         bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
     })
@@ -536,7 +539,7 @@ mod tests {
         let error = read(&b"addr,code,y,longitude,name,type\n"[..]).unwrap_err();
         assert_eq!(
             error.to_string(),
-            "the header in line 1 has no column `latitude` (위도)"
+            "the header in line 1 has no column `latitude`"
         );
     }
 

@@ -1,14 +1,19 @@
 //! Reads a table as people save it: as text (`text`) or as a workbook (`workbook`), with titles above its header.
 //!
-//! Rows are passed on one at a time. Invariants: every cell is passed on, or its row or column is named in the [`Findings`];
+//! One `dialect` holds for the whole file. Rows are passed on one at a time.
+//! Invariants: every cell is passed on, or its row or column is named in the [`Findings`];
 //! memory does not grow with the number of bad rows; no message repeats a national ID.
 
+mod code_page;
 mod dialect;
 mod encoding;
 mod findings;
+mod glossary;
 mod header;
+mod names;
 mod options;
 mod row;
+mod setting;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -18,12 +23,15 @@ mod workbook;
 use std::{collections::BTreeSet, io, ops::ControlFlow};
 
 pub use dialect::Dialect;
+use dialect::{Survey, Translator, UsedColumn};
 pub(crate) use encoding::encoding_of;
 pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
+use names::Names;
 pub use options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, TextEncoding};
 pub(crate) use row::{Fault, Row, plain};
+pub(crate) use setting::Setting;
 pub use source::Source;
 
 use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, UNPACKED_BYTES_MAX};
@@ -62,9 +70,15 @@ pub enum TableError {
     /// No row names all required columns.
     #[error("{0}")]
     NoHeader(String),
+    /// It has two readings that give different values. The text says what decides between them.
+    #[error("{0}")]
+    Unclear(String),
+    /// The options do not fit this kind of table.
+    #[error("{0}")]
+    Options(String),
     /// The header has a column twice.
     #[error(
-        "line {line} names `{name}` twice, in the columns {first} and {second}: put blocks below each other, or rename one"
+        "line {line} names `{name}` twice, in the columns {first} and {second}: {advice}, or rename one"
     )]
     NamedTwice {
         /// Of the file, from 1.
@@ -75,6 +89,8 @@ pub enum TableError {
         first: String,
         /// The letter of the other.
         second: String,
+        /// What helps, beside renaming one.
+        advice: &'static str,
     },
 }
 
@@ -111,6 +127,11 @@ trait Grid {
         visit: Visitor<'_>,
     ) -> Result<(), TableError>;
 
+    /// `None`: it is a workbook.
+    fn text_form(&self, _view: usize) -> Option<text::TextForm> {
+        None
+    }
+
     /// The line of the last row, if a scan has found that no line break follows it.
     fn open_line(&self) -> Option<u64> {
         None
@@ -134,11 +155,18 @@ pub(crate) fn read_while(
     mut take: impl FnMut(&mut Row<'_>) -> Result<(), Fault>,
 ) -> Result<Findings, TableError> {
     let sheet = source.sheet.clone();
-    let mut grid = source.open(layout.bytes_max)?;
+    let (setting, options) = (source.setting.clone(), source.options.clone());
+    let names = Names::new(layout.columns, &setting, options.as_ref())?;
+    let mut grid = source.open(layout.bytes_max, &names)?;
     let mut findings = Findings::default();
-    let (view, header) = find_header(&mut *grid, sheet.as_deref(), layout, &mut findings)?;
+    let (view, header) = find_header(&mut *grid, sheet.as_deref(), &names, &mut findings)?;
+    let mut survey = Survey::new(&names);
+    survey.add(&mut *grid, view, &header, layout.rows_max)?;
+    let translator = survey.conclude(&mut findings)?;
     let mut reader = Reader {
         header: &header,
+        translator: &translator,
+        used: dialect::used_columns(&header, &setting),
         findings,
         unnamed: BTreeSet::new(),
         width_before: 0,
@@ -171,7 +199,7 @@ pub(crate) fn read_while(
 fn find_header(
     grid: &mut dyn Grid,
     wanted_sheet: Option<&str>,
-    layout: &Layout,
+    names: &Names<'_>,
     findings: &mut Findings,
 ) -> Result<(usize, Header), TableError> {
     let views = grid.views();
@@ -185,7 +213,7 @@ fn find_header(
             names => format!("its sheets are {names}"),
         }));
     }
-    let mut search = header::Search::new(layout.columns);
+    let mut search = header::Search::new(names);
     let mut found = Vec::new();
     for (index, view) in views.iter().enumerate() {
         let (mut header, mut rows) = (None, 0);
@@ -223,6 +251,8 @@ fn sheet_names<'a>(views: impl Iterator<Item = &'a View>) -> String {
 /// Sorts rows into used, skipped and bad ones.
 struct Reader<'a> {
     header: &'a Header,
+    translator: &'a Translator,
+    used: Vec<UsedColumn>,
     findings: Findings,
     /// The columns without a name that were noted.
     unnamed: BTreeSet<usize>,
@@ -240,8 +270,9 @@ impl Reader<'_> {
     ) {
         let whole_line = |message| Fault::new("", message);
         let taken = cells.map_err(whole_line).and_then(|cells| {
-            let mut row = Row::new(line, cells, self.header, &mut self.findings)?;
-            take(&mut row)?;
+            let row = Row::new(line, cells, self.header, &mut self.findings)?;
+            let translated = self.translator.row(cells, &self.used)?;
+            take(&mut row.translated(&translated))?;
             self.note_unused(line, cells);
             Ok(())
         });

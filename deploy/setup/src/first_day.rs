@@ -132,6 +132,7 @@ impl Register {
 
     fn accept(&self, read: Result<Findings, TableError>) -> Result<(), Failure> {
         let findings = read.map_err(|error| self.unreadable(&error))?;
+        sites_file::log_dialect(&self.file, &findings.dialect);
         sites_file::log_notes(&self.file, &findings.notes());
         let Some(bad) = findings.bad_lines.first() else {
             return Ok(());

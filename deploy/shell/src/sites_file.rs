@@ -3,19 +3,20 @@
 use std::path::Path;
 
 use quorate_files::{
-    Source,
+    Dialect, Source,
     sites::{self, SitesFile},
 };
 
 use crate::exit::Failure;
 
-/// Reads a file of sites, or this sheet of it. Bad rows are listed, not fatal. The caller shows them and the notes.
+/// Reads the file of sites at `path`, which `source` has opened. Bad rows are listed, not fatal. The caller shows them, the dialect
+/// and the notes.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
-pub fn read_sheet(path: &Path, sheet: Option<&str>) -> Result<SitesFile, Failure> {
+pub fn read_source(path: &Path, source: Source<'_>) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let file = Source::file(path).and_then(|source| sites::read(source.sheet(sheet)));
+    let file = sites::read(source);
     let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
@@ -27,9 +28,18 @@ pub fn read_sheet(path: &Path, sheet: Option<&str>) -> Result<SitesFile, Failure
     Ok(file)
 }
 
-/// As [`read_sheet`], but what was not read is logged.
+/// For commands that have no options for the table. Logs its dialect.
+fn read_plainly(path: &Path) -> Result<SitesFile, Failure> {
+    let source = Source::file(path)
+        .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))?;
+    let file = read_source(path, source)?;
+    log_dialect(path, &file.dialect);
+    Ok(file)
+}
+
+/// As [`read_source`], but what was not read is logged.
 pub fn read(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, None)?;
+    let file = read_plainly(path)?;
     let left_out = file.bad_rows.first().map(|first| {
         let (count, line) = (file.bad_count, first.line);
         format!(
@@ -43,7 +53,7 @@ pub fn read(path: &Path) -> Result<SitesFile, Failure> {
 
 /// As [`read`], but a bad row is an error.
 pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, None)?;
+    let file = read_plainly(path)?;
     log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);
@@ -56,5 +66,14 @@ pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
 pub fn log_notes<'a>(path: &Path, notes: impl IntoIterator<Item = &'a String>) {
     for note in notes {
         tracing::warn!(file = %path.display(), "{note}");
+    }
+}
+
+/// For commands whose result has no place for the dialect of a table. A code page is a guess, so it is a warning.
+pub fn log_dialect(path: &Path, dialect: &Dialect) {
+    if dialect.has_code_page() {
+        tracing::warn!(file = %path.display(), "{dialect}");
+    } else {
+        tracing::debug!(file = %path.display(), "{dialect}");
     }
 }

@@ -25,10 +25,7 @@ use quorate_client::{
     AdminClient, DeviceKey, NationalId, Operator, SaleRequest, StockClient, Terminal,
     TerminalIdentity,
 };
-use quorate_files::{
-    Source,
-    record::{self, Only, RecordError, Transition},
-};
+use quorate_files::record::{self, Only, RecordError, Transition};
 use quorate_link::{CLOCK_SPEED_MAX, Env};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
@@ -41,6 +38,7 @@ use quorate_shell::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     sites_file,
+    table_args::TableArgs,
     ui::{output::Output, progress},
 };
 
@@ -83,6 +81,9 @@ pub struct ReplayArgs {
     /// Use the running cluster of the context, which must have a clock of its own
     #[arg(long, conflicts_with = "speed")]
     running: bool,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 /// Replays a record, and reports how the published levels differ from it.
@@ -117,14 +118,15 @@ pub async fn run(
 /// The recorded levels that are replayed.
 fn recorded(args: &ReplayArgs) -> Result<Vec<Transition>, Failure> {
     let shown = args.file.display();
-    let source = Source::file(&args.file).map_err(RecordError::from);
-    let record = source.and_then(|source| record::read(source, args.only));
+    let record = record::read(args.table.open(&args.file)?, args.only);
     let record = record.map_err(|error| match error {
         RecordError::Unreadable(error) => Failure::usage(format!("cannot read {shown}: {error}")),
         RecordError::Faults(faults) => Failure::usage(format!("{shown}: {faults}")),
         RecordError::Nothing => Failure::usage(format!("{shown} holds no such level"))
             .next("name a site, and perhaps a date, of the file with --only CODE[,DATE]"),
     })?;
+    args.table.save(&record.dialect)?;
+    sites_file::log_dialect(&args.file, &record.dialect);
     sites_file::log_notes(&args.file, &record.notes);
     Ok(record.transitions)
 }

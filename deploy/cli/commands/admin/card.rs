@@ -19,6 +19,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    table_args::TableArgs,
     ui::{
         json,
         output::{Painter, Style, facts},
@@ -37,6 +38,7 @@ pub(crate) enum CardCommand {
 }
 
 #[derive(Args, Debug)]
+#[command(mut_group("TableArgs", |it| it.requires("from")))]
 pub(crate) struct IssueArgs {
     #[command(flatten)]
     person: PersonArgs,
@@ -51,6 +53,9 @@ pub(crate) struct IssueArgs {
 
     #[command(flatten)]
     files: FileArgs,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 #[derive(Args, Debug)]

@@ -15,10 +15,7 @@ use clap::Args;
 use indicatif::ProgressBar;
 use quorate_client::{NationalId, ReadError, SignedSlip, Terminal};
 use quorate_core::limits::RETENTION_MS;
-use quorate_files::{
-    Source,
-    paper_list::{self, Extended, Line, ListContext, PaperList},
-};
+use quorate_files::paper_list::{self, Extended, Line, ListContext, PaperList};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
@@ -27,6 +24,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    table_args::TableArgs,
     ui::progress,
 };
 use quorate_terminal::{JournalError, SharedJournal};
@@ -100,6 +98,9 @@ pub(crate) struct UploadArgs {
     /// How the outcomes are printed; `-o json` prints one document
     #[arg(long, value_enum, default_value_t = ListFormat::Table)]
     format: ListFormat,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -207,10 +208,11 @@ fn read(
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),
     };
-    let source = Source::file(&args.file).map(|source| source.sheet(args.sheet.as_deref()));
-    let read = source.and_then(|source| paper_list::read(source, &list));
+    let source = args.table.open(&args.file)?.sheet(args.sheet.as_deref());
+    let read = paper_list::read(source, &list);
     let PaperList { lines, findings } = read
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;
+    args.table.save(&findings.dialect)?;
     let mut left_out = LeftOut::new(findings);
     let (own_zone, zone) = (&context.file.value.time_zone, &program.time_zone);
     if !zone.is_empty() && own_zone != zone {

@@ -182,7 +182,6 @@ mod tests {
         for (line, column, words) in [
             ("CAB-123;petrol;1;", "id", "form"),
             ("1.23E+11;petrol;1;", "id", "lost digits"),
-            ("CAB-1234;petrol;1,250;", "quantity", "thousands"),
             ("CAB-1234;credit;1.250;", "quantity", "thousands"),
             ("CAB-1234;credit;0.125;", "quantity", "2 decimals"),
             ("CAB-1234;petrol;0.0;", "quantity", "above 0"),

@@ -31,7 +31,10 @@ pub fn read_ids<'a>(
         is_wanted.set(take(row.line, id).is_continue());
         Ok(())
     };
-    let mut findings = table::read_while(source.into(), &layout, || is_wanted.get(), read_row)?;
+    let mut setting = crate::settings::of_register(context);
+    setting.only_column = Some(ID);
+    let source = source.into().within(setting);
+    let mut findings = table::read_while(source, &layout, || is_wanted.get(), read_row)?;
     if let Some(line) = findings.open_line {
         findings.note(|| {
             format!("no line break follows line {line}: check that the file was not cut off there")

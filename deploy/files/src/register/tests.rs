@@ -75,7 +75,7 @@ fn a_bad_row_is_named_by_line_and_column_and_none_of_its_cells_is_repeated() {
         ("908172,small,,,", "members"),
         ("908172,small,2.5,,", "members"),
         ("908172,small,1,908172,", "until"),
-        ("908172,small,1,01/02/2027,", "until"),
+        ("908172,small,1,30/02/2027,", "until"),
         ("908172,small,1,2027-02-01,908172", "then"),
         ("908172,small,1,,large", "then"),
     ];

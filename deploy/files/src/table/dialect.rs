@@ -1,10 +1,27 @@
-//! How a whole table is written.
+//! How a whole table is written. A `survey` of all rows settles that, and a `translator` then rewrites the dates and numbers of each
+//! row, so that no reader knows about dialects.
+//!
+//! Invariant: if two readings remain that give different values, no row is passed on.
+
+mod days;
+mod numbers;
+mod question;
+mod survey;
+#[cfg(test)]
+mod tests;
+mod translator;
+mod unknown_columns;
 
 use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use super::options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, TextEncoding};
+pub(super) use self::{survey::Survey, translator::Translator};
+use super::{
+    Calendar, DateOrder, DecimalMark, Separator, Setting, TableOptions, TextEncoding,
+    glossary::{Entry, Kind},
+    header::Header,
+};
 
 /// How a table was read. `None`: the table has nothing to which that part applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -19,19 +36,56 @@ pub struct Dialect {
     pub date_order: Option<DateOrder>,
     /// `None`: it has no dates.
     pub calendar: Option<Calendar>,
-    /// By the English name of a column, its header if that is another word.
+    /// By the English name of a column, its header if an option or a translation names it.
     pub columns: BTreeMap<String, String>,
 }
 
+/// A column whose cells a reader uses.
+pub(super) struct UsedColumn {
+    /// Its index in the layout.
+    column: usize,
+    /// The index of its cells.
+    place: usize,
+    name: &'static str,
+    kind: Kind,
+    /// The one that its header names.
+    unit: Option<String>,
+}
+
+pub(super) fn used_columns(header: &Header, setting: &Setting) -> Vec<UsedColumn> {
+    let columns =
+        (0..header.columns.len()).filter(|it| setting.only_column.is_none_or(|only| only == *it));
+    let used = columns.filter_map(|column| {
+        let name = header.columns[column].name();
+        Some(UsedColumn {
+            column,
+            place: header.places[column]?,
+            name,
+            kind: Entry::of(name).kind,
+            unit: header.units[column].clone(),
+        })
+    });
+    used.collect()
+}
+
 impl Dialect {
+    /// Whether it is a text that is not Unicode.
+    #[must_use]
+    pub fn has_code_page(&self) -> bool {
+        // The library writes UTF-16 as UTF-8.
+        self.encoding
+            .is_some_and(|it| it.0.output_encoding() != encoding_rs::UTF_8)
+    }
+
     /// The options under which later files of the same origin are read like this one. What each file shows by itself is not added.
     #[must_use]
     pub fn added_to(&self, options: TableOptions) -> TableOptions {
-        let is_code_page = |it: &TextEncoding| it.0.output_encoding() != encoding_rs::UTF_8;
         // `gregorian` would turn off the question about a year of another calendar.
         let calendar = self.calendar.filter(|it| *it != Calendar::Gregorian);
         TableOptions {
-            encoding: options.encoding.or(self.encoding.filter(is_code_page)),
+            encoding: options
+                .encoding
+                .or(self.encoding.filter(|_| self.has_code_page())),
             decimal_mark: options.decimal_mark.or(self.decimal_mark),
             date_order: options.date_order.or(self.date_order),
             calendar: options.calendar.or(calendar),

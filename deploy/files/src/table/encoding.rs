@@ -1,6 +1,6 @@
-//! The lines of a text in UTF-8, in UTF-16 or in the Korean code page 949, with any line ends.
+//! The lines of a text in any encoding and with any line ends.
 
-use std::io::{self, SeekFrom};
+use std::io;
 
 use encoding_rs::{Decoder, EUC_KR, Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use zeroize::Zeroizing;
@@ -11,52 +11,59 @@ use crate::limits::ROW_BYTES_MAX;
 /// The part of a file that shows whether it is UTF-16, bytes: several lines.
 const WIDE_SAMPLE_BYTES: u64 = 1024;
 
-/// The part that shows whether it is UTF-8, from the first byte that is not ASCII: thousands of lines.
+/// The lines beyond ASCII that show the encoding, bytes: thousands of lines, from anywhere in the file.
 const SAMPLE_BYTES: u64 = 1 << 20;
 
 /// Bytes that are read at once.
 const CHUNK_BYTES: u64 = 64 << 10;
 
-/// As [`detect`], of a text in memory.
-pub(crate) fn encoding_of(bytes: &[u8]) -> &'static Encoding {
-    let mut input: Input<'_> = Box::new(io::Cursor::new(bytes));
-    detect(&mut input).expect("memory can be read")
+/// What the bytes of a text show by themselves.
+pub(super) enum Sample {
+    Unicode(&'static Encoding),
+    /// Most lines beyond ASCII are UTF-8.
+    DamagedUtf8,
+    /// The first lines beyond ASCII.
+    Other(Zeroizing<Vec<u8>>),
 }
 
-/// The encoding that most lines have; UTF-8 if that is not clear.
-pub(super) fn detect(input: &mut Input<'_>) -> io::Result<&'static Encoding> {
+/// The encoding of a configuration file: Unicode, or the Korean code page 949 if it can be that.
+pub(crate) fn encoding_of(bytes: &[u8]) -> &'static Encoding {
+    let mut input: Input<'_> = Box::new(io::Cursor::new(bytes));
+    // In this library and on the Web, the name stands for code page 949.
+    let is_valid = |lines: &[u8]| !EUC_KR.decode_without_bom_handling(lines).1;
+    match sample(&mut input).expect("memory can be read") {
+        Sample::Unicode(encoding) => encoding,
+        Sample::Other(lines) if is_valid(&lines) && ends_korean_word(&lines) => EUC_KR,
+        _ => UTF_8,
+    }
+}
+
+pub(super) fn sample(input: &mut Input<'_>) -> io::Result<Sample> {
     input.rewind()?;
     let begin = first_bytes(&mut *input, WIDE_SAMPLE_BYTES)?;
     if let Some((encoding, _)) = Encoding::for_bom(&begin) {
-        return Ok(encoding);
+        return Ok(Sample::Unicode(encoding));
     }
     // In UTF-16, digits and separators have a zero byte, which no other encoding has.
     for (encoding, from) in [(UTF_16BE, 0), (UTF_16LE, 1)] {
         let every_other = begin.iter().skip(from).step_by(2);
         // A quarter of all letters.
         if every_other.filter(|byte| **byte == 0).count() * 8 > begin.len() {
-            return Ok(encoding);
+            return Ok(Sample::Unicode(encoding));
         }
     }
     input.rewind()?;
-    skip_ascii(input)?;
-    let sample = first_bytes(input, SAMPLE_BYTES)?;
-    let mut lines: Vec<_> = sample.split(|byte| b"\r\n".contains(byte)).collect();
-    if sample.len() as u64 == SAMPLE_BYTES {
-        // It may end within a letter.
-        lines.pop();
-    }
-    lines.retain(|line| !line.is_ascii());
-    let utf_8 = lines.iter().filter(|it| str::from_utf8(it).is_ok()).count();
-    // In this library and on the Web, the name stands for code page 949.
-    let is_korean = |line: &&[u8]| !EUC_KR.decode_without_bom_handling(line).1;
-    if utf_8 * 2 < lines.len()
-        && lines.iter().all(is_korean)
-        && lines.iter().any(|it| ends_korean_word(it))
-    {
-        return Ok(EUC_KR);
-    }
-    Ok(UTF_8)
+    let sample = lines_beyond_ascii(input)?;
+    let lines = sample.split_inclusive(|byte| *byte == b'\n');
+    let utf_8 = lines
+        .clone()
+        .filter(|it| str::from_utf8(it).is_ok())
+        .count();
+    Ok(match lines.count() {
+        all if utf_8 == all => Sample::Unicode(UTF_8),
+        all if utf_8 * 2 >= all => Sample::DamagedUtf8,
+        _ => Sample::Other(sample),
+    })
 }
 
 /// Whether a letter of code page 949 is followed by anything but a Latin one. In a western code page, the first two letters of
@@ -67,14 +74,44 @@ fn ends_korean_word(line: &[u8]) -> bool {
     after_korean.any(|rest| !rest.starts_with(|letter: char| letter.is_ascii_alphabetic()))
 }
 
-fn skip_ascii(input: &mut Input<'_>) -> io::Result<()> {
-    loop {
+/// Up to about [`SAMPLE_BYTES`] of them, each with a line feed. Lines that are too long for a row are left out.
+fn lines_beyond_ascii(input: &mut Input<'_>) -> io::Result<Zeroizing<Vec<u8>>> {
+    let is_end = |byte: &u8| b"\r\n".contains(byte);
+    let (mut sample, mut line) = (Zeroizing::new(Vec::new()), Zeroizing::new(Vec::new()));
+    let mut end_line = |line: &mut Vec<u8>| {
+        if !line.is_ascii() && line.len() <= ROW_BYTES_MAX {
+            sample.extend_from_slice(line);
+            sample.push(b'\n');
+        }
+        line.clear();
+        sample.len() as u64 >= SAMPLE_BYTES
+    };
+    'file: loop {
         let chunk = first_bytes(&mut *input, CHUNK_BYTES)?;
-        let rest = chunk.len() - Encoding::ascii_valid_up_to(&chunk);
-        if rest > 0 || chunk.is_empty() {
-            return input.seek(SeekFrom::Current(-(rest as i64))).map(drop);
+        if chunk.is_empty() {
+            end_line(&mut line);
+            break;
+        }
+        // Of a chunk in ASCII, only the lines at its two ends can belong to the sample.
+        let ends = chunk
+            .iter()
+            .position(is_end)
+            .zip(chunk.iter().rposition(is_end));
+        let parts = match ends.filter(|_| chunk.is_ascii()) {
+            Some((first, last)) => [&chunk[..=first], &chunk[last + 1..]],
+            None => [&chunk[..], &[]],
+        };
+        for part in parts.iter().flat_map(|it| it.split_inclusive(is_end)) {
+            let text = part.split_last().filter(|(last, _)| is_end(last));
+            if line.len() <= ROW_BYTES_MAX {
+                line.extend_from_slice(text.map_or(part, |(_, text)| text));
+            }
+            if text.is_some() && end_line(&mut line) {
+                break 'file;
+            }
         }
     }
+    Ok(sample)
 }
 
 /// Decodes a text line by line. Bytes that are not text become [`char::REPLACEMENT_CHARACTER`].

@@ -1,6 +1,11 @@
 //! Finds the row that names the columns.
 
-use super::{Cells, Findings, TableError, findings::quoted, row::plain};
+use super::{
+    Cells, Findings, TableError,
+    findings::quoted,
+    names::{self, Likeness, Names, folded},
+    text::NOT_TEXT,
+};
 
 /// A column that a kind of file has.
 pub(crate) struct Column {
@@ -23,15 +28,6 @@ pub(crate) enum Holds {
     Quantity,
 }
 
-/// How well a cell names a column, the best first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Likeness {
-    Name,
-    Alias,
-    /// Such as `수량(매)`.
-    WithRemark,
-}
-
 /// The row that names the columns.
 pub(super) struct Header {
     pub(super) line: u64,
@@ -39,13 +35,19 @@ pub(super) struct Header {
     pub(super) cells: Vec<String>,
     /// For each of `columns`, the index of its cell.
     pub(super) places: Vec<Option<usize>>,
+    /// For each of `columns`, how its cell names it.
+    likeness: Vec<Option<Likeness>>,
+    /// For each of `columns`, the unit that its cell names.
+    pub(super) units: Vec<Option<String>>,
+    /// The index of each cell that is used, with the [`folded`] texts that name its column.
+    titles: Vec<(usize, Vec<String>)>,
 }
 
 /// Looks at rows until one is the header, and remembers why the others are not.
-pub(super) struct Search {
-    columns: &'static [Column],
+pub(super) struct Search<'a> {
+    names: &'a Names<'a>,
     /// The row that lacks the fewest columns, and these.
-    closest: Option<(u64, Vec<&'static Column>)>,
+    closest: Option<(u64, Vec<usize>)>,
     /// The first row that could not be read.
     unreadable: Option<(u64, &'static str)>,
 }
@@ -82,46 +84,12 @@ impl Column {
     pub(crate) const fn name(&self) -> &'static str {
         self.names[0]
     }
-
-    /// `title` is [`folded`].
-    fn likeness(&self, title: &str) -> Option<Likeness> {
-        let is_among = |names: &[&str], title: &str| names.iter().any(|it| folded(it) == title);
-        if is_among(self.names, title) {
-            return Some(Likeness::Name);
-        }
-        if is_among(self.aliases, title) {
-            return Some(Likeness::Alias);
-        }
-        let (title, remark) = title.split_once(['(', '['])?;
-        let remark = remark.trim_end_matches([')', ']']);
-        let keeps_meaning = is_harmless(remark) || self.likeness(remark).is_some();
-        self.likeness(title)
-            .filter(|_| keeps_meaning)
-            .map(|_| Likeness::WithRemark)
-    }
-
-    /// The indices of the cells that name it best.
-    fn places(&self, titles: &[String]) -> Vec<usize> {
-        let likeness: Vec<_> = titles.iter().map(|title| self.likeness(title)).collect();
-        let best = likeness.iter().flatten().min();
-        let is_best = |index: &usize| best.is_some() && likeness[*index].as_ref() == best;
-        (0..titles.len()).filter(is_best).collect()
-    }
-
-    /// Such as `` `date` (날짜) ``.
-    fn in_words(&self) -> String {
-        let mut names = self.names.iter().chain(self.aliases);
-        match names.find(|name| !name.is_ascii()) {
-            Some(korean) => format!("`{}` ({korean})", self.name()),
-            None => format!("`{}`", self.name()),
-        }
-    }
 }
 
-impl Search {
-    pub(super) const fn new(columns: &'static [Column]) -> Self {
+impl<'a> Search<'a> {
+    pub(super) const fn new(names: &'a Names<'a>) -> Self {
         Self {
-            columns,
+            names,
             closest: None,
             unreadable: None,
         }
@@ -137,55 +105,125 @@ impl Search {
             self.unreadable.get_or_insert((line, fault));
         });
         let cells = cells.ok()?;
-        let titles: Vec<_> = cells.iter().map(|cell| folded(cell)).collect();
-        let places = self.columns.iter().map(|it| (it, it.places(&titles)));
-        let places: Vec<_> = places.collect();
-        let missing = places
+        if cells
             .iter()
-            .filter(|(column, places)| column.is_required && places.is_empty());
-        let missing: Vec<_> = missing.map(|(column, _)| *column).collect();
+            .any(|it| it.contains(char::REPLACEMENT_CHARACTER))
+        {
+            self.unreadable.get_or_insert((line, NOT_TEXT));
+        }
+        let titles: Vec<_> = cells.iter().map(|cell| folded(cell)).collect();
+        let columns = 0..self.names.columns.len();
+        let mut found: Vec<_> = columns.map(|it| self.places(it, &titles)).collect();
+        let missing: Vec<_> = self.required().filter(|it| found[*it].is_none()).collect();
         if !missing.is_empty() {
-            let names_any = places.iter().any(|(_, places)| !places.is_empty());
+            let names_any = found.iter().any(Option::is_some);
             let is_closer = |(_, other): &(u64, Vec<_>)| missing.len() < other.len();
             if names_any && self.closest.as_ref().is_none_or(is_closer) {
                 self.closest = Some((line, missing));
             }
             return None;
         }
-        let places = places.iter().map(|(column, places)| match places[..] {
-            [first, second, ..] => Err(TableError::NamedTwice {
-                line,
-                name: column.name(),
-                first: letter(first),
-                second: letter(second),
-            }),
-            _ => Ok(places.first().copied()),
+        // One foreign word in an English header may have another meaning. The survey asks about it if its cells matter.
+        let mut translated =
+            (0..found.len()).filter(|it| matches!(found[*it], Some((Likeness::Translation, _))));
+        if let (Some(only), None) = (translated.next(), translated.next())
+            && !self.names.columns[only].is_required
+        {
+            found[only] = None;
+        }
+        Some(self.header(line, cells, &titles, &found))
+    }
+
+    /// The indices of the cells that name a column best, at least one.
+    fn places(&self, column: usize, titles: &[String]) -> Option<(Likeness, Vec<usize>)> {
+        let likeness: Vec<_> = titles
+            .iter()
+            .map(|it| self.names.likeness(column, it))
+            .collect();
+        let best = *likeness.iter().flatten().min()?;
+        let places = (0..titles.len()).filter(|it| likeness[*it] == Some(best));
+        Some((best, places.collect()))
+    }
+
+    /// A column that the user has mapped is required too.
+    fn required(&self) -> impl Iterator<Item = usize> {
+        let columns = self.names.columns;
+        (0..columns.len()).filter(|it| columns[*it].is_required || self.names.given(*it).is_some())
+    }
+
+    fn header(
+        &self,
+        line: u64,
+        cells: &[String],
+        titles: &[String],
+        found: &[Option<(Likeness, Vec<usize>)>],
+    ) -> Result<Header, TableError> {
+        let columns = self.names.columns;
+        let mut places = Vec::new();
+        for (column, found) in columns.iter().zip(found) {
+            let cells = found.as_ref().map_or(&[][..], |(_, places)| places);
+            if let [first, second, ..] = *cells {
+                let can_choose = self.names.options.is_some() && titles[first] != titles[second];
+                return Err(TableError::NamedTwice {
+                    line,
+                    name: column.name(),
+                    first: letter(first),
+                    second: letter(second),
+                    advice: if can_choose {
+                        "choose one with --column"
+                    } else {
+                        "put blocks below each other"
+                    },
+                });
+            }
+            places.push(cells.first().copied());
+        }
+        let unit = |place: &Option<usize>| self.names.unit(names::remark(&titles[(*place)?])?);
+        let used = places.iter().enumerate().filter_map(|(column, place)| {
+            let headers = self.names.headers(column).chain([&*titles[(*place)?]]);
+            Some(((*place)?, headers.map(str::to_owned).collect()))
         });
-        Some(places.collect::<Result<_, _>>().map(|places| Header {
+        Ok(Header {
             line,
-            columns: self.columns,
+            columns,
             cells: cells.to_vec(),
+            likeness: found.iter().map(|it| Some(it.as_ref()?.0)).collect(),
+            units: places
+                .iter()
+                .map(|it| unit(it).map(str::to_owned))
+                .collect(),
+            titles: used.collect(),
             places,
-        }))
+        })
     }
 
     /// Why there is no header.
     pub(super) fn failure(&self) -> TableError {
-        let listed = |columns: Vec<&Column>| {
-            let names: Vec<_> = columns.into_iter().map(Column::in_words).collect();
-            names.join(", ")
-        };
-        let required = listed(self.columns.iter().filter(|it| it.is_required).collect());
-        TableError::NoHeader(match (&self.closest, self.unreadable) {
-            (Some((line, missing)), _) => {
-                let missing = listed(missing.clone());
-                format!("the header in line {line} has no column {missing}")
+        let required: Vec<_> = self.required().collect();
+        let missing = self.closest.as_ref().map_or(&required, |(_, it)| it);
+        let listed: Vec<_> = missing.iter().map(|it| self.names.in_words(*it)).collect();
+        let listed = listed.join(", ");
+        let mut text = match (&self.closest, self.unreadable) {
+            (Some((line, _)), Some((other, fault))) if *line == other && fault == NOT_TEXT => {
+                format!("the header in line {line} has no column {listed}; {fault}")
             }
+            (Some((line, _)), _) => format!("the header in line {line} has no column {listed}"),
             (None, Some((line, fault))) => {
-                format!("no line names the columns {required}; line {line}: {fault}")
+                format!("no line names the columns {listed}; line {line}: {fault}")
             }
-            (None, None) => format!("no line at its beginning names the columns {required}"),
-        })
+            (None, None) => format!("no line at its beginning names the columns {listed}"),
+        };
+        if let Some(first) = missing.first().filter(|_| self.names.options.is_some()) {
+            let name = self.names.columns[*first].name();
+            text += &format!("; if a column has another header, add --column \"{name}=HEADER\"");
+            if self.unreadable.is_some_and(|(_, fault)| fault == NOT_TEXT) {
+                text += "; if letters are damaged, add --encoding";
+            }
+            if self.closest.is_none() {
+                text += "; if the cells are not told apart, add --separator";
+            }
+        }
+        TableError::NoHeader(text)
     }
 }
 
@@ -208,13 +246,31 @@ impl Header {
         Some(self.columns[column].holds)
     }
 
-    /// Whether a row names the same columns in the same places, as in files that were joined.
+    /// Whether a row names the same columns in the same places, as in files that were joined and in headers of two languages.
     pub(super) fn is_repeated_by(&self, cells: &[String]) -> bool {
-        let is_same = |place: &usize| {
-            let cell = cells.get(*place);
-            cell.is_some_and(|cell| folded(cell) == folded(&self.cells[*place]))
+        let is_same = |(place, titles): &(usize, Vec<String>)| {
+            cells
+                .get(*place)
+                .is_some_and(|cell| titles.contains(&folded(cell)))
         };
-        self.places.iter().flatten().all(is_same)
+        self.titles.iter().all(is_same)
+    }
+
+    /// The columns that an option or a translation names, each with its header.
+    pub(super) fn renamed(&self) -> impl Iterator<Item = (String, String)> {
+        (0..self.columns.len()).filter_map(|column| {
+            let is_renamed = matches!(
+                self.likeness[column]?,
+                Likeness::Given | Likeness::Translation
+            );
+            let title = quoted(&self.cells[self.places[column]?]);
+            is_renamed.then(|| {
+                (
+                    self.columns[column].name().to_owned(),
+                    title.trim_matches('`').to_owned(),
+                )
+            })
+        })
     }
 
     /// Notes the columns that are not read, and those whose remark is not.
@@ -226,11 +282,12 @@ impl Header {
             [one] => findings.note(|| format!("the column {one} is not read")),
             all => findings.note(|| format!("the columns {} are not read", all.join(", "))),
         }
-        for (column, place) in self.columns.iter().zip(&self.places) {
+        for ((column, place), likeness) in self.columns.iter().zip(&self.places).zip(&self.likeness)
+        {
             let Some(title) = place.map(|place| &self.cells[place]) else {
                 continue;
             };
-            if column.likeness(&folded(title)) == Some(Likeness::WithRemark) {
+            if matches!(likeness, Some(Likeness::WithRemark | Likeness::WithUnit)) {
                 let (title, name) = (quoted(title), column.name());
                 findings.note(|| format!("the column {title} is read as `{name}`"));
             }
@@ -244,59 +301,5 @@ pub(super) fn letter(index: usize) -> String {
     match (index / 26).checked_sub(1) {
         Some(before) => format!("{}{last}", letter(before)),
         None => last.to_string(),
-    }
-}
-
-/// Whether a [`folded`] remark names only single units or a format. Any other may change what the cells mean, as "boxes" or
-/// "returned" do.
-fn is_harmless(remark: &str) -> bool {
-    const WORDS: [&str; 15] = [
-        "매",
-        "개",
-        "장",
-        "ea",
-        "pcs",
-        "pieces",
-        "units",
-        "필수",
-        "선택",
-        "required",
-        "optional",
-        "wgs84",
-        "24시간",
-        "도로명",
-        "지번",
-    ];
-    let is_format =
-        |letter: char| letter.is_ascii_digit() || "ymdhs/년월일시분초자리".contains(letter);
-    let remark = remark.trim_start_matches("단위");
-    WORDS.contains(&remark) || remark.chars().all(is_format)
-}
-
-/// A name without what people write differently.
-fn folded(name: &str) -> String {
-    let is_filler = |letter: char| letter.is_whitespace() || "_-.*:#".contains(letter);
-    plain(name).to_lowercase().replace(is_filler, "")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_remark_that_may_change_the_meaning_names_no_column() {
-        let quantity = Column::required(&["quantity", "수량"], &[]);
-        let is_named = |title| quantity.likeness(&folded(title)).is_some();
-        for title in [
-            "수량(매)",
-            "수량 (단위: 개)",
-            "수량[quantity]",
-            "Quantity (pcs)",
-        ] {
-            assert!(is_named(title), "{title}");
-        }
-        for title in ["수량(박스)", "수량(반품)", "수량(10매)", "quantity (boxes)"] {
-            assert!(!is_named(title), "{title}");
-        }
     }
 }

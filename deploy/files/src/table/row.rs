@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, fmt::Display};
 
+use icu_properties::{CodePointMapData, props::GeneralCategory};
 use quorate_proto::text;
 
 use super::{Findings, header::Header};
@@ -18,7 +19,7 @@ pub(super) const UNCOMPUTED: &str = "#UNCOMPUTED";
 pub(super) const ROUNDED: &str = "#ROUNDED";
 
 /// How a row of sums begins.
-const TOTALS: [&str; 9] = [
+const TOTALS: [&str; 16] = [
     "합계",
     "총계",
     "소계",
@@ -28,6 +29,13 @@ const TOTALS: [&str; 9] = [
     "totals",
     "subtotal",
     "sum",
+    "suma",
+    "summe",
+    "gesamt",
+    "jumlah",
+    "المجموع",
+    "कुल",
+    "合計",
 ];
 
 /// A row below or above the header. Columns are indices into the layout's.
@@ -35,6 +43,8 @@ pub(crate) struct Row<'a> {
     /// Of the file or sheet, from 1.
     pub(crate) line: u64,
     cells: &'a [String],
+    /// The columns whose cells the dialect has changed, with their new text.
+    translated: &'a [(usize, String)],
     header: &'a Header,
     findings: &'a mut Findings,
 }
@@ -68,6 +78,7 @@ impl<'a> Row<'a> {
         let row = Self {
             line,
             cells,
+            translated: &[],
             header,
             findings,
         };
@@ -79,10 +90,16 @@ impl<'a> Row<'a> {
         Ok(row)
     }
 
+    pub(super) const fn translated(self, translated: &'a [(usize, String)]) -> Self {
+        Self { translated, ..self }
+    }
+
     /// `None`: the table has no such column, or the row ends before it.
     pub(crate) fn get(&self, column: usize) -> Option<&'a str> {
         let place = self.header.places[column]?;
-        self.cells.get(place).map(String::as_str)
+        let translated = self.translated.iter().find(|(it, _)| *it == column);
+        let cell = translated.map(|(_, text)| text).or(self.cells.get(place));
+        cell.map(String::as_str)
     }
 
     /// Whether the row has fewer cells than the header.
@@ -135,19 +152,40 @@ pub(super) fn cell(saved: &str) -> String {
     let saved = saved.trim_matches(is_blank);
     let formula = saved.strip_prefix("=\"");
     let text = formula.and_then(|text| text.strip_suffix('"'));
-    text::composed(text.unwrap_or(saved)).into_owned()
+    match text.unwrap_or(saved) {
+        text if text.is_ascii() => text.to_owned(),
+        text => text::composed(text).into_owned(),
+    }
 }
 
-/// A cell with a code, number or date: in narrow characters, with ordinary spaces and hyphens, and without the apostrophe that
-/// marks a text.
+/// A cell with a code, number or date: in narrow characters and ASCII digits, with ordinary spaces, hyphens and marks, and without
+/// the marks of direction and the apostrophe that marks a text.
 pub(crate) fn plain(cell: &str) -> String {
-    let letters = cell.strip_prefix('\'').unwrap_or(cell).chars();
+    let cell = cell.strip_prefix('\'').unwrap_or(cell);
+    if cell.bytes().all(|it| it.is_ascii_graphic() || it == b' ') {
+        return cell.to_owned();
+    }
     let ordinary = |letter: char| match letter {
-        '\u{2010}'..='\u{2015}' | '\u{2212}' => '-',
-        _ if letter.is_whitespace() => ' ',
-        _ => text::narrow(letter),
+        '\u{200e}' | '\u{200f}' | '\u{61c}' | '\u{202a}'..='\u{202c}' => None,
+        '\u{2010}'..='\u{2015}' | '\u{2212}' => Some('-'),
+        // The Arabic marks of decimals and of thousands.
+        '\u{66b}' => Some('.'),
+        '\u{66c}' => Some(','),
+        _ if letter.is_whitespace() => Some(' '),
+        _ => ascii_digit(letter).or(Some(text::narrow(letter))),
     };
-    letters.map(ordinary).collect()
+    cell.chars().filter_map(ordinary).collect()
+}
+
+/// The value of a decimal digit of any script. Unicode keeps them in runs from zero to nine, some of which follow each other.
+fn ascii_digit(letter: char) -> Option<char> {
+    if letter.is_ascii() || !letter.is_numeric() {
+        return None;
+    }
+    let categories = CodePointMapData::<GeneralCategory>::new();
+    let is_digit = |code: &u32| categories.get32(*code) == GeneralCategory::DecimalNumber;
+    let run = (0..=u32::from(letter)).rev().take_while(is_digit).count();
+    char::from_digit(run.checked_sub(1)? as u32 % 10, 10)
 }
 
 /// Whether a row has only a word such as `합계`, and numbers.
@@ -155,6 +193,8 @@ pub(super) fn is_total(cells: &[String]) -> bool {
     let mut filled = cells.iter().filter(|cell| !cell.is_empty());
     let label = filled
         .next()
+        // Most rows of a large table end here, without an allocation.
+        .filter(|it| !it.contains(|letter: char| letter.is_ascii_digit()))
         .map(|it| it.to_lowercase().replace([' ', ':'], ""));
     label.is_some_and(|label| TOTALS.contains(&&*label))
         && filled.all(|cell| cell.starts_with(char::is_numeric) || cell == UNCOMPUTED)

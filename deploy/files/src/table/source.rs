@@ -6,9 +6,10 @@ use std::{
     path::Path,
 };
 
+use jiff::tz::TimeZone;
 use zeroize::Zeroizing;
 
-use super::{Grid, TableError, TableOptions, text::Text, workbook};
+use super::{Grid, Setting, TableError, TableOptions, names::Names, text::Text, workbook};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -22,6 +23,7 @@ pub struct Source<'a> {
     content: Content<'a>,
     /// `None`: the user cannot give any, so no message names one.
     pub(super) options: Option<TableOptions>,
+    pub(super) setting: Setting,
     /// `None`: the only sheet that has the columns.
     pub(super) sheet: Option<String>,
 }
@@ -47,6 +49,7 @@ impl<'a> Source<'a> {
         Ok(Self {
             content: Content::File(File::open(path)?),
             options: None,
+            setting: Setting::default(),
             sheet: None,
         })
     }
@@ -58,6 +61,16 @@ impl<'a> Source<'a> {
         Self { options, ..self }
     }
 
+    /// Says where a table that belongs to no program was probably made.
+    #[must_use]
+    pub fn local_to(self, zone: &TimeZone) -> Self {
+        self.within(Setting::new(zone, std::iter::empty()))
+    }
+
+    pub(crate) fn within(self, setting: Setting) -> Self {
+        Self { setting, ..self }
+    }
+
     /// Chooses a sheet of a workbook by its name.
     #[must_use]
     pub fn sheet(self, name: Option<&str>) -> Self {
@@ -65,7 +78,11 @@ impl<'a> Source<'a> {
         Self { sheet, ..self }
     }
 
-    pub(super) fn open(self, mut bytes_max: u64) -> Result<Box<dyn Grid + 'a>, TableError> {
+    pub(super) fn open(
+        self,
+        mut bytes_max: u64,
+        names: &Names<'_>,
+    ) -> Result<Box<dyn Grid + 'a>, TableError> {
         let mut input: Input<'a> = match self.content {
             Content::Bytes(bytes) => Box::new(Cursor::new(bytes)),
             Content::File(file) if file.metadata()?.is_file() => Box::new(BufReader::new(file)),
@@ -81,7 +98,7 @@ impl<'a> Source<'a> {
         match &first_bytes(&mut input, ZIP.len() as u64)?[..] {
             ZIP => workbook::open(input),
             COMPOUND_FILE => Err(TableError::Workbook),
-            _ => Ok(Box::new(Text::open(input)?)),
+            _ => Ok(Box::new(Text::open(input, names)?)),
         }
     }
 }
@@ -91,6 +108,7 @@ impl<'a> From<&'a [u8]> for Source<'a> {
         Self {
             content: Content::Bytes(bytes),
             options: None,
+            setting: Setting::default(),
             sheet: None,
         }
     }

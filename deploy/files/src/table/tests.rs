@@ -305,7 +305,7 @@ fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
         (b"PK\x03\x04\x14\0".to_vec(), "damaged"),
         (b"\xd0\xcf\x11\xe0\xa1".to_vec(), "password"),
         (b"a,\xff\n".to_vec(), "CSV UTF-8"),
-        (Vec::new(), "`a` (가), `b` (나)"),
+        (Vec::new(), "the columns `a`, `b`"),
         (vec![b'\n'; (1 << 20) + 1], "larger than 1 MiB"),
         (
             format!("a,b\n{}", "1,2\n".repeat(20_001)).into(),

@@ -5,39 +5,87 @@
 
 use std::{collections::VecDeque, io};
 
-use encoding_rs::Encoding;
+use encoding_rs::{EUC_KR, Encoding, UTF_8};
 use zeroize::Zeroizing;
 
 use super::{
-    Grid, Header, TableError, View, Visitor,
-    encoding::{self, Lines},
+    Grid, Header, TableError, TextEncoding, View, Visitor,
+    code_page::{self, CodePage},
+    encoding::{self, Lines, Sample},
+    names::Names,
     row::cell,
     source::Input,
 };
 use crate::limits::{ROW_BYTES_MAX, ROW_LINE_BREAKS_MAX};
 
-/// One for each view.
+/// One for each view, unless the user names one.
 const SEPARATORS: [char; 4] = [',', '\t', ';', '|'];
 
 pub(super) const OPEN_QUOTE: &str = "a quotation mark is not closed: remove it";
 pub(super) const TOO_LONG: &str = "the line is too long";
-const NOT_TEXT: &str = "it holds letters that cannot be read: save the file as `CSV UTF-8`";
+pub(super) const NOT_TEXT: &str =
+    "it holds letters that cannot be read: save the file as `CSV UTF-8`";
 
 /// A table that was saved as text.
 pub(super) struct Text<'a> {
     input: Input<'a>,
-    encoding: &'static Encoding,
+    /// With the separator of the first view.
+    form: TextForm,
+    separators: Vec<char>,
     open_line: Option<u64>,
 }
 
+/// How a text is written.
+#[derive(Clone)]
+pub(super) struct TextForm {
+    pub(super) encoding: &'static Encoding,
+    pub(super) separator: char,
+    /// The code pages that it may have. If there are any, it is read as UTF-8, which damages exactly the cells that depend on them.
+    pub(super) unclear: Vec<&'static Encoding>,
+    /// The code page that a text may have instead of the Korean one.
+    rival: Option<&'static Encoding>,
+}
+
 impl<'a> Text<'a> {
-    pub(super) fn open(mut input: Input<'a>) -> io::Result<Self> {
-        let encoding = encoding::detect(&mut input)?;
+    pub(super) fn open(mut input: Input<'a>, names: &Names<'_>) -> io::Result<Self> {
+        let separator = names.options.and_then(|it| it.separator);
+        let separators = separator.map_or(SEPARATORS.to_vec(), |it| vec![it.0]);
+        let mut form = TextForm {
+            encoding: UTF_8,
+            separator: separators[0],
+            unclear: Vec::new(),
+            rival: None,
+        };
+        match (
+            encoding::sample(&mut input)?,
+            names.options.and_then(|it| it.encoding),
+        ) {
+            // A saved option must not outlive a change of the export.
+            (Sample::Unicode(encoding), _) | (_, Some(TextEncoding(encoding))) => {
+                form.encoding = encoding
+            }
+            (Sample::DamagedUtf8, None) => {}
+            (Sample::Other(lines), None) => match code_page::infer(&lines, names) {
+                CodePage::Known(page) => form.encoding = page,
+                CodePage::KoreanOr(page) => (form.encoding, form.rival) = (EUC_KR, Some(page)),
+                CodePage::Unclear(pages) => form.unclear = pages,
+            },
+        }
         Ok(Self {
             input,
-            encoding,
+            form,
+            separators,
             open_line: None,
         })
+    }
+}
+
+impl TextForm {
+    pub(super) fn note(&self) -> Option<String> {
+        let rival = TextEncoding(self.rival?);
+        Some(format!(
+            "it is read as Korean, but may be {rival}: if its text is not Korean, save it as `CSV UTF-8`"
+        ))
     }
 }
 
@@ -47,7 +95,14 @@ impl Grid for Text<'_> {
             sheet: None,
             is_hidden: false,
         };
-        SEPARATORS.map(view).into()
+        self.separators.iter().map(view).collect()
+    }
+
+    fn text_form(&self, view: usize) -> Option<TextForm> {
+        Some(TextForm {
+            separator: self.separators[view],
+            ..self.form.clone()
+        })
     }
 
     fn scan(
@@ -57,9 +112,9 @@ impl Grid for Text<'_> {
         visit: Visitor<'_>,
     ) -> Result<(), TableError> {
         let mut rows = Rows {
-            lines: Lines::new(&mut self.input, self.encoding)?,
+            lines: Lines::new(&mut self.input, self.form.encoding)?,
             ahead: VecDeque::new(),
-            separator: SEPARATORS[view],
+            separator: self.separators[view],
             width: header.map_or(0, Header::width),
         };
         let mut line = 1;
@@ -153,9 +208,6 @@ impl Rows<'_, '_> {
 fn split(text: &str, separator: char) -> Split {
     if text.len() > ROW_BYTES_MAX {
         return Err(TOO_LONG);
-    }
-    if text.contains(char::REPLACEMENT_CHARACTER) {
-        return Err(NOT_TEXT);
     }
     let mut cells = Vec::new();
     let mut rest = text;

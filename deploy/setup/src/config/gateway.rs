@@ -292,6 +292,7 @@ impl Loaded<GatewayFile> {
         };
         let source = Source::file(path).map_err(|error| unusable(&error))?;
         let file = landmarks::read(source).map_err(|error| unusable(&error))?;
+        quorate_shell::sites_file::log_dialect(path, &file.dialect);
         quorate_shell::sites_file::log_notes(path, &file.notes);
         Ok(file.landmarks)
     }

@@ -4,7 +4,7 @@ use std::{ops::ControlFlow, path::Path};
 
 use quorate_client::AdminClient;
 use quorate_files::{
-    BadLine, Findings, Source, TableError,
+    BadLine, Dialect, Findings, TableError,
     register::{self, RegisterContext},
 };
 use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
@@ -40,6 +40,7 @@ struct Tally {
     without_class: u64,
     left_out: Vec<BadLine>,
     left_out_count: usize,
+    dialect: Dialect,
     notes: Vec<String>,
 }
 
@@ -98,6 +99,7 @@ pub(super) async fn run(
     let findings =
         findings.map_err(|_| Failure::unexpected("the reader of the table has failed"))?;
     tally.add(findings.map_err(|error| Failure::usage(format!("{}: {error}", table.display())))?);
+    args.table.save(&tally.dialect)?;
     let names = if tally.issued > 0 {
         files.finish()?;
         names
@@ -110,6 +112,7 @@ pub(super) async fn run(
         "files": names,
         "left_out": tally.left_out,
         "left_out_count": tally.left_out_count,
+        "dialect": tally.dialect,
         "notes": tally.notes,
     });
     context
@@ -129,7 +132,8 @@ fn read(
     context: &CliContext,
 ) -> Result<(mpsc::Receiver<Holder>, Read), Failure> {
     let scheme = scheme(args.person.citizen.named_scheme(), program, context)?;
-    let (path, sheet, program) = (table.to_owned(), args.sheet.clone(), program.clone());
+    let source = args.table.open(table)?.sheet(args.sheet.as_deref());
+    let program = program.clone();
     let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
     let (found, holders) = mpsc::channel(HOLDERS_AT_ONCE);
     let (end, findings) = oneshot::channel();
@@ -143,8 +147,7 @@ fn read(
             Ok(()) => ControlFlow::Continue(()),
             Err(_failed) => ControlFlow::Break(()),
         };
-        let source = Source::file(&path).map(|source| source.sheet(sheet.as_deref()));
-        let _unwanted = end.send(source.and_then(|it| register::read_ids(it, &context, pass_on)));
+        let _unwanted = end.send(register::read_ids(source, &context, pass_on));
     };
     let started = std::thread::Builder::new()
         .name("holders".into())
@@ -168,6 +171,7 @@ impl Tally {
 
     fn add(&mut self, findings: Findings) {
         self.notes = findings.notes();
+        self.dialect = findings.dialect;
         self.left_out_count += findings.bad_count;
         self.left_out.extend(findings.bad_lines);
         self.left_out.sort_by_key(|bad| bad.line);
@@ -186,6 +190,7 @@ impl Tally {
                 "note: holders without a class in the register: {count}; import it before you print"
             ));
         }
+        lines.push(self.dialect.to_string());
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
         if self.left_out_count > 0 {
             let count = thousands(self.left_out_count as u64);

@@ -20,6 +20,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    table_args::TableArgs,
     ui::{
         output::{Painter, Style, counted, counted_as, thousands},
         progress, time,
@@ -52,6 +53,7 @@ pub(crate) struct CodeArgs {
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("sites").required(true).args(["from", "all"])))]
 #[command(group(ArgGroup::new("files").required(true).multiple(true).args(["csv", "html"])))]
+#[command(mut_group("TableArgs", |it| it.conflicts_with("all")))]
 pub(crate) struct CodesArgs {
     /// CSV, .xlsx or .ods with a column code, such as the file of sites, and optionally a column tills
     #[arg(long, value_name = "FILE")]
@@ -92,6 +94,9 @@ pub(crate) struct CodesArgs {
     /// The heading of the letters, such as the program, the sender and a number for help [default: that of the till's page]
     #[arg(long, value_name = "TEXT", requires = "html")]
     subject: Option<String>,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 /// What a run has done.
@@ -192,8 +197,13 @@ async fn issue(
     let operator = context.operator()?;
     let mut lines = match &args.from {
         Some(path) => {
-            let (lines, left_out) =
-                table_of_sites::read(path, args.sheet.as_deref(), tills::read_orders)?;
+            let (lines, left_out) = table_of_sites::read(
+                path,
+                args.sheet.as_deref(),
+                &args.table,
+                context,
+                tills::read_orders,
+            )?;
             tally.left_out = left_out;
             lines
         }

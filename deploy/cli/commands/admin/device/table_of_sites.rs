@@ -2,9 +2,11 @@
 
 use std::path::Path;
 
-use quorate_files::{BadLine, Findings, Source, TableError, tills::SiteLine};
+use quorate_files::{BadLine, Dialect, Findings, Source, TableError, tills::SiteLine};
 use quorate_shell::{
+    context::CliContext,
     exit::{Exit, Failure},
+    table_args::TableArgs,
     ui::output::{Painter, Style, thousands},
 };
 use serde::Serialize;
@@ -22,6 +24,8 @@ type Read = Result<(Vec<SiteLine>, Findings), TableError>;
 pub(super) struct LeftOut {
     left_out: Vec<BadLine>,
     left_out_count: usize,
+    /// `None`: no table was read.
+    dialect: Option<Dialect>,
     pub(super) notes: Vec<String>,
 }
 
@@ -29,10 +33,12 @@ pub(super) struct LeftOut {
 pub(super) fn read(
     path: &Path,
     sheet: Option<&str>,
+    table: &TableArgs,
+    context: &CliContext,
     reader: fn(Source<'static>) -> Read,
 ) -> Result<(Vec<SiteLine>, LeftOut), Failure> {
     let shown = path.display();
-    let read = Source::file(path).and_then(|source| reader(source.sheet(sheet)));
+    let read = reader(table.open(path)?.local_to(&context.time_zone).sheet(sheet));
     let (lines, findings) =
         read.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if lines.is_empty() {
@@ -40,8 +46,10 @@ pub(super) fn read(
         let why = first.map_or_else(String::new, |bad| format!("; {bad}"));
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
+    table.save(&findings.dialect)?;
     let left_out = LeftOut {
         notes: findings.notes(),
+        dialect: Some(findings.dialect),
         left_out_count: findings.bad_count,
         left_out: findings.bad_lines,
     };
@@ -73,6 +81,7 @@ impl LeftOut {
     /// `first`, and then the notes and the lines.
     pub(super) fn render(&self, first: Vec<String>, painter: Painter) -> String {
         let mut lines = first;
+        lines.extend(self.dialect.as_ref().map(Dialect::to_string));
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
         if self.left_out_count > 0 {
             let count = thousands(self.left_out_count as u64);

@@ -13,6 +13,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    table_args::TableArgs,
     ui::output::{Painter, Style, counted, counted_as},
 };
 use serde::Serialize;
@@ -24,6 +25,7 @@ const REGISTERED_LISTED: usize = 20;
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("sites").required(true).args(["site", "from"])))]
+#[command(mut_group("TableArgs", |it| it.conflicts_with("site")))]
 pub(crate) struct WithdrawArgs {
     /// The site's code
     #[arg(long, value_name = "CODE")]
@@ -44,6 +46,9 @@ pub(crate) struct WithdrawArgs {
     /// Why, for the audit log
     #[arg(long, value_name = "TEXT")]
     reason: String,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 #[derive(Default, Serialize)]
@@ -66,8 +71,13 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
         number: args.till,
     }));
     if let Some(path) = &args.from {
-        (lines, tally.left_out) =
-            table_of_sites::read(path, args.sheet.as_deref(), tills::read_withdrawals)?;
+        (lines, tally.left_out) = table_of_sites::read(
+            path,
+            args.sheet.as_deref(),
+            &args.table,
+            context,
+            tills::read_withdrawals,
+        )?;
     }
     let operator = context.operator()?;
     for (done, lines) in lines.chunks(CODE_SITES_MAX).enumerate() {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use jiff::civil::Date;
 use quorate_client::AdminError;
-use quorate_files::{Findings, Source, TableError};
+use quorate_files::{Dialect, Findings, TableError};
 use quorate_proto::{
     admin::{ImportRegisterRequest, ImportRegisterResponse},
     ids::ProgramId,
@@ -16,6 +16,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    table_args::TableArgs,
     ui::{
         output::{Painter, Style, counted, counted_as, facts, table, thousands},
         progress, time,
@@ -59,6 +60,9 @@ pub(crate) struct ImportArgs {
     /// Check every row, and change nothing
     #[arg(long)]
     dry_run: bool,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 /// What an import has done.
@@ -75,6 +79,7 @@ struct Report {
     /// The first ones.
     left_out: Vec<LeftOut>,
     left_out_count: u64,
+    dialect: Dialect,
     notes: Vec<String>,
     /// The first line whose row may not be in place.
     #[serde(skip)]
@@ -91,7 +96,7 @@ struct LeftOut {
 
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
     let path = &args.file;
-    let source = Source::file(path).map_err(|error| unreadable(path, &error))?;
+    let source = args.table.open(path)?;
     let program = super::with_register(context.program(args.program)?, context).await?;
     let env = context.file.on_cluster_clock(&context.env);
     let dated = args
@@ -117,6 +122,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
         () = interrupted => Err(Failure::new(Exit::Unknown, "it was interrupted")),
     };
     report.add_findings(imported.map_err(|cause| report.stopped_by(cause))?);
+    args.table.save(&report.dialect)?;
     if report.valid == 0 && report.left_out_count == 0 {
         let from = (args.from_line > 1).then(|| format!(" from line {} on", args.from_line));
         let what = format!("{} has no rows{}", path.display(), from.unwrap_or_default());
@@ -225,6 +231,7 @@ impl Report {
 
     fn add_findings(&mut self, findings: Findings) {
         self.notes = findings.notes();
+        self.dialect = findings.dialect;
         self.left_out_count += findings.bad_count as u64;
         self.left_out
             .extend(findings.bad_lines.into_iter().map(|row| LeftOut {
@@ -296,6 +303,7 @@ impl Report {
         if more > 0 {
             text += &format!("\nand {more} more: `-o json` lists {kept}");
         }
+        text += &format!("\n{}", self.dialect);
         let outdated = "outdated rows keep the values of a later file or correction".to_owned();
         for note in self
             .notes

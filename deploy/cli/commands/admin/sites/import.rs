@@ -10,6 +10,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     sites_file,
+    table_args::TableArgs,
     ui::{
         json,
         output::{Painter, Style, counted, counted_as, facts, table, thousands},
@@ -37,10 +38,15 @@ pub(crate) struct ImportArgs {
     /// Has no effect: a row that was left out always gives exit code 2
     #[arg(long = "strict")]
     _strict: bool,
+
+    #[command(flatten)]
+    table: TableArgs,
 }
 
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let file = sites_file::read_sheet(&args.file, args.sheet.as_deref())?;
+    let source = args.table.open(&args.file)?.local_to(&context.time_zone);
+    let file = sites_file::read_source(&args.file, source.sheet(args.sheet.as_deref()))?;
+    args.table.save(&file.dialect)?;
     let operator = context.operator()?;
     let changes = if args.dry_run {
         compare(&file.sites, &operator, context).await?
@@ -53,6 +59,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     value["without_region"] = json!(file.without_region());
     value["left_out"] = json!(file.bad_rows);
     value["left_out_count"] = json!(file.bad_count);
+    value["dialect"] = json!(file.dialect);
     value["notes"] = json!(file.notes);
     let render = |painter| render(&changes, &file, args.dry_run, painter);
     context.output.print(&value, render)?;
@@ -142,6 +149,7 @@ fn render(
         let (more, kept) = (file.bad_count - BAD_ROWS_LISTED, bad_rows.len());
         text.push_str(&format!("\nand {more} more: `-o json` lists {kept}"));
     }
+    text.push_str(&format!("\n{}", file.dialect));
     for note in &file.notes {
         text.push('\n');
         text.push_str(&painter.paint(Style::Warning, &format!("note: {note}")));

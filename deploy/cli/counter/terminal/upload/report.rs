@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
-use quorate_files::{BadLine, Findings};
+use quorate_files::{BadLine, Dialect, Findings};
 use quorate_proto::v1::UploadSlipsResponse;
 use quorate_shell::{
     context::CliContext,
@@ -38,6 +38,7 @@ pub(super) struct LeftOut {
     bad_lines: BTreeMap<u64, BadLine>,
     /// Bad lines beyond those that the reader keeps.
     bad_lines_unlisted: usize,
+    dialect: Dialect,
     pub(super) notes: Vec<String>,
 }
 
@@ -58,6 +59,7 @@ impl LeftOut {
         Self {
             notes: findings.notes(),
             bad_lines_unlisted: findings.bad_unlisted(),
+            dialect: findings.dialect,
             bad_lines: findings
                 .bad_lines
                 .into_iter()
@@ -95,6 +97,7 @@ impl LeftOut {
         if self.bad_lines_unlisted > 0 {
             text.push(bad(format!("and {} more", self.bad_lines_unlisted)));
         }
+        text.push(self.dialect.to_string());
         let note = |note| painter.paint(Style::Warning, &format!("note: {note}"));
         text.extend(self.notes.iter().map(note));
         text.join("\n")
@@ -117,6 +120,7 @@ impl LeftOut {
         });
         let text = as_csv(records.chain(bad_lines))
             .map_err(|error| Failure::unexpected(format!("cannot print CSV: {error}")))?;
+        tracing::info!("{}", self.dialect);
         for note in &self.notes {
             tracing::warn!("{note}");
         }

@@ -1,0 +1,57 @@
+//! What a program says about its registers and paper lists, for the inference of their dialect.
+
+use crate::{paper_list::ListContext, register::RegisterContext, table::Setting};
+
+pub(crate) fn of_register(context: &RegisterContext) -> Setting {
+    let (program, zone) = (context.program, context.program.zone());
+    let languages = program.languages();
+    let mut setting =
+        Setting::new(zone, languages.iter().map(|it| &*it.language)).at(zone, context.now_ms);
+    let ids = program.classes().iter().map(|id| id.as_str());
+    let names = languages.iter().flat_map(|it| it.classes.values());
+    for name in ids.chain(names.map(String::as_str)) {
+        setting.add_choice("class", name, false);
+        setting.add_choice("then", name, false);
+    }
+    setting
+}
+
+pub(crate) fn of_list(context: &ListContext) -> Setting {
+    let program = context.extended.map(|it| it.program);
+    let languages = program.map_or(&[][..], |it| &it.languages);
+    let tags = languages.iter().map(|it| &*it.language);
+    let mut setting = Setting::new(context.zone, tags).at(context.zone, context.now_ms);
+    let default = context.default_product();
+    for product in context.products {
+        let names = languages
+            .iter()
+            .filter_map(|it| it.products.get(&product.id));
+        for name in [&product.id, &product.name].into_iter().chain(names) {
+            setting.add_choice("product", name, product.id == default.as_str());
+        }
+    }
+    let Some(program) = program else {
+        return setting;
+    };
+    for product in &program.products {
+        setting.has_three_decimals |= product.decimals == 3;
+        let names = languages
+            .iter()
+            .filter_map(|it| it.units.get(&product.unit));
+        for name in names.chain([&product.unit]) {
+            setting.add_unit(name, &product.unit);
+        }
+    }
+    let proxies = program.proxy_grounds.iter().map(|it| ("proxy_reason", it));
+    let exceptions = program
+        .exceptions
+        .iter()
+        .map(|it| ("exception", &it.ground));
+    for (column, ground) in proxies.chain(exceptions) {
+        let names = languages.iter().filter_map(|it| it.grounds.get(ground));
+        for name in names.chain([ground]) {
+            setting.add_choice(column, name, false);
+        }
+    }
+    setting
+}

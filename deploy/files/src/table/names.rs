@@ -1,0 +1,269 @@
+//! Which column a cell of a header names.
+
+use super::{
+    Column, DateOrder, Setting, TableError, TableOptions,
+    findings::quoted,
+    glossary::{Entry, Kind, UNITS},
+    row::plain,
+};
+
+/// The headers by which the columns of one table are known.
+pub(super) struct Names<'a> {
+    pub(super) columns: &'static [Column],
+    pub(super) setting: &'a Setting,
+    /// `None`: the user cannot give any.
+    pub(super) options: Option<&'a TableOptions>,
+    /// For each of `columns`, its [`folded`] headers.
+    known: Vec<Vec<(String, Likeness)>>,
+    /// The [`folded`] headers that the user has mapped or wants ignored.
+    taken: Vec<String>,
+}
+
+/// How well a cell names a column, the best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Likeness {
+    /// The user has said so.
+    Given,
+    Name,
+    Alias,
+    /// Such as `수량(매)`.
+    WithRemark,
+    /// Such as `quantity (L)`.
+    WithUnit,
+    /// With or without a remark.
+    Translation,
+}
+
+impl<'a> Names<'a> {
+    pub(super) fn new(
+        columns: &'static [Column],
+        setting: &'a Setting,
+        options: Option<&'a TableOptions>,
+    ) -> Result<Self, TableError> {
+        let given = || options.into_iter().flat_map(|it| &it.columns);
+        if let Some((name, _)) =
+            given().find(|(name, _)| columns.iter().all(|it| it.name() != *name))
+        {
+            let all: Vec<_> = columns.iter().map(Column::name).collect();
+            let (name, all) = (quoted(name), all.join(", "));
+            return Err(TableError::Options(format!(
+                "--column names {name}, but this table has the columns {all}"
+            )));
+        }
+        let ignored = options.into_iter().flat_map(|it| &it.ignore_columns);
+        let mut taken = Vec::new();
+        for header in given().map(|(_, header)| header) {
+            if taken.contains(&folded(header))
+                || ignored.clone().any(|it| folded(it) == folded(header))
+            {
+                let header = quoted(header);
+                return Err(TableError::Options(format!(
+                    "--column and --ignore-column name the header {header} twice"
+                )));
+            }
+            taken.push(folded(header));
+        }
+        taken.extend(ignored.map(|it| folded(it)));
+        let known = columns.iter().map(|column| {
+            if let Some((_, header)) = given().find(|(name, _)| *name == column.name()) {
+                return vec![(folded(header), Likeness::Given)];
+            }
+            let names = column.names.iter().map(|it| (*it, Likeness::Name));
+            let aliases = column.aliases.iter().map(|it| (*it, Likeness::Alias));
+            let translations = Entry::of(column.name())
+                .headers()
+                .map(|it| (it, Likeness::Translation));
+            let all = names.chain(aliases).chain(translations);
+            all.map(|(name, likeness)| (folded(name), likeness))
+                .collect()
+        });
+        Ok(Self {
+            columns,
+            setting,
+            options,
+            known: known.collect(),
+            taken,
+        })
+    }
+
+    /// The header that the user has given a column.
+    pub(super) fn given(&self, column: usize) -> Option<&'a str> {
+        let header = self.options?.columns.get(self.columns[column].name());
+        header.map(String::as_str)
+    }
+
+    /// Whether the user has mapped this [`folded`] title, or wants it ignored.
+    pub(super) fn is_taken(&self, title: &str) -> bool {
+        self.taken.iter().any(|it| it == title)
+    }
+
+    /// The [`folded`] headers of a column.
+    pub(super) fn headers(&self, column: usize) -> impl Iterator<Item = &str> {
+        self.known[column].iter().map(|(name, _)| &**name)
+    }
+
+    /// Whether a cell is a header, or the name of a class, a product or a ground.
+    pub(super) fn is_known_word(&self, cell: &str) -> bool {
+        let word = folded(cell);
+        (0..self.columns.len()).any(|column| self.likeness(column, &word).is_some())
+            || self.is_taken(&word)
+            || self.setting.choices.iter().any(|it| it.name == word)
+    }
+
+    /// `title` is [`folded`].
+    pub(super) fn likeness(&self, column: usize, title: &str) -> Option<Likeness> {
+        let exact = |title: &str| {
+            let found = self.known[column].iter().find(|(name, _)| name == title);
+            found.map(|(_, likeness)| *likeness)
+        };
+        if self.given(column).is_some() {
+            return exact(title);
+        }
+        if self.is_taken(title) {
+            return None;
+        }
+        exact(title).or_else(|| {
+            let (title, remark) = title.split_once(['(', '['])?;
+            let (likeness, remark) = (exact(title)?, remark.trim_end_matches([')', ']']));
+            let kind = Entry::of(self.columns[column].name()).kind;
+            let is_format = kind.is_day() && date_order(remark).is_some();
+            if is_harmless(remark) || is_format || exact(remark).is_some() {
+                return Some(likeness.max(Likeness::WithRemark));
+            }
+            let are_units = remark.split(['/', ',']).all(|it| self.unit(it).is_some());
+            (kind == Kind::Amount && are_units).then(|| likeness.max(Likeness::WithUnit))
+        })
+    }
+
+    /// The unit of a product that a [`folded`] word names.
+    pub(super) fn unit(&self, word: &str) -> Option<&'a str> {
+        let usual = UNITS
+            .iter()
+            .find(|(_, words)| words.split('|').any(|it| it == word));
+        let is_it = |name: &str| name == word || usual.is_some_and(|(unit, _)| *unit == name);
+        let found = self.setting.units.iter().find(|(name, _)| is_it(name));
+        found.map(|(_, unit)| &**unit)
+    }
+
+    /// Such as `` `date` (fecha) ``, in the language of the place.
+    pub(super) fn in_words(&self, column: usize) -> String {
+        let name = self.columns[column].name();
+        if let Some(header) = self.given(column) {
+            return format!("{}, which --column gives for `{name}`", quoted(header));
+        }
+        let Column { names, aliases, .. } = self.columns[column];
+        let is_hangul = |name: &&str| name.starts_with(|it| ('가'..='힣').contains(&it));
+        let translated = self.setting.language().and_then(|language| {
+            let own = names.iter().chain(aliases).copied().find(is_hangul);
+            own.filter(|_| language == "ko")
+                .or(Entry::of(name).header_in(language))
+        });
+        match translated {
+            Some(word) => format!("`{name}` ({word})"),
+            None => format!("`{name}`"),
+        }
+    }
+}
+
+/// A name without what people write differently.
+pub(super) fn folded(name: &str) -> String {
+    const ACCENTS: [(&str, char); 6] = [
+        ("áàâä", 'a'),
+        ("éèêë", 'e'),
+        ("íîïì", 'i'),
+        ("óôöò", 'o'),
+        ("úùûü", 'u'),
+        ("’", '\''),
+    ];
+    let is_filler =
+        |letter: char| letter.is_whitespace() || "_-.*:#\u{200c}\u{200d}".contains(letter);
+    let bare = |letter: char| {
+        let mut accents = ACCENTS.iter().filter(|_| !letter.is_ascii());
+        let found = accents.find(|(letters, _)| letters.contains(letter));
+        found.map_or(letter, |(_, bare)| *bare)
+    };
+    let name = plain(name).to_lowercase();
+    name.chars()
+        .filter(|it| !is_filler(*it))
+        .map(bare)
+        .collect()
+}
+
+/// What stands in brackets in a [`folded`] title.
+pub(super) fn remark(title: &str) -> Option<&str> {
+    let (_, remark) = title.split_once(['(', '['])?;
+    Some(remark.trim_end_matches([')', ']']))
+}
+
+/// The order that a [`folded`] remark such as `dd/mm/yyyy`, `ttmmjjjj` or `jj/mm/aaaa` shows.
+pub(super) fn date_order(remark: &str) -> Option<DateOrder> {
+    let mut letters: Vec<_> = remark.chars().filter(|it| *it != '/').collect();
+    letters.dedup();
+    match letters[..] {
+        ['d', 'm', 'y' | 'a'] | ['t', 'm', 'j'] | ['j', 'm', 'a'] | ['д', 'м', 'г'] => {
+            Some(DateOrder::Dmy)
+        }
+        ['m', 'd', 'y' | 'a'] => Some(DateOrder::Mdy),
+        ['y' | 'a', 'm', 'd'] | ['j', 'm', 't'] | ['a', 'm', 'j'] => Some(DateOrder::Ymd),
+        _ => None,
+    }
+}
+
+/// Whether a [`folded`] remark names only single units or a format. Any other may change what the cells mean, as "boxes" or
+/// "returned" do.
+fn is_harmless(remark: &str) -> bool {
+    const WORDS: [&str; 15] = [
+        "매",
+        "개",
+        "장",
+        "ea",
+        "pcs",
+        "pieces",
+        "units",
+        "필수",
+        "선택",
+        "required",
+        "optional",
+        "wgs84",
+        "24시간",
+        "도로명",
+        "지번",
+    ];
+    let is_format =
+        |letter: char| letter.is_ascii_digit() || "ymdhs/년월일시분초자리".contains(letter);
+    let remark = remark.trim_start_matches("단위");
+    WORDS.contains(&remark) || remark.chars().all(is_format)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remark_that_may_change_the_meaning_names_no_column() {
+        const COLUMNS: &[Column] = &[Column::required(&["quantity", "수량"], &[])];
+        let mut setting = Setting::default();
+        setting.add_unit("L", "L");
+        let names = Names::new(COLUMNS, &setting, None).expect("there are no options");
+        let is_named = |title| names.likeness(0, &folded(title)).is_some();
+        for title in [
+            "수량(매)",
+            "수량 (단위: 개)",
+            "수량[quantity]",
+            "Quantity (pcs)",
+            "quantity (L)",
+            "Cantidad (litros)",
+        ] {
+            assert!(is_named(title), "{title}");
+        }
+        for title in [
+            "수량(박스)",
+            "수량(반품)",
+            "수량(10매)",
+            "quantity (boxes)",
+            "quantity (kg)",
+        ] {
+            assert!(!is_named(title), "{title}");
+        }
+    }
+}

@@ -127,6 +127,7 @@ impl Register {
     }
 
     fn accept(&self, findings: &Findings) -> Result<(), Failure> {
+        sites_file::log_dialect(&self.file, &findings.dialect);
         sites_file::log_notes(&self.file, &findings.notes());
         let Some(bad) = findings.bad_lines.first() else {
             return Ok(());

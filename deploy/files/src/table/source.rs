@@ -6,9 +6,10 @@ use std::{
     path::Path,
 };
 
+use jiff::tz::TimeZone;
 use zeroize::Zeroizing;
 
-use super::{Grid, TableError, text::Text, workbook};
+use super::{Grid, Setting, TableError, TableOptions, names::Names, text::Text, workbook};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -20,6 +21,9 @@ const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 /// A file with a table.
 pub struct Source<'a> {
     content: Content<'a>,
+    /// `None`: the user cannot give any, so no message names one.
+    pub(super) options: Option<TableOptions>,
+    pub(super) setting: Setting,
     /// `None`: the only sheet that has the columns.
     pub(super) sheet: Option<String>,
 }
@@ -44,8 +48,27 @@ impl<'a> Source<'a> {
     pub fn file(path: &Path) -> Result<Self, TableError> {
         Ok(Self {
             content: Content::File(File::open(path)?),
+            options: None,
+            setting: Setting::default(),
             sheet: None,
         })
+    }
+
+    /// Says how the table is written, as far as the user has.
+    #[must_use]
+    pub fn options(self, options: TableOptions) -> Self {
+        let options = Some(options);
+        Self { options, ..self }
+    }
+
+    /// Says where a table that belongs to no program was probably made.
+    #[must_use]
+    pub fn local_to(self, zone: &TimeZone) -> Self {
+        self.within(Setting::new(zone, std::iter::empty()))
+    }
+
+    pub(crate) fn within(self, setting: Setting) -> Self {
+        Self { setting, ..self }
     }
 
     /// Chooses a sheet of a workbook by its name.
@@ -55,7 +78,11 @@ impl<'a> Source<'a> {
         Self { sheet, ..self }
     }
 
-    pub(super) fn open(self, mut bytes_max: u64) -> Result<Box<dyn Grid + 'a>, TableError> {
+    pub(super) fn open(
+        self,
+        mut bytes_max: u64,
+        names: &Names<'_>,
+    ) -> Result<Box<dyn Grid + 'a>, TableError> {
         let mut input: Input<'a> = match self.content {
             Content::Bytes(bytes) => Box::new(Cursor::new(bytes)),
             Content::File(file) if file.metadata()?.is_file() => Box::new(BufReader::new(file)),
@@ -71,7 +98,7 @@ impl<'a> Source<'a> {
         match &first_bytes(&mut input, ZIP.len() as u64)?[..] {
             ZIP => workbook::open(input),
             COMPOUND_FILE => Err(TableError::Workbook),
-            _ => Ok(Box::new(Text::open(input)?)),
+            _ => Ok(Box::new(Text::open(input, names)?)),
         }
     }
 }
@@ -80,6 +107,8 @@ impl<'a> From<&'a [u8]> for Source<'a> {
     fn from(bytes: &'a [u8]) -> Self {
         Self {
             content: Content::Bytes(bytes),
+            options: None,
+            setting: Setting::default(),
             sheet: None,
         }
     }

@@ -24,4 +24,4 @@ mod table;
 pub mod tills;
 pub mod written;
 
-pub use table::{BadLine, Findings, Source, TableError};
+pub use table::{BadLine, Findings, Sheets, Source, TableError};

@@ -28,6 +28,9 @@ pub(crate) const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 /// Largest list of a workbook's styles, bytes. Excel allows 65,490 styles, and each takes more memory than text.
 pub(crate) const STYLES_BYTES_MAX: u64 = 16 << 20;
 
+/// Lines of one sheet in a run over all sheets: ten times what Excel has. As a power of ten, it shows the sheet in a line's number.
+pub(crate) const SHEET_LINES_MAX: u64 = 10_000_000;
+
 /// Longest row, bytes: sixty times the longest site.
 pub(crate) const ROW_BYTES_MAX: usize = 64 << 10;
 

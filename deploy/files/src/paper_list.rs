@@ -180,12 +180,12 @@ pub fn read<'a>(
         &LAYOUT_OF_ONE_PRODUCT
     };
     let mut entries = Vec::new();
-    let findings = table::read(source.into(), layout, |row| {
+    let mut findings = table::read(source.into(), layout, |row| {
         let product = if has_choice { row.text(PRODUCT) } else { "" };
         entries.push(entry(row, product, context)?);
         Ok(())
     })?;
-    let lines = request_ids::assign(&entries, context);
+    let lines = request_ids::assign(&entries, context, &mut findings);
     Ok(PaperList { lines, findings })
 }
 

@@ -131,7 +131,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>, only: Option<Only>) -> Result<Rec
     })?;
     if findings.bad_count > 0 {
         let named = findings.bad_lines.iter().take(FAULTS_NAMED);
-        let mut faults: Vec<_> = named.map(ToString::to_string).collect();
+        let mut faults: Vec<_> = named.map(|it| findings.sheets.describe(it)).collect();
         let more = findings.bad_count - faults.len();
         faults.extend((more > 0).then(|| format!("and {more} more")));
         return Err(RecordError::Faults(faults.join("; ")));

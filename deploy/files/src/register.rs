@@ -101,7 +101,10 @@ pub fn read<'a>(
             }
         }
     }
-    for note in [ids.doubt(), conflicts.note()].into_iter().flatten() {
+    for note in [ids.doubt(), conflicts.note(&findings.sheets)]
+        .into_iter()
+        .flatten()
+    {
         findings.note(|| note);
     }
     Ok(findings)

@@ -17,7 +17,7 @@ use serde::Serialize;
 use crate::{
     coordinates, counts, dates,
     limits::FILE_BYTES_MAX,
-    table::{self, BadLine, Column, Fault, Layout, Row, Source, TableError},
+    table::{self, BadLine, Column, Fault, Layout, Row, Sheets, Source, TableError},
 };
 
 /// The columns that the header must name, in any order. The public list of sites, saved as CSV, has them as well, with
@@ -91,6 +91,8 @@ pub struct SitesFile {
     pub bad_count: usize,
     /// What else was not read, or may be damaged.
     pub notes: Vec<String>,
+    /// Names the lines.
+    pub sheets: Sheets,
 }
 
 /// A row that was left out.
@@ -144,7 +146,8 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
         match lines_by_code.entry(code) {
             Entry::Vacant(new) => new.insert(row.line),
             Entry::Occupied(before) => {
-                let message = format!("code {code} is already on line {}", before.get());
+                let before = row.sheets().line(*before.get());
+                let message = format!("code {code} is already on {before}");
                 return Err(Fault::new("", message));
             }
         };
@@ -158,6 +161,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
         notes: findings.notes(),
         bad_count: findings.bad_count,
         bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
+        sheets: findings.sheets,
     })
 }
 

@@ -7,6 +7,7 @@ mod encoding;
 mod findings;
 mod header;
 mod row;
+mod sheets;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -20,9 +21,11 @@ pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
 pub(crate) use row::{Fault, Row, plain};
+use sheets::Choice;
+pub use sheets::Sheets;
 pub use source::Source;
 
-use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, UNPACKED_BYTES_MAX};
+use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, SHEET_LINES_MAX, UNPACKED_BYTES_MAX};
 
 /// Why a file cannot be read as a table.
 #[derive(Debug, thiserror::Error)]
@@ -52,9 +55,12 @@ pub enum TableError {
     NoSheet(String),
     /// Each of these sheets has the columns.
     #[error(
-        "the sheets {0} all have the columns: choose one with --sheet if the command has it, or save it as a file of its own"
+        "the sheets {0} all have the columns: if the command has these options, read them all with --all-sheets or choose one with --sheet; or save each as a file of its own"
     )]
     SeveralSheets(String),
+    /// In a run over all sheets, this one has content but cannot be read.
+    #[error("the sheet {0}: {1}. Correct it, or leave it out with --skip-sheet")]
+    InSheet(String, Box<TableError>),
     /// No row names all required columns.
     #[error("{0}")]
     NoHeader(String),
@@ -124,70 +130,77 @@ pub(crate) fn read(
 
 /// As [`read`], but it ends after the first row after which `is_wanted` returns false.
 pub(crate) fn read_while(
-    source: Source<'_>,
+    mut source: Source<'_>,
     layout: &Layout,
     is_wanted: impl Fn() -> bool,
     mut take: impl FnMut(&mut Row<'_>) -> Result<(), Fault>,
 ) -> Result<Findings, TableError> {
-    let sheet = source.sheet.clone();
+    let choice = std::mem::take(&mut source.sheets);
     let mut grid = source.open(layout.bytes_max)?;
     let mut findings = Findings::default();
-    let (view, header) = find_header(&mut *grid, sheet.as_deref(), layout, &mut findings)?;
-    let mut reader = Reader {
-        header: &header,
-        findings,
-        unnamed: BTreeSet::new(),
-        width_before: 0,
-        taken: 0,
-    };
-    header.describe(&mut reader.findings);
-    let mut rows = 0;
-    grid.scan(view, Some(&header), &mut |line, cells| {
-        rows += usize::from(line > header.line);
-        if line != header.line {
-            reader.row(line, cells, &mut take);
+    let (mut rows, mut taken) = (0, 0);
+    let views = grid.views();
+    for (view, header) in find_headers(&mut *grid, &choice, layout, &mut findings)? {
+        let sheet = views[view].sheet.as_deref().filter(|_| choice.is_all());
+        if let Some(name) = sheet {
+            findings.begin_sheet(view, name);
         }
-        let is_hopeless = reader.taken == 0 && reader.findings.bad_count >= BAD_ROWS_LISTED_MAX;
-        if is_hopeless {
-            reader.findings.gave_up_at = Some(line);
+        let mut reader = Reader {
+            header: &header,
+            findings,
+            unnamed: BTreeSet::new(),
+            width_before: 0,
+            taken,
+        };
+        header.describe(&mut reader.findings);
+        let mut is_too_long = false;
+        grid.scan(view, Some(&header), &mut |line, cells| {
+            rows += usize::from(line > header.line);
+            is_too_long = sheet.is_some() && line > SHEET_LINES_MAX;
+            if line != header.line && !is_too_long {
+                reader.row(line, cells, &mut take);
+            }
+            let is_hopeless = reader.taken == 0 && reader.findings.bad_count >= BAD_ROWS_LISTED_MAX;
+            if is_hopeless {
+                reader.findings.gave_up_at = Some(reader.findings.sheets.number(line));
+            }
+            if is_hopeless || is_too_long || rows > layout.rows_max || !is_wanted() {
+                return ControlFlow::Break(());
+            }
+            ControlFlow::Continue(())
+        })?;
+        if is_too_long {
+            return Err(TableError::TooManyRows(SHEET_LINES_MAX as usize));
         }
-        if is_hopeless || rows > layout.rows_max || !is_wanted() {
-            return ControlFlow::Break(());
+        if rows > layout.rows_max {
+            return Err(TableError::TooManyRows(layout.rows_max));
         }
-        ControlFlow::Continue(())
-    })?;
-    if rows > layout.rows_max {
-        return Err(TableError::TooManyRows(layout.rows_max));
+        (findings, taken) = (reader.findings, reader.taken);
+        findings.end_sheet();
+        if findings.gave_up_at.is_some() || !is_wanted() {
+            break;
+        }
     }
-    reader.findings.open_line = grid.open_line();
-    Ok(reader.findings)
+    findings.open_line = grid.open_line();
+    Ok(findings)
 }
 
-/// The view that has the columns, and its header. Other sheets with content are noted.
-fn find_header(
+/// The views that are read, at least one, and their headers. Other sheets with content are noted.
+fn find_headers(
     grid: &mut dyn Grid,
-    wanted_sheet: Option<&str>,
+    choice: &Choice,
     layout: &Layout,
     findings: &mut Findings,
-) -> Result<(usize, Header), TableError> {
+) -> Result<Vec<(usize, Header)>, TableError> {
     let views = grid.views();
-    let is_wanted = |view: &View| match wanted_sheet {
-        Some(wanted) => view.sheet.as_deref().map(plain) == Some(plain(wanted)),
-        None => !view.is_hidden,
-    };
-    if wanted_sheet.is_some() && !views.iter().any(is_wanted) {
-        return Err(TableError::NoSheet(match sheet_names(views.iter()) {
-            names if names.is_empty() => "it is no workbook".to_owned(),
-            names => format!("its sheets are {names}"),
-        }));
-    }
+    choice.check(&views)?;
     let mut search = header::Search::new(layout.columns);
     let mut found = Vec::new();
     for (index, view) in views.iter().enumerate() {
         let (mut header, mut rows) = (None, 0);
         grid.scan(index, None, &mut |line, cells| {
             rows += 1;
-            if is_wanted(view) {
+            if choice.wants(view) {
                 header = search.offer(line, cells);
             }
             if header.is_some() || rows == HEADER_ROWS_MAX {
@@ -196,7 +209,14 @@ fn find_header(
             ControlFlow::Continue(())
         })?;
         match (header, &view.sheet) {
-            (Some(header), None) => return Ok((index, header?)),
+            (Some(header), None) => return Ok(vec![(index, header?)]),
+            // A note would not do: a province with a mistyped header would be missing from an import that succeeds.
+            (header, Some(name)) if choice.is_all() && choice.wants(view) && rows > 0 => {
+                let header = header.unwrap_or_else(|| Err(search.failure()));
+                let in_sheet = |error| TableError::InSheet(findings::quoted(name), Box::new(error));
+                found.push((index, header.map_err(in_sheet)?));
+                search = header::Search::new(layout.columns);
+            }
             (Some(header), Some(_)) => found.push((index, header?)),
             (None, Some(name)) if rows > 0 => {
                 findings.note(|| format!("the sheet {} is not read", findings::quoted(name)));
@@ -204,16 +224,14 @@ fn find_header(
             (None, _) => {}
         }
     }
-    if found.len() > 1 {
-        let sheets = found.iter().map(|(index, _)| &views[*index]);
-        return Err(TableError::SeveralSheets(sheet_names(sheets)));
+    let names = sheets::listed(found.iter().map(|(index, _)| &views[*index]));
+    match found.len() {
+        0 => return Err(search.failure()),
+        1 => {}
+        _ if choice.is_all() => findings.note(|| format!("the sheets {names} are read")),
+        _ => return Err(TableError::SeveralSheets(names)),
     }
-    found.pop().ok_or_else(|| search.failure())
-}
-
-fn sheet_names<'a>(views: impl Iterator<Item = &'a View>) -> String {
-    let names = views.filter_map(|view| view.sheet.as_deref());
-    names.map(findings::quoted).collect::<Vec<_>>().join(", ")
+    Ok(found)
 }
 
 /// Sorts rows into used, skipped and bad ones.
@@ -250,7 +268,10 @@ impl Reader<'_> {
             _ if line < self.header.line => "is above the header",
             Ok(cells) if self.header.is_repeated_by(cells) => "repeats the header",
             Ok(cells) if row::is_total(cells) => "is a total",
-            _ => return self.findings.add_bad(line, fault),
+            _ => {
+                let line = self.findings.sheets.number(line);
+                return self.findings.add_bad(line, fault);
+            }
         };
         self.findings
             .note(|| format!("line {line} {skipped} and is not read"));

@@ -64,8 +64,8 @@ pub fn read_orders<'a>(
             Entry::Vacant(new) => lines.push(*new.insert(line)),
             Entry::Occupied(it) if it.get().number == line.number => {}
             Entry::Occupied(it) => {
-                let (site, before) = (line.site, it.get().line);
-                let message = format!("site {site} has another number of tills on line {before}");
+                let (site, before) = (line.site, row.sheets().line(it.get().line));
+                let message = format!("site {site} has another number of tills on {before}");
                 return Err(Fault::new("", message));
             }
         }

@@ -14,6 +14,7 @@ mod log_filter;
 pub mod log_format;
 pub mod process;
 pub mod quantity;
+pub mod sheet_args;
 pub mod sites_file;
 pub mod streams;
 pub mod threads;

@@ -7,35 +7,37 @@ use quorate_files::{
     sites::{self, SitesFile},
 };
 
-use crate::exit::Failure;
+use crate::{exit::Failure, sheet_args::SheetArgs};
 
-/// Reads a file of sites, or this sheet of it. Bad rows are listed, not fatal. The caller shows them and the notes.
+/// Reads a file of sites, or these sheets of it. Bad rows are listed, not fatal. The caller shows them and the notes.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
-pub fn read_sheet(path: &Path, sheet: Option<&str>) -> Result<SitesFile, Failure> {
+pub fn read_sheet(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let file = Source::file(path).and_then(|source| sites::read(source.sheet(sheet)));
+    let file = Source::file(path).and_then(|source| sites::read(sheets.choose(source)));
     let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
         let why = first.map_or_else(String::new, |row| {
-            format!("; line {}: {}", row.line, row.fault)
+            format!("; {}: {}", file.sheets.line(row.line), row.fault)
         });
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
     Ok(file)
 }
 
-/// As [`read_sheet`], but what was not read is logged.
+/// As [`read_logged`], for a file whose sheets cannot be chosen.
 pub fn read(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, None)?;
+    read_logged(path, &SheetArgs::default())
+}
+
+/// As [`read_sheet`], but what was not read is logged.
+pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
+    let file = read_sheet(path, sheets)?;
     let left_out = file.bad_rows.first().map(|first| {
-        let (count, line) = (file.bad_count, first.line);
-        format!(
-            "rows that are left out: {count}; line {line}: {}",
-            first.fault
-        )
+        let (count, line) = (file.bad_count, file.sheets.line(first.line));
+        format!("rows that are left out: {count}; {line}: {}", first.fault)
     });
     log_notes(path, file.notes.iter().chain(&left_out));
     Ok(file)
@@ -43,7 +45,7 @@ pub fn read(path: &Path) -> Result<SitesFile, Failure> {
 
 /// As [`read`], but a bad row is an error.
 pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, None)?;
+    let file = read_sheet(path, &SheetArgs::default())?;
     log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);

@@ -40,6 +40,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     sites_file,
     ui::{output::Output, progress},
 };
@@ -67,6 +68,9 @@ const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ReplayArgs {
     /// CSV: site_code, date, and the local time at which each level was first recorded
     file: PathBuf,
+
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Profiles of the sites; missing ones are invented
     #[arg(long, value_name = "FILE")]
@@ -118,7 +122,7 @@ pub async fn run(
 fn recorded(args: &ReplayArgs) -> Result<Vec<Transition>, Failure> {
     let shown = args.file.display();
     let source = Source::file(&args.file).map_err(RecordError::from);
-    let record = source.and_then(|source| record::read(source, args.only));
+    let record = source.and_then(|source| record::read(args.sheets.choose(source), args.only));
     let record = record.map_err(|error| match error {
         RecordError::Unreadable(error) => Failure::usage(format!("cannot read {shown}: {error}")),
         RecordError::Faults(faults) => Failure::usage(format!("{shown}: {faults}")),

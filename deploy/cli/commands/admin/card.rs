@@ -19,6 +19,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    sheet_args::SheetArgs,
     ui::{
         json,
         output::{Painter, Style, facts},
@@ -37,6 +38,7 @@ pub(crate) enum CardCommand {
 }
 
 #[derive(Args, Debug)]
+#[command(mut_group("SheetArgs", |group| group.requires("from").conflicts_with("id")))]
 pub(crate) struct IssueArgs {
     #[command(flatten)]
     person: PersonArgs,
@@ -45,9 +47,8 @@ pub(crate) struct IssueArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "id")]
     from: Option<PathBuf>,
 
-    /// The sheet of a workbook [default: the one that has the column]
-    #[arg(long, value_name = "NAME", requires = "from")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     #[command(flatten)]
     files: FileArgs,

@@ -27,6 +27,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     ui::progress,
 };
 use quorate_terminal::{JournalError, SharedJournal};
@@ -73,9 +74,8 @@ pub(crate) struct UploadArgs {
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// The program [default: the context's]
     #[arg(long, value_name = "ID")]
@@ -207,7 +207,7 @@ fn read(
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),
     };
-    let source = Source::file(&args.file).map(|source| source.sheet(args.sheet.as_deref()));
+    let source = Source::file(&args.file).map(|source| args.sheets.choose(source));
     let read = source.and_then(|source| paper_list::read(source, &list));
     let PaperList { lines, findings } = read
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;

@@ -10,9 +10,36 @@ use quorate_proto::{ids::RequestId, national_id};
 use zeroize::Zeroizing;
 
 use super::{Entry, Line, ListContext};
+use crate::table::{Fault, Findings};
 
-/// One line for each entry.
-pub(super) fn assign(entries: &[Entry], context: &ListContext) -> Vec<Line> {
+/// One line for each entry. A line has the same request id whether its sheet is read alone or with others, so one that an earlier
+/// sheet has as well is a bad line.
+pub(super) fn assign(
+    entries: &[Entry],
+    context: &ListContext,
+    findings: &mut Findings,
+) -> Vec<Line> {
+    let sheets = findings.sheets.clone();
+    let offset = |entry: &Entry| sheets.find(entry.line).map(|(_, line)| entry.line - line);
+    let by_sheet = entries.chunk_by(|one, next| offset(one) == offset(next));
+    let mut lines: Vec<_> = by_sheet.flat_map(|it| of_sheet(it, context)).collect();
+    let mut first_lines = HashMap::new();
+    lines.retain(|line| {
+        let first = *first_lines.entry(line.sale.request_id).or_insert(line.number);
+        if first != line.number {
+            let first = sheets.line(first);
+            let why = format!("it is the same as {first}, and counts once. If both were sold, move it to that sheet");
+            findings.add_bad(line.number, Fault::new("", why));
+        }
+        first == line.number
+    });
+    for line in &mut lines {
+        line.former_ids.retain(|id| !first_lines.contains_key(id));
+    }
+    lines
+}
+
+fn of_sheet(entries: &[Entry], context: &ListContext) -> Vec<Line> {
     let mut numbering = Numbering {
         context,
         seen: HashMap::new(),

@@ -21,6 +21,13 @@ fn read_at(site: &str, bytes: &[u8]) -> Result<PaperList, String> {
 }
 
 fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<PaperList, String> {
+    read_source(bytes.into(), change)
+}
+
+fn read_source(
+    source: Source<'_>,
+    change: impl FnOnce(&mut ListContext),
+) -> Result<PaperList, String> {
     let products = [("adult", "대형"), ("child", "소형")].map(|(id, name)| ProductSummary {
         id: id.to_owned(),
         name: name.to_owned(),
@@ -40,7 +47,7 @@ fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<Pape
         now_ms: 1_584_241_200_000,
     };
     change(&mut context);
-    read(bytes, &context).map_err(|error| error.to_string())
+    read(source, &context).map_err(|error| error.to_string())
 }
 
 fn key() -> PaperListKey {
@@ -254,6 +261,24 @@ fn korean_forms_and_workbooks_are_the_same_list() {
         assert_eq!(saved.findings.bad_lines, []);
         assert_eq!(ids(&saved), ids(&typed));
     }
+}
+
+#[test]
+fn a_line_has_one_request_id_whether_its_sheet_is_read_alone_or_with_others() {
+    let head: &[&str] = &["date", "time", "id", "quantity"];
+    let sale = |time| ["2020-03-11", time, "850303-1970011", "1"];
+    let (early, late) = (sale("09:05"), sale("10:05"));
+    let book = xlsx(&[
+        ("a", &[head, &early, &early]),
+        ("b", &[head, &late, &early]),
+    ]);
+    let read = |source| read_source(source, |_| {}).unwrap();
+    let alone = |name| ids(&read(Source::from(&book[..]).sheet(Some(name))));
+    let all = read(Source::from(&book[..]).all_sheets(&[""; 0]));
+    assert_eq!(ids(&all), &alone("a") | &alone("b"));
+    assert_eq!((all.lines.len(), faults(&all)), (3, vec![(20_000_003, "")]));
+    let message = &all.findings.bad_lines[0].message;
+    assert!(message.contains("line 2 of the sheet `a`"), "{message}");
 }
 
 #[test]

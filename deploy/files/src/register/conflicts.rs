@@ -8,7 +8,10 @@ use std::{
 
 use quorate_proto::admin::ImportedRow;
 
-use crate::limits::{CONFLICTS_LISTED_MAX, HOLDERS_REMEMBERED};
+use crate::{
+    Sheets,
+    limits::{CONFLICTS_LISTED_MAX, HOLDERS_REMEMBERED},
+};
 
 /// Compares each row with those of the last holders.
 #[derive(Default)]
@@ -16,7 +19,7 @@ pub(super) struct Conflicts {
     /// By the hash of the ID. When `newer` is full, it replaces `older`.
     newer: HashMap<u64, Seen>,
     older: HashMap<u64, Seen>,
-    listed: Vec<String>,
+    listed: Vec<[u64; 2]>,
     count: usize,
 }
 
@@ -40,19 +43,20 @@ impl Conflicts {
         if let Some(earlier) = earlier.filter(|it| it.values != values) {
             self.count += 1;
             if self.listed.len() < CONFLICTS_LISTED_MAX {
-                self.listed.push(format!("{} and {line}", earlier.line));
+                self.listed.push([earlier.line, line]);
             }
         }
     }
 
     /// `None`: there were none.
-    pub(super) fn note(&self) -> Option<String> {
+    pub(super) fn note(&self, sheets: &Sheets) -> Option<String> {
         let more = match self.count - self.listed.len() {
             0 => String::new(),
             more => format!(", and {more} more"),
         };
         (self.count > 0).then(|| {
-            let lines = self.listed.join(", ");
+            let pairs = self.listed.iter().map(|pair| pair.map(|it| sheets.short(it)).join(" and "));
+            let lines = pairs.collect::<Vec<_>>().join(", ");
             format!("these lines give one holder different values, and the later one counts: {lines}{more}")
         })
     }

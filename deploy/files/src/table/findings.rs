@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_proto::text;
 
-use super::Fault;
+use super::{Fault, Sheets};
 use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
 
 /// Characters of a name that a message repeats.
@@ -21,6 +21,10 @@ pub struct Findings {
     pub gave_up_at: Option<u64>,
     /// The line of the last row of a text, if no line break follows it.
     pub(crate) open_line: Option<u64>,
+    /// Gives the number of a line its sheet.
+    pub sheets: Sheets,
+    /// Begins each note while one of several sheets is read.
+    note_prefix: String,
     notes: Vec<String>,
     note_count: usize,
 }
@@ -28,7 +32,7 @@ pub struct Findings {
 /// A line that could not be read.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct BadLine {
-    /// Of the file or sheet, from 1.
+    /// Of the file or sheet, from 1; see [`Sheets`].
     pub line: u64,
     /// Empty: the line as a whole.
     pub column: &'static str,
@@ -44,6 +48,7 @@ impl Findings {
         let noun = if more == 1 { "note" } else { "notes" };
         let more = (more > 0).then(|| format!("and {more} more {noun}"));
         let rest = self.gave_up_at.map(|line| {
+            let line = self.sheets.short(line);
             format!("the lines after {line} are not read, because none before them is valid")
         });
         self.notes.iter().cloned().chain(more).chain(rest).collect()
@@ -58,8 +63,18 @@ impl Findings {
     pub(crate) fn note(&mut self, text: impl FnOnce() -> String) {
         self.note_count += 1;
         if self.notes.len() < NOTES_LISTED_MAX {
-            self.notes.push(text());
+            self.notes.push(format!("{}{}", self.note_prefix, text()));
         }
+    }
+
+    /// Until [`Self::end_sheet`], notes are about this sheet.
+    pub(super) fn begin_sheet(&mut self, view: usize, name: &str) {
+        self.sheets.begin(view, name);
+        self.note_prefix = format!("sheet {}: ", quoted(name));
+    }
+
+    pub(super) fn end_sheet(&mut self) {
+        self.note_prefix.clear();
     }
 
     pub(crate) fn add_bad(&mut self, line: u64, Fault { column, message }: Fault) {
@@ -76,10 +91,7 @@ impl Findings {
 
 impl fmt::Display for BadLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.column {
-            "" => write!(f, "line {}: {}", self.line, self.message),
-            column => write!(f, "line {}, {column}: {}", self.line, self.message),
-        }
+        f.write_str(&Sheets::default().describe(self))
     }
 }
 

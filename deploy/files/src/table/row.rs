@@ -4,7 +4,7 @@ use std::{borrow::Cow, fmt::Display};
 
 use quorate_proto::text;
 
-use super::{Findings, header::Header};
+use super::{Findings, Sheets, header::Header};
 
 /// What spreadsheet programs show for a formula that failed, and for a number that is wider than its column.
 const FAILURES: [&str; 9] = [
@@ -32,7 +32,7 @@ const TOTALS: [&str; 9] = [
 
 /// A row below or above the header. Columns are indices into the layout's.
 pub(crate) struct Row<'a> {
-    /// Of the file or sheet, from 1.
+    /// Of the file or sheet, from 1; see [`Sheets`].
     pub(crate) line: u64,
     cells: &'a [String],
     header: &'a Header,
@@ -66,7 +66,7 @@ impl<'a> Row<'a> {
             return Err(Fault::new("", message));
         }
         let row = Self {
-            line,
+            line: findings.sheets.number(line),
             cells,
             header,
             findings,
@@ -101,13 +101,19 @@ impl<'a> Row<'a> {
         Some(&self.header.cells[place])
     }
 
+    /// Names this line and earlier ones.
+    pub(crate) fn sheets(&self) -> &Sheets {
+        &self.findings.sheets
+    }
+
     pub(crate) fn fault(&self, column: usize, message: impl Into<Cow<'static, str>>) -> Fault {
         Fault::new(self.header.columns[column].name(), message)
     }
 
     /// Points out a cell that is used although it may be damaged.
     pub(crate) fn note(&mut self, column: usize, message: impl Display) {
-        let (line, name) = (self.line, self.header.columns[column].name());
+        let line = self.sheets().find(self.line).map_or(self.line, |it| it.1);
+        let name = self.header.columns[column].name();
         self.findings
             .note(|| format!("line {line}, {name}: {message}"));
     }

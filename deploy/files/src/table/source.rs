@@ -8,7 +8,7 @@ use std::{
 
 use zeroize::Zeroizing;
 
-use super::{Grid, TableError, text::Text, workbook};
+use super::{Choice, Grid, TableError, row::cell, text::Text, workbook};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -20,8 +20,7 @@ const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 /// A file with a table.
 pub struct Source<'a> {
     content: Content<'a>,
-    /// `None`: the only sheet that has the columns.
-    pub(super) sheet: Option<String>,
+    pub(super) sheets: Choice,
 }
 
 enum Content<'a> {
@@ -44,15 +43,23 @@ impl<'a> Source<'a> {
     pub fn file(path: &Path) -> Result<Self, TableError> {
         Ok(Self {
             content: Content::File(File::open(path)?),
-            sheet: None,
+            sheets: Choice::Only,
         })
     }
 
     /// Chooses a sheet of a workbook by its name.
     #[must_use]
     pub fn sheet(self, name: Option<&str>) -> Self {
-        let sheet = name.map(super::row::cell);
-        Self { sheet, ..self }
+        let sheets = name.map_or(Choice::Only, |name| Choice::Named(cell(name)));
+        Self { sheets, ..self }
+    }
+
+    /// Chooses every visible sheet of a workbook but the `skipped` ones. Each that has content must have a header. Lines are then
+    /// numbered as [`Sheets`](super::Sheets) says. A text is read as it is without this.
+    #[must_use]
+    pub fn all_sheets(self, skipped: &[impl AsRef<str>]) -> Self {
+        let sheets = Choice::AllBut(skipped.iter().map(|it| cell(it.as_ref())).collect());
+        Self { sheets, ..self }
     }
 
     pub(super) fn open(self, mut bytes_max: u64) -> Result<Box<dyn Grid + 'a>, TableError> {
@@ -80,7 +87,7 @@ impl<'a> From<&'a [u8]> for Source<'a> {
     fn from(bytes: &'a [u8]) -> Self {
         Self {
             content: Content::Bytes(bytes),
-            sheet: None,
+            sheets: Choice::Only,
         }
     }
 }

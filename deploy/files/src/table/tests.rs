@@ -42,7 +42,7 @@ pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
 
 /// Rows of cells. A cell is text, unless it begins with `number `, `date `, `time `, `formula ` (one without a result), `padded ` (a
 /// number that is shown with six digits) or `merged ` (text in this and the next two rows).
-pub(super) type Sheet<'a> = &'a [&'a [&'a str]];
+pub(crate) type Sheet<'a> = &'a [&'a [&'a str]];
 
 fn archive(parts: &[(String, String)]) -> Vec<u8> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));

@@ -6,6 +6,7 @@ use clap::{Args, ValueEnum};
 use quorate_proto::ids::ProgramId;
 use quorate_shell::{
     quantity::Quantity,
+    sheet_args::SheetArgs,
     ui::time::{self, Span},
 };
 use quorate_workload::people::PERSONS_MAX;
@@ -15,6 +16,7 @@ const DURATION_DEFAULT: Span = Span::from_secs(10);
 
 /// The arguments of `quorate load`.
 #[derive(Args, Debug)]
+#[command(mut_group("SheetArgs", |group| group.requires("sites")))]
 pub struct LoadArgs {
     /// The kind of load
     #[arg(long, value_enum, default_value_t = Profile::Steady)]
@@ -75,6 +77,9 @@ pub struct LoadArgs {
     /// Sites to import and sell at, as for `admin sites import` [default: the context's own site]
     #[arg(long, value_name = "FILE")]
     pub(super) sites: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub(super) sheets: SheetArgs,
 
     /// Use the first N sites of the file [default: 100; a morning: all]
     #[arg(long, value_name = "N", requires = "sites", value_parser = clap::value_parser!(u32).range(1..))]

@@ -71,7 +71,7 @@ pub(super) async fn sites(
     let (Some(path), Some(operator)) = (&args.sites, operator) else {
         return Ok(None);
     };
-    let mut sites = sites_file::read(path)?.sites;
+    let mut sites = sites_file::read_logged(path, &args.sheets)?.sites;
     let count_max = match (args.site_count, args.profile) {
         (Some(count), _) => count,
         (None, Profile::Steady) => STEADY_SITES_DEFAULT,

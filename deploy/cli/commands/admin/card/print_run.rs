@@ -4,7 +4,7 @@ use std::{ops::ControlFlow, path::Path};
 
 use quorate_client::AdminClient;
 use quorate_files::{
-    BadLine, Findings, Source, TableError,
+    BadLine, Findings, Sheets, Source, TableError,
     register::{self, RegisterContext},
 };
 use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
@@ -41,6 +41,7 @@ struct Tally {
     left_out: Vec<BadLine>,
     left_out_count: usize,
     notes: Vec<String>,
+    sheets: Sheets,
 }
 
 pub(super) async fn run(
@@ -104,7 +105,7 @@ pub(super) async fn run(
     } else {
         Vec::new()
     };
-    let value = json!({
+    let mut value = json!({
         "issued": tally.issued,
         "without_class": tally.without_class,
         "files": names,
@@ -112,6 +113,9 @@ pub(super) async fn run(
         "left_out_count": tally.left_out_count,
         "notes": tally.notes,
     });
+    if !tally.sheets.is_empty() {
+        value["sheets"] = json!(tally.sheets);
+    }
     context
         .output
         .print(&value, |painter| tally.render(&names, painter))?;
@@ -129,7 +133,7 @@ fn read(
     context: &CliContext,
 ) -> Result<(mpsc::Receiver<Holder>, Read), Failure> {
     let scheme = scheme(args.person.citizen.named_scheme(), program, context)?;
-    let (path, sheet, program) = (table.to_owned(), args.sheet.clone(), program.clone());
+    let (path, sheets, program) = (table.to_owned(), args.sheets.clone(), program.clone());
     let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
     let (found, holders) = mpsc::channel(HOLDERS_AT_ONCE);
     let (end, findings) = oneshot::channel();
@@ -143,7 +147,7 @@ fn read(
             Ok(()) => ControlFlow::Continue(()),
             Err(_failed) => ControlFlow::Break(()),
         };
-        let source = Source::file(&path).map(|source| source.sheet(sheet.as_deref()));
+        let source = Source::file(&path).map(|source| sheets.choose(source));
         let _unwanted = end.send(source.and_then(|it| register::read_ids(it, &context, pass_on)));
     };
     let started = std::thread::Builder::new()
@@ -168,6 +172,7 @@ impl Tally {
 
     fn add(&mut self, findings: Findings) {
         self.notes = findings.notes();
+        self.sheets = findings.sheets;
         self.left_out_count += findings.bad_count;
         self.left_out.extend(findings.bad_lines);
         self.left_out.sort_by_key(|bad| bad.line);
@@ -192,10 +197,7 @@ impl Tally {
             lines.push(painter.paint(Style::Bad, &format!("lines without a card: {count}")));
         }
         let listed = self.left_out.iter().take(BAD_LINES_LISTED);
-        lines.extend(listed.map(|bad| match bad.column {
-            "" => format!("  line {}: {}", bad.line, bad.message),
-            column => format!("  line {}, {column}: {}", bad.line, bad.message),
-        }));
+        lines.extend(listed.map(|bad| format!("  {}", self.sheets.describe(bad))));
         if self.left_out_count > BAD_LINES_LISTED {
             lines.push("  `-o json` lists more".to_owned());
         }

@@ -20,6 +20,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    sheet_args::SheetArgs,
     ui::{
         output::{Painter, Style, counted, counted_as, thousands},
         progress, time,
@@ -57,12 +58,11 @@ pub(crate) struct CodesArgs {
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 
-    /// The sheet of a workbook [default: the one that has the column]
-    #[arg(long, value_name = "NAME", conflicts_with = "all")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Every site that is not closed
-    #[arg(long)]
+    #[arg(long, conflicts_with = "SheetArgs")]
     all: bool,
 
     /// How many tills a site should have, unless the table says so; its registered devices and open codes count
@@ -192,8 +192,7 @@ async fn issue(
     let operator = context.operator()?;
     let mut lines = match &args.from {
         Some(path) => {
-            let (lines, left_out) =
-                table_of_sites::read(path, args.sheet.as_deref(), tills::read_orders)?;
+            let (lines, left_out) = table_of_sites::read(path, &args.sheets, tills::read_orders)?;
             tally.left_out = left_out;
             lines
         }

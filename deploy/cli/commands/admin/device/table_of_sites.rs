@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
-use quorate_files::{BadLine, Findings, Source, TableError, tills::SiteLine};
+use quorate_files::{BadLine, Findings, Sheets, Source, TableError, tills::SiteLine};
 use quorate_shell::{
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     ui::output::{Painter, Style, thousands},
 };
 use serde::Serialize;
@@ -23,27 +24,32 @@ pub(super) struct LeftOut {
     left_out: Vec<BadLine>,
     left_out_count: usize,
     pub(super) notes: Vec<String>,
+    #[serde(skip_serializing_if = "Sheets::is_empty")]
+    pub(super) sheets: Sheets,
 }
 
 /// Reads a whole table. One without a valid row is an error.
 pub(super) fn read(
     path: &Path,
-    sheet: Option<&str>,
+    sheets: &SheetArgs,
     reader: fn(Source<'static>) -> Read,
 ) -> Result<(Vec<SiteLine>, LeftOut), Failure> {
     let shown = path.display();
-    let read = Source::file(path).and_then(|source| reader(source.sheet(sheet)));
+    let read = Source::file(path).and_then(|source| reader(sheets.choose(source)));
     let (lines, findings) =
         read.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if lines.is_empty() {
         let first = findings.bad_lines.first();
-        let why = first.map_or_else(String::new, |bad| format!("; {bad}"));
+        let why = first.map_or_else(String::new, |bad| {
+            format!("; {}", findings.sheets.describe(bad))
+        });
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
     let left_out = LeftOut {
         notes: findings.notes(),
         left_out_count: findings.bad_count,
         left_out: findings.bad_lines,
+        sheets: findings.sheets,
     };
     Ok((lines, left_out))
 }
@@ -82,7 +88,7 @@ impl LeftOut {
             self.left_out
                 .iter()
                 .take(LISTED_MAX)
-                .map(|bad| format!("  {bad}")),
+                .map(|bad| format!("  {}", self.sheets.describe(bad))),
         );
         if self.left_out_count > LISTED_MAX {
             lines.push("  `-o json` lists more".to_owned());

@@ -13,6 +13,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     ui::output::{Painter, Style, counted, counted_as},
 };
 use serde::Serialize;
@@ -26,7 +27,7 @@ const REGISTERED_LISTED: usize = 20;
 #[command(group(ArgGroup::new("sites").required(true).args(["site", "from"])))]
 pub(crate) struct WithdrawArgs {
     /// The site's code
-    #[arg(long, value_name = "CODE")]
+    #[arg(long, value_name = "CODE", conflicts_with = "SheetArgs")]
     site: Option<SiteCode>,
 
     /// The number of one till [default: all codes of the site]
@@ -37,9 +38,8 @@ pub(crate) struct WithdrawArgs {
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 
-    /// The sheet of a workbook [default: the one that has the column]
-    #[arg(long, value_name = "NAME", conflicts_with = "site")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Why, for the audit log
     #[arg(long, value_name = "TEXT")]
@@ -67,7 +67,7 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
     }));
     if let Some(path) = &args.from {
         (lines, tally.left_out) =
-            table_of_sites::read(path, args.sheet.as_deref(), tills::read_withdrawals)?;
+            table_of_sites::read(path, &args.sheets, tills::read_withdrawals)?;
     }
     let operator = context.operator()?;
     for (done, lines) in lines.chunks(CODE_SITES_MAX).enumerate() {
@@ -88,8 +88,9 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
             cause if done == 0 => cause,
             cause => {
                 let what = format!(
-                    "codes from line {} on may still be valid: {}",
-                    lines[0].line, cause.what
+                    "codes from {} on may still be valid: {}",
+                    tally.left_out.sheets.line(lines[0].line),
+                    cause.what
                 );
                 Failure::new(Exit::Unknown, what).next("run it again")
             }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use jiff::civil::Date;
 use quorate_client::AdminError;
-use quorate_files::{Findings, Source, TableError};
+use quorate_files::{Findings, Sheets, Source, TableError};
 use quorate_proto::{
     admin::{ImportRegisterRequest, ImportRegisterResponse},
     ids::ProgramId,
@@ -16,6 +16,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    sheet_args::SheetArgs,
     ui::{
         output::{Painter, Style, counted, counted_as, facts, table, thousands},
         progress, time,
@@ -48,11 +49,10 @@ pub(crate) struct ImportArgs {
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
-    /// Continue an import that has stopped: earlier lines are only checked
+    /// Continue an import that has stopped: earlier lines are only checked. With --all-sheets, line 5 of the second sheet is 20000005
     #[arg(long, value_name = "N", default_value_t = 1)]
     from_line: u64,
 
@@ -76,6 +76,8 @@ struct Report {
     left_out: Vec<LeftOut>,
     left_out_count: u64,
     notes: Vec<String>,
+    #[serde(skip_serializing_if = "Sheets::is_empty")]
+    sheets: Sheets,
     /// The first line whose row may not be in place.
     #[serde(skip)]
     next_line: u64,
@@ -105,7 +107,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
         ..Report::default()
     };
     let file = RegisterFile {
-        source: source.sheet(args.sheet.as_deref()),
+        source: args.sheets.choose(source),
         scheme: scheme(args.id_scheme, &program, context)?,
         program,
         from_line: args.from_line,
@@ -225,6 +227,7 @@ impl Report {
 
     fn add_findings(&mut self, findings: Findings) {
         self.notes = findings.notes();
+        self.sheets = findings.sheets;
         self.left_out_count += findings.bad_count as u64;
         self.left_out
             .extend(findings.bad_lines.into_iter().map(|row| LeftOut {
@@ -278,7 +281,7 @@ impl Report {
             let rows = self.left_out.iter().take(BAD_ROWS_LISTED);
             let rows = rows.map(|row| {
                 [
-                    row.line.to_string(),
+                    self.sheets.short(row.line),
                     row.column.clone(),
                     row.message.clone(),
                 ]

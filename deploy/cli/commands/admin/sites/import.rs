@@ -9,6 +9,7 @@ use quorate_proto::admin::{ImportSitesResponse, ListSitesRequest, Site};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     sites_file,
     ui::{
         json,
@@ -26,9 +27,8 @@ pub(crate) struct ImportArgs {
     /// CSV, .xlsx or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
     file: PathBuf,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Count what would be added and replaced, and change nothing
     #[arg(long)]
@@ -40,7 +40,7 @@ pub(crate) struct ImportArgs {
 }
 
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let file = sites_file::read_sheet(&args.file, args.sheet.as_deref())?;
+    let file = sites_file::read_sheet(&args.file, &args.sheets)?;
     let operator = context.operator()?;
     let changes = if args.dry_run {
         compare(&file.sites, &operator, context).await?
@@ -54,6 +54,9 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     value["left_out"] = json!(file.bad_rows);
     value["left_out_count"] = json!(file.bad_count);
     value["notes"] = json!(file.notes);
+    if !file.sheets.is_empty() {
+        value["sheets"] = json!(file.sheets);
+    }
     let render = |painter| render(&changes, &file, args.dry_run, painter);
     context.output.print(&value, render)?;
     Ok(match file.bad_count {
@@ -132,7 +135,7 @@ fn render(
         let rows = bad_rows
             .iter()
             .take(BAD_ROWS_LISTED)
-            .map(|row| [row.line.to_string(), row.fault.clone()]);
+            .map(|row| [file.sheets.short(row.line), row.fault.clone()]);
         text.push_str("\n\n");
         text.push_str(&painter.paint(Style::Warning, "these rows were left out:"));
         text.push('\n');

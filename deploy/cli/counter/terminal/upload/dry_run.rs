@@ -142,7 +142,7 @@ fn as_text(document: &Document, painter: Painter, context: &CliContext) -> Strin
     );
     let rows = document.lines.iter().map(|line| {
         [
-            line.line.to_string(),
+            document.left_out.sheets.short(line.line),
             time::short(timestamp(line.sold_at_ms), &context.time_zone),
             line.product.clone(),
             line.decimal_quantity

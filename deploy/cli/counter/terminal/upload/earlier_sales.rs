@@ -123,7 +123,8 @@ impl<'a> EarlierSales<'a> {
                     old.request_id,
                 ),
                 (None, Some(first)) if !self.is_uploaded(line) => format!(
-                    "it is the same as line {first}. If it was typed twice, delete it. If both were sold, upload again with --yes"
+                    "it is the same as {}. If it was typed twice, delete it. If both were sold, upload again with --yes",
+                    left_out.sheets.line(first),
                 ),
                 _ => return true,
             };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
-use quorate_files::{BadLine, Findings};
+use quorate_files::{BadLine, Findings, Sheets};
 use quorate_proto::v1::UploadSlipsResponse;
 use quorate_shell::{
     context::CliContext,
@@ -39,6 +39,8 @@ pub(super) struct LeftOut {
     /// Bad lines beyond those that the reader keeps.
     bad_lines_unlisted: usize,
     pub(super) notes: Vec<String>,
+    #[serde(skip_serializing_if = "Sheets::is_empty")]
+    pub(super) sheets: Sheets,
 }
 
 /// The document of `-o json`.
@@ -63,6 +65,7 @@ impl LeftOut {
                 .into_iter()
                 .map(|it| (it.line, it))
                 .collect(),
+            sheets: findings.sheets,
         }
     }
 
@@ -91,7 +94,11 @@ impl LeftOut {
             text.push(bad(format!("{} not uploaded: see below", self.count())));
         }
         text.extend([String::new(), lines.to_owned()]);
-        text.extend(self.bad_lines.values().map(|line| bad(line.to_string())));
+        text.extend(
+            self.bad_lines
+                .values()
+                .map(|line| bad(self.sheets.describe(line))),
+        );
         if self.bad_lines_unlisted > 0 {
             text.push(bad(format!("and {} more", self.bad_lines_unlisted)));
         }
@@ -161,7 +168,11 @@ fn as_text(Document { slips, left_out }: &Document<'_>, painter: Painter) -> Str
     let summary = answers::summary(slips.values(), waiting, painter);
     let rows = slips.iter().map(|(line, answer)| {
         let outcome = slip_text::outcome(answer, WrittenIn::List);
-        [line.to_string(), answer.request_id.clone(), outcome]
+        [
+            left_out.sheets.short(*line),
+            answer.request_id.clone(),
+            outcome,
+        ]
     });
     let lines = table(["line", "request", "outcome"], &[0], rows);
     left_out.around(&summary, &lines, painter)

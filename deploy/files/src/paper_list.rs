@@ -181,12 +181,12 @@ pub fn read<'a>(
     };
     let mut entries = Vec::new();
     let source = source.into().within(crate::settings::of_list(context));
-    let findings = table::read(source, layout, |row| {
+    let mut findings = table::read(source, layout, |row| {
         let product = if has_choice { row.text(PRODUCT) } else { "" };
         entries.push(entry(row, product, context)?);
         Ok(())
     })?;
-    let lines = request_ids::assign(&entries, context);
+    let lines = request_ids::assign(&entries, context, &mut findings);
     Ok(PaperList { lines, findings })
 }
 

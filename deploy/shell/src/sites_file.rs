@@ -7,7 +7,7 @@ use quorate_files::{
     sites::{self, SitesFile},
 };
 
-use crate::exit::Failure;
+use crate::{exit::Failure, sheet_args::SheetArgs};
 
 /// Reads the file of sites at `path`, which `source` has opened. Bad rows are listed, not fatal. The caller shows them, the dialect
 /// and the notes.
@@ -21,31 +21,33 @@ pub fn read_source(path: &Path, source: Source<'_>) -> Result<SitesFile, Failure
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
         let why = first.map_or_else(String::new, |row| {
-            format!("; line {}: {}", row.line, row.fault)
+            format!("; {}: {}", file.sheets.line(row.line), row.fault)
         });
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
     Ok(file)
 }
 
-/// For commands that have no options for the table. Logs its dialect.
-fn read_plainly(path: &Path) -> Result<SitesFile, Failure> {
+/// For commands that have no options for the dialect of the table. Logs it.
+fn read_plainly(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
     let source = Source::file(path)
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))?;
-    let file = read_source(path, source)?;
+    let file = read_source(path, sheets.choose(source))?;
     log_dialect(path, &file.dialect);
     Ok(file)
 }
 
-/// As [`read_source`], but what was not read is logged.
+/// As [`read_logged`], for a file whose sheets cannot be chosen.
 pub fn read(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_plainly(path)?;
+    read_logged(path, &SheetArgs::default())
+}
+
+/// As [`read_source`], but what was not read is logged.
+pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
+    let file = read_plainly(path, sheets)?;
     let left_out = file.bad_rows.first().map(|first| {
-        let (count, line) = (file.bad_count, first.line);
-        format!(
-            "rows that are left out: {count}; line {line}: {}",
-            first.fault
-        )
+        let (count, line) = (file.bad_count, file.sheets.line(first.line));
+        format!("rows that are left out: {count}; {line}: {}", first.fault)
     });
     log_notes(path, file.notes.iter().chain(&left_out));
     Ok(file)
@@ -53,7 +55,7 @@ pub fn read(path: &Path) -> Result<SitesFile, Failure> {
 
 /// As [`read`], but a bad row is an error.
 pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_plainly(path)?;
+    let file = read_plainly(path, &SheetArgs::default())?;
     log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);

@@ -37,6 +37,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     sites_file,
     table_args::TableArgs,
     ui::{output::Output, progress},
@@ -65,6 +66,9 @@ const CLOCK_INTERVAL: Duration = Duration::from_secs(1);
 pub struct ReplayArgs {
     /// CSV: site_code, date, and the local time at which each level was first recorded
     file: PathBuf,
+
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Profiles of the sites; missing ones are invented
     #[arg(long, value_name = "FILE")]
@@ -118,7 +122,7 @@ pub async fn run(
 /// The recorded levels that are replayed.
 fn recorded(args: &ReplayArgs) -> Result<Vec<Transition>, Failure> {
     let shown = args.file.display();
-    let record = record::read(args.table.open(&args.file)?, args.only);
+    let record = record::read(args.sheets.choose(args.table.open(&args.file)?), args.only);
     let record = record.map_err(|error| match error {
         RecordError::Unreadable(error) => Failure::usage(format!("cannot read {shown}: {error}")),
         RecordError::Faults(faults) => Failure::usage(format!("{shown}: {faults}")),

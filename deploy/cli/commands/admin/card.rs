@@ -19,6 +19,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::{
         json,
@@ -39,6 +40,7 @@ pub(crate) enum CardCommand {
 
 #[derive(Args, Debug)]
 #[command(mut_group("TableArgs", |it| it.requires("from")))]
+#[command(mut_group("SheetArgs", |group| group.requires("from").conflicts_with("id")))]
 pub(crate) struct IssueArgs {
     #[command(flatten)]
     person: PersonArgs,
@@ -47,9 +49,8 @@ pub(crate) struct IssueArgs {
     #[arg(long, value_name = "FILE", conflicts_with = "id")]
     from: Option<PathBuf>,
 
-    /// The sheet of a workbook [default: the one that has the column]
-    #[arg(long, value_name = "NAME", requires = "from")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     #[command(flatten)]
     files: FileArgs,

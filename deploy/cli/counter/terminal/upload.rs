@@ -24,6 +24,7 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::progress,
 };
@@ -71,9 +72,8 @@ pub(crate) struct UploadArgs {
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// The program [default: the context's]
     #[arg(long, value_name = "ID")]
@@ -208,7 +208,7 @@ fn read(
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),
     };
-    let source = args.table.open(&args.file)?.sheet(args.sheet.as_deref());
+    let source = args.sheets.choose(args.table.open(&args.file)?);
     let read = paper_list::read(source, &list);
     let PaperList { lines, findings } = read
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;

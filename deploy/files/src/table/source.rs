@@ -9,7 +9,7 @@ use std::{
 use jiff::tz::TimeZone;
 use zeroize::Zeroizing;
 
-use super::{Grid, Setting, TableError, TableOptions, names::Names, text::Text, workbook};
+use super::{Choice, Grid, Setting, TableError, TableOptions, names::Names, row::cell, text::Text, workbook};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -24,8 +24,7 @@ pub struct Source<'a> {
     /// `None`: the user cannot give any, so no message names one.
     pub(super) options: Option<TableOptions>,
     pub(super) setting: Setting,
-    /// `None`: the only sheet that has the columns.
-    pub(super) sheet: Option<String>,
+    pub(super) sheets: Choice,
 }
 
 enum Content<'a> {
@@ -50,7 +49,7 @@ impl<'a> Source<'a> {
             content: Content::File(File::open(path)?),
             options: None,
             setting: Setting::default(),
-            sheet: None,
+            sheets: Choice::Only,
         })
     }
 
@@ -74,8 +73,16 @@ impl<'a> Source<'a> {
     /// Chooses a sheet of a workbook by its name.
     #[must_use]
     pub fn sheet(self, name: Option<&str>) -> Self {
-        let sheet = name.map(super::row::cell);
-        Self { sheet, ..self }
+        let sheets = name.map_or(Choice::Only, |name| Choice::Named(cell(name)));
+        Self { sheets, ..self }
+    }
+
+    /// Chooses every visible sheet of a workbook but the `skipped` ones. Each that has content must have a header. Lines are then
+    /// numbered as [`Sheets`](super::Sheets) says. A text is read as it is without this.
+    #[must_use]
+    pub fn all_sheets(self, skipped: &[impl AsRef<str>]) -> Self {
+        let sheets = Choice::AllBut(skipped.iter().map(|it| cell(it.as_ref())).collect());
+        Self { sheets, ..self }
     }
 
     pub(super) fn open(
@@ -109,7 +116,7 @@ impl<'a> From<&'a [u8]> for Source<'a> {
             content: Content::Bytes(bytes),
             options: None,
             setting: Setting::default(),
-            sheet: None,
+            sheets: Choice::Only,
         }
     }
 }

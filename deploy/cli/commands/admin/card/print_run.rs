@@ -4,7 +4,7 @@ use std::{ops::ControlFlow, path::Path};
 
 use quorate_client::AdminClient;
 use quorate_files::{
-    BadLine, Dialect, Findings, TableError,
+    BadLine, Dialect, Findings, Sheets, TableError,
     register::{self, RegisterContext},
 };
 use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
@@ -42,6 +42,7 @@ struct Tally {
     left_out_count: usize,
     dialect: Dialect,
     notes: Vec<String>,
+    sheets: Sheets,
 }
 
 pub(super) async fn run(
@@ -106,7 +107,7 @@ pub(super) async fn run(
     } else {
         Vec::new()
     };
-    let value = json!({
+    let mut value = json!({
         "issued": tally.issued,
         "without_class": tally.without_class,
         "files": names,
@@ -115,6 +116,9 @@ pub(super) async fn run(
         "dialect": tally.dialect,
         "notes": tally.notes,
     });
+    if !tally.sheets.is_empty() {
+        value["sheets"] = json!(tally.sheets);
+    }
     context
         .output
         .print(&value, |painter| tally.render(&names, painter))?;
@@ -132,7 +136,7 @@ fn read(
     context: &CliContext,
 ) -> Result<(mpsc::Receiver<Holder>, Read), Failure> {
     let scheme = scheme(args.person.citizen.named_scheme(), program, context)?;
-    let source = args.table.open(table)?.sheet(args.sheet.as_deref());
+    let source = args.sheets.choose(args.table.open(table)?);
     let program = program.clone();
     let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
     let (found, holders) = mpsc::channel(HOLDERS_AT_ONCE);
@@ -172,6 +176,7 @@ impl Tally {
     fn add(&mut self, findings: Findings) {
         self.notes = findings.notes();
         self.dialect = findings.dialect;
+        self.sheets = findings.sheets;
         self.left_out_count += findings.bad_count;
         self.left_out.extend(findings.bad_lines);
         self.left_out.sort_by_key(|bad| bad.line);
@@ -197,10 +202,7 @@ impl Tally {
             lines.push(painter.paint(Style::Bad, &format!("lines without a card: {count}")));
         }
         let listed = self.left_out.iter().take(BAD_LINES_LISTED);
-        lines.extend(listed.map(|bad| match bad.column {
-            "" => format!("  line {}: {}", bad.line, bad.message),
-            column => format!("  line {}, {column}: {}", bad.line, bad.message),
-        }));
+        lines.extend(listed.map(|bad| format!("  {}", self.sheets.describe(bad))));
         if self.left_out_count > BAD_LINES_LISTED {
             lines.push("  `-o json` lists more".to_owned());
         }

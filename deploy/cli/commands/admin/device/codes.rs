@@ -20,6 +20,7 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     process,
+    sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::{
         output::{Painter, Style, counted, counted_as, thousands},
@@ -59,12 +60,11 @@ pub(crate) struct CodesArgs {
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 
-    /// The sheet of a workbook [default: the one that has the column]
-    #[arg(long, value_name = "NAME", conflicts_with = "all")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Every site that is not closed
-    #[arg(long)]
+    #[arg(long, conflicts_with = "SheetArgs")]
     all: bool,
 
     /// How many tills a site should have, unless the table says so; its registered devices and open codes count
@@ -197,13 +197,7 @@ async fn issue(
     let operator = context.operator()?;
     let mut lines = match &args.from {
         Some(path) => {
-            let (lines, left_out) = table_of_sites::read(
-                path,
-                args.sheet.as_deref(),
-                &args.table,
-                context,
-                tills::read_orders,
-            )?;
+            let (lines, left_out) = table_of_sites::read(path, &args.sheets, &args.table, context, tills::read_orders)?;
             tally.left_out = left_out;
             lines
         }

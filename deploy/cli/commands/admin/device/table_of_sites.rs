@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
-use quorate_files::{BadLine, Dialect, Findings, Source, TableError, tills::SiteLine};
+use quorate_files::{BadLine, Dialect, Findings, Sheets, Source, TableError, tills::SiteLine};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::output::{Painter, Style, thousands},
 };
@@ -27,23 +28,27 @@ pub(super) struct LeftOut {
     /// `None`: no table was read.
     dialect: Option<Dialect>,
     pub(super) notes: Vec<String>,
+    #[serde(skip_serializing_if = "Sheets::is_empty")]
+    pub(super) sheets: Sheets,
 }
 
 /// Reads a whole table. One without a valid row is an error.
 pub(super) fn read(
     path: &Path,
-    sheet: Option<&str>,
+    sheets: &SheetArgs,
     table: &TableArgs,
     context: &CliContext,
     reader: fn(Source<'static>) -> Read,
 ) -> Result<(Vec<SiteLine>, LeftOut), Failure> {
     let shown = path.display();
-    let read = reader(table.open(path)?.local_to(&context.time_zone).sheet(sheet));
+    let read = reader(sheets.choose(table.open(path)?.local_to(&context.time_zone)));
     let (lines, findings) =
         read.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if lines.is_empty() {
         let first = findings.bad_lines.first();
-        let why = first.map_or_else(String::new, |bad| format!("; {bad}"));
+        let why = first.map_or_else(String::new, |bad| {
+            format!("; {}", findings.sheets.describe(bad))
+        });
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
     table.save(&findings.dialect)?;
@@ -52,6 +57,7 @@ pub(super) fn read(
         dialect: Some(findings.dialect),
         left_out_count: findings.bad_count,
         left_out: findings.bad_lines,
+        sheets: findings.sheets,
     };
     Ok((lines, left_out))
 }
@@ -91,7 +97,7 @@ impl LeftOut {
             self.left_out
                 .iter()
                 .take(LISTED_MAX)
-                .map(|bad| format!("  {bad}")),
+                .map(|bad| format!("  {}", self.sheets.describe(bad))),
         );
         if self.left_out_count > LISTED_MAX {
             lines.push("  `-o json` lists more".to_owned());

@@ -9,6 +9,7 @@ use quorate_proto::admin::{ImportSitesResponse, ListSitesRequest, Site};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
+    sheet_args::SheetArgs,
     sites_file,
     table_args::TableArgs,
     ui::{
@@ -27,9 +28,8 @@ pub(crate) struct ImportArgs {
     /// CSV, .xlsx or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
     file: PathBuf,
 
-    /// The sheet of a workbook [default: the one that has the columns]
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
+    #[command(flatten)]
+    sheets: SheetArgs,
 
     /// Count what would be added and replaced, and change nothing
     #[arg(long)]
@@ -45,7 +45,7 @@ pub(crate) struct ImportArgs {
 
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
     let source = args.table.open(&args.file)?.local_to(&context.time_zone);
-    let file = sites_file::read_source(&args.file, source.sheet(args.sheet.as_deref()))?;
+    let file = sites_file::read_source(&args.file, args.sheets.choose(source))?;
     args.table.save(&file.dialect)?;
     let operator = context.operator()?;
     let changes = if args.dry_run {
@@ -61,6 +61,9 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     value["left_out_count"] = json!(file.bad_count);
     value["dialect"] = json!(file.dialect);
     value["notes"] = json!(file.notes);
+    if !file.sheets.is_empty() {
+        value["sheets"] = json!(file.sheets);
+    }
     let render = |painter| render(&changes, &file, args.dry_run, painter);
     context.output.print(&value, render)?;
     Ok(match file.bad_count {
@@ -139,7 +142,7 @@ fn render(
         let rows = bad_rows
             .iter()
             .take(BAD_ROWS_LISTED)
-            .map(|row| [row.line.to_string(), row.fault.clone()]);
+            .map(|row| [file.sheets.short(row.line), row.fault.clone()]);
         text.push_str("\n\n");
         text.push_str(&painter.paint(Style::Warning, "these rows were left out:"));
         text.push('\n');

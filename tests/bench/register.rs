@@ -1,7 +1,7 @@
-//! Measures the import of a register beside a steady stream of sales: `make bench-register`.
+//! Measures the plan, the import, a complete file and an undo of a register beside a steady stream of sales: `make bench-register`.
 //!
 //! Sales start at a fixed rate, whether or not earlier ones were answered, and are timed from when they were due. They are measured
-//! before, during and after the import, each to another holder of a small register of the same program.
+//! before, during and after these steps, each to another holder of a small register of the same program.
 //!
 //! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
@@ -11,7 +11,6 @@ use std::{
     fmt::Write as _,
     fs::{self, File},
     io::{BufWriter, Write as _},
-    ops::Range,
     path::Path,
     process::Stdio,
     time::Duration,
@@ -51,6 +50,12 @@ rules:
 /// Target: 20 million rows in 20 minutes.
 const ROWS_PER_SECOND_MIN: f64 = 20e6 / 1200.0;
 
+/// Target for each step: twice the 14 seconds that a million rows take without a plan and a number.
+const SECONDS_PER_MILLION_MAX: f64 = 28.0;
+
+/// The complete file lacks one holder in so many.
+const LACKING_EVERY: u64 = 20;
+
 /// Sales go to the holders of the first import in turn. At the default rate, each buys a dozen times in 20 minutes.
 const BUYERS: u64 = 20_000;
 
@@ -85,16 +90,24 @@ struct Report {
     rows: u64,
     file_bytes: u64,
     rate: u32,
+    steps: Vec<Step>,
+    /// What the largest node has more than before the import: in the tables of its state, and in all its files.
+    state_bytes: u64,
+    disk_bytes: u64,
+    sales_before: Sales,
+    sales_after: Sales,
+}
+
+/// One command.
+#[derive(Debug, Serialize)]
+struct Step {
+    name: &'static str,
     seconds: f64,
     command_peak_bytes: u64,
     gateway: Memory,
     /// The node with the highest peak.
     node: Memory,
-    /// What the largest node has more than before the import: in the tables of its state, and in all its files.
-    state_bytes: u64,
-    disk_bytes: u64,
-    /// Before, during and after the import.
-    sales: [Sales; 3],
+    sales: Sales,
 }
 
 /// Resident bytes.
@@ -135,11 +148,21 @@ async fn main() -> Result<()> {
         "--now",
     ];
     cluster.cli().run(0, &apply)?;
-    let file = cluster.path("register.csv");
-    write_file(&file, 0..BUYERS)?;
-    import(&cluster, &file, BUYERS).await?;
-    println!("writing {} rows", options.rows);
-    write_file(&file, BUYERS..BUYERS + options.rows)?;
+    let files = ["buyers.csv", "register.csv", "complete.csv"].map(|name| cluster.path(name));
+    let (rows, all) = (options.rows, BUYERS + options.rows);
+    println!("writing {rows} rows");
+    write_file(&files[0], 0..BUYERS, 1)?;
+    write_file(&files[1], BUYERS..all, 1)?;
+    let is_listed = |holder: &u64| *holder < BUYERS || !holder.is_multiple_of(LACKING_EVERY);
+    write_file(&files[2], (0..all).filter(is_listed), 2)?;
+    let lacking = (0..all).filter(|it| !is_listed(it)).count() as u64;
+    let import = |file: usize, flags: &str| format!("import {} {flags}", files[file].display());
+    run(
+        &cluster,
+        &import(0, "--dated 2020-05-01"),
+        ("added", BUYERS),
+    )
+    .await?;
 
     let mut seller = Seller {
         terminal: cluster.terminal(0)?,
@@ -155,36 +178,53 @@ async fn main() -> Result<()> {
         "sales fail without an import: {before:?}"
     );
 
-    println!("importing");
     let (state_before, disk_before) = disk(&cluster)?;
-    let (gateways, nodes) = (reset(&cluster.gateways)?, reset(&cluster.nodes)?);
-    let (during, imported) = seller
-        .sell_during(import(&cluster, &file, options.rows))
-        .await?;
-    let (time, command_peak_bytes) = imported?;
-    let (gateway, node) = (highest(&gateways)?, highest(&nodes)?);
+    let (mut steps, mut imported) = (Vec::new(), (0, 0));
+    for (name, command, expected) in [
+        ("plan", import(1, "--dry-run"), ("added", rows)),
+        ("import", import(1, "--dated 2020-05-01"), ("added", rows)),
+        (
+            "complete file",
+            import(2, "--dated 2020-05-02 --complete"),
+            ("lacking", lacking),
+        ),
+        ("undo", "undo 3".to_owned(), ("restored", all)),
+    ] {
+        println!("{name}");
+        let (gateways, nodes) = (reset(&cluster.gateways)?, reset(&cluster.nodes)?);
+        let (sales, done) = seller
+            .sell_during(run(&cluster, &command, expected))
+            .await?;
+        let (time, command_peak_bytes) = done?;
+        steps.push(Step {
+            name,
+            seconds: time.as_secs_f64(),
+            command_peak_bytes,
+            gateway: highest(&gateways)?,
+            node: highest(&nodes)?,
+            sales,
+        });
+        if name == "import" {
+            imported = disk(&cluster)?;
+        }
+    }
     let (after, ()) = seller.sell_during(env.sleep(alone)).await?;
-    let (state_bytes, disk_bytes) = disk(&cluster)?;
+    let (state_bytes, disk_bytes) = imported;
 
     println!("verifying");
     let verified = cluster.cli().run(0, &["admin", "verify"])?;
     let counted = &verified["totals"]["registers"][0]["rows"];
-    ensure!(
-        *counted == BUYERS + options.rows,
-        "the register has {counted} rows"
-    );
+    ensure!(*counted == all, "the register has {counted} rows");
     let report = Report {
         machine: machine::describe(),
         rows: options.rows,
-        file_bytes: fs::metadata(&file)?.len(),
+        file_bytes: fs::metadata(&files[1])?.len(),
         rate: options.rate,
-        seconds: time.as_secs_f64(),
-        command_peak_bytes,
-        gateway,
-        node,
+        steps,
         state_bytes: state_bytes.saturating_sub(state_before),
         disk_bytes: disk_bytes.saturating_sub(disk_before),
-        sales: [before, during, after],
+        sales_before: before,
+        sales_after: after,
     };
     let name = format!("register-{}", options.rows);
     options.output.write(&name, &report.to_markdown(), &report)
@@ -194,12 +234,12 @@ fn id(holder: u64) -> String {
     (271_828_182_845 + holder).to_string()
 }
 
-/// Households of one to seven members. One in ten has an end date.
-fn write_file(path: &Path, holders: Range<u64>) -> Result<()> {
+/// Households of `members_min` members, and up to six more. One in ten has an end date.
+fn write_file(path: &Path, holders: impl Iterator<Item = u64>, members_min: u64) -> Result<()> {
     let mut file = BufWriter::new(File::create(path)?);
     writeln!(file, "id,class,members,until,then")?;
     for holder in holders {
-        let (id, members) = (id(holder), 1 + holder % 7);
+        let (id, members) = (id(holder), members_min + holder % 7);
         match holder % 10 {
             0 => writeln!(file, "{id},poorest,{members},2040-03-31,priority")?,
             _ => writeln!(file, "{id},priority,{members},,")?,
@@ -208,12 +248,16 @@ fn write_file(path: &Path, holders: Range<u64>) -> Result<()> {
     Ok(file.flush()?)
 }
 
-/// Runs the command, which must add this many rows. Returns its time, and its peak of resident bytes.
-async fn import(cluster: &Cluster, file: &Path, rows: u64) -> Result<(Duration, u64)> {
-    let arguments = ["admin", "register", "import", "--program", "grain"];
-    let mut command = cluster.cli().command(&arguments);
+/// Runs a command of `admin register`, whose report must have this count. Returns its time, and its peak of resident bytes.
+async fn run(
+    cluster: &Cluster,
+    line: &str,
+    (field, count): (&str, u64),
+) -> Result<(Duration, u64)> {
+    let mut command = cluster.cli().command(&["admin", "register"]);
+    command.args(line.split(' ')).args(["--program", "grain"]);
     let (started, mut peak_bytes) = (cluster.env.monotonic(), 0);
-    let mut child = command.arg(file).stdout(Stdio::piped()).spawn()?;
+    let mut child = command.stdout(Stdio::piped()).spawn()?;
     while child.try_wait()?.is_none() {
         // It may end at any moment.
         peak_bytes = machine::peak_resident_bytes(child.id()).unwrap_or(peak_bytes);
@@ -223,11 +267,11 @@ async fn import(cluster: &Cluster, file: &Path, rows: u64) -> Result<(Duration, 
     let output = child.wait_with_output()?;
     ensure!(
         output.status.success(),
-        "the import ended with {}",
+        "`{line}` ended with {}",
         output.status
     );
     let report: Value = serde_json::from_slice(&output.stdout)?;
-    ensure!(report["added"] == rows, "{report}");
+    ensure!(report[field] == count, "{report}");
     Ok((time, peak_bytes))
 }
 
@@ -320,42 +364,72 @@ impl Report {
     fn to_markdown(&self) -> String {
         let mib = |bytes: u64| format!("{:.0} MiB", bytes as f64 / f64::from(1 << 20));
         let memory = |it: Memory| format!("{}, from {}", mib(it.peak), mib(it.before));
-        let per_second = self.rows as f64 / self.seconds;
         let mut text = format!(
             "# Import of a register with {} rows\n\n{}. Three nodes, eight shards, a gateway, the command and {} sales a second share \
-             the machine.\n\n| | measured |\n|---|---:|\n",
-            self.rows, self.machine, self.rate
+             the machine.\n\nThe file has {}. Its import adds {} to one copy's tables, and {} with its logs. The times of the import and \
+             of the complete file include their plans.\n\n\
+             | step | time, s | peak memory of the command | of the gateway | of the largest node |\n|---|---:|---:|---:|---:|\n",
+            self.rows,
+            self.machine,
+            self.rate,
+            mib(self.file_bytes),
+            mib(self.state_bytes),
+            mib(self.disk_bytes)
         );
-        for (what, measured) in [
-            ("file", mib(self.file_bytes)),
-            ("time", format!("{:.0} s", self.seconds)),
-            ("rows a second", format!("{per_second:.0}")),
-            ("peak memory of the command", mib(self.command_peak_bytes)),
-            ("peak memory of the gateway", memory(self.gateway)),
-            ("peak memory of the largest node", memory(self.node)),
-            ("growth of one copy's tables", mib(self.state_bytes)),
-            ("the same with its logs", mib(self.disk_bytes)),
-        ] {
-            let _ = writeln!(text, "| {what} | {measured} |");
-        }
-        text.push_str("\n| sales | count | failed | median, ms | p99, ms | longest, ms |\n|---|---:|---:|---:|---:|---:|\n");
-        for (when, it) in ["before", "during", "after"].iter().zip(&self.sales) {
+        for it in &self.steps {
+            let (command, gateway, node) = (
+                mib(it.command_peak_bytes),
+                memory(it.gateway),
+                memory(it.node),
+            );
             let _ = writeln!(
                 text,
-                "| {when} the import | {} | {} | {:.1} | {:.1} | {:.0} |",
+                "| {} | {:.0} | {command} | {gateway} | {node} |",
+                it.name, it.seconds
+            );
+        }
+        text.push_str("\n| sales | count | failed | median, ms | p99, ms | longest, ms |\n|---|---:|---:|---:|---:|---:|\n");
+        let during = self
+            .steps
+            .iter()
+            .map(|it| (format!("during the {}", it.name), &it.sales));
+        let before = [("before".to_owned(), &self.sales_before)].into_iter();
+        for (when, it) in before
+            .chain(during)
+            .chain([("after".to_owned(), &self.sales_after)])
+        {
+            let _ = writeln!(
+                text,
+                "| {when} | {} | {} | {:.1} | {:.1} | {:.0} |",
                 it.count, it.failed, it.median_ms, it.p99_ms, it.longest_ms
             );
         }
-        let mut targets = Targets::default();
-        let minutes = format!("{:.1} minutes", 20e6 / per_second / 60.0);
-        let target = "at this rate, 20 million rows take at most 20 minutes";
-        targets.add(target, &minutes, per_second >= ROWS_PER_SECOND_MIN);
-        let failed = self.sales[1].failed;
+        format!("{text}\n{}", self.targets())
+    }
+
+    fn targets(&self) -> Targets {
+        let (mut targets, rows) = (Targets::default(), self.rows as f64);
+        for step in &self.steps {
+            if step.name == "import" {
+                let per_second = rows / step.seconds;
+                let minutes = format!("{:.1} minutes", 20e6 / per_second / 60.0);
+                let target = "at this rate, 20 million rows take at most 20 minutes";
+                targets.add(target, &minutes, per_second >= ROWS_PER_SECOND_MIN);
+            }
+            let seconds_max = SECONDS_PER_MILLION_MAX * rows / 1e6;
+            let target = format!("the {} takes at most {seconds_max:.0} s", step.name);
+            targets.add(
+                &target,
+                &format!("{:.0} s", step.seconds),
+                step.seconds <= seconds_max,
+            );
+        }
+        let failed: usize = self.steps.iter().map(|it| it.sales.failed).sum();
         targets.add(
-            "no sale fails during the import",
+            "no sale fails during these steps",
             &failed.to_string(),
             failed == 0,
         );
-        format!("{text}\n{targets}")
+        targets
     }
 }

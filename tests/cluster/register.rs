@@ -1,5 +1,7 @@
 //! The register of a program, through the operator's commands: imports, corrections, splits, restores and peppers.
 
+mod imports;
+
 use std::{fs, ops::Range, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
@@ -188,13 +190,18 @@ fn an_import_can_be_repeated_and_continued_and_keeps_what_is_later() {
         let tried = registrar.import_with(0, &whole, "--dry-run")?;
         assert_eq!(
             (tried["valid"].as_u64(), changes(&tried)),
-            (Some(all), [0; 4])
+            (Some(all), [all, 0, 0, 0])
         );
         assert!(!sell(cluster, 0, 1).await?);
 
         assert_eq!(registrar.import(&whole, LATER)?, [all, 0, 0, 0]);
         let audited = registrar.run("audit list")?.to_string();
-        assert_eq!(audited.matches("import-register").count(), 2, "{audited}");
+        let entries = ["plan-import", "import-register", "import-done"];
+        assert_eq!(
+            entries.map(|it| audited.matches(it).count()),
+            [2, 1, 1],
+            "{audited}"
+        );
         assert!(sell(cluster, 0, 20).await? && !sell(cluster, 0, 1).await?);
 
         registrar.set(1, "--class small")?;

@@ -157,11 +157,17 @@ test("a large paper sale is rejected without its ID", async () => {
   }, "the sale is still listed");
 });
 
-test("fuel: a vehicle's class is corrected, its sale is lowered to the millilitre, and its card is blocked", async () => {
+test("fuel: a vehicle's class is corrected, it is held and released, its sale is lowered to the millilitre, and its card is blocked", async () => {
   await lookUp("lk-fuel-2026", "no plate");
   await says("desk", "not a valid ID");
   await lookUp("lk-fuel-2026", plate);
   await correct("Correct the row", "F-1", [["Class", "car"]]);
+  await says("limits", "15 L of 15 L left");
+
+  await correct("Put on hold", "F-0");
+  await says("register", "On hold since");
+  assert.equal(run("check", card, ...FUEL, "--qty=1").status, 3);
+  await correct("Release the holder", "F-0");
   await says("limits", "15 L of 15 L left");
 
   quorate("sell", card, ...FUEL, "--product=diesel", "--qty=40", "--or-less");
@@ -338,6 +344,7 @@ test("the audit log has every look-up and correction with its operator and case,
     /list-citizen-sales/,
     /correct-sale .*wrong person/,
     /set-register-row .*class car.*case F-1: the holder called/,
+    /set-hold .*on hold: case F-0/,
     /settle-sale .*case F-2/,
     /block-cards .*case F-3/,
     /review-large-sale .*M-1/,

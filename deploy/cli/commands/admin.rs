@@ -15,7 +15,7 @@ mod operations;
 mod pepper;
 mod program;
 mod record;
-mod register;
+pub(super) mod register;
 mod repair;
 mod report;
 mod sales;

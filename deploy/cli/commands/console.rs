@@ -169,6 +169,13 @@ impl Desk {
             "SettleSale" => self.change(request, AdminClient::settle_sale).await,
             "ReviewLargeSale" => self.change(request, AdminClient::review_large_sale).await,
             "SetRegisterRow" => self.change(request, AdminClient::set_register_row).await,
+            "CorrectRegisterRow" => {
+                let (request, time_limit) = (message(request)?, self.context.time_limit);
+                let corrected =
+                    super::admin::register::correct_row(request, &self.operator, time_limit);
+                Ok(json::value(&corrected.await?))
+            }
+            "SetHold" => self.change(request, AdminClient::set_hold).await,
             "BlockCards" => self.change(request, AdminClient::block_cards).await,
             "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
             "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,

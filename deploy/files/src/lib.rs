@@ -28,6 +28,6 @@ pub mod tills;
 pub mod written;
 
 pub use table::{
-    BadLine, Calendar, DateOrder, DecimalMark, Dialect, Findings, Separator, Sheets, Source, TableError,
-    TableOptions, TextEncoding,
+    BadLine, Calendar, DateOrder, DecimalMark, Dialect, Findings, Separator, Sheets, Source,
+    TableError, TableOptions, TextEncoding,
 };

@@ -72,6 +72,10 @@ pub async fn run(
     let (status, was_open) = found(&dir, &founder, output).await?;
     let has_program = dir.path(PROGRAM_FILE).exists();
     if !was_open {
+        // A cluster with programs is not a new one, even if this directory has not opened it.
+        if status.programs.is_empty() {
+            founder.guard_imports().await;
+        }
         // The terminal of a cluster that is restored comes with the backup.
         let terminal = terminal.as_ref().filter(|_| has_program);
         fill(&dir, &operator, terminal, &founder, output).await?;
@@ -142,9 +146,6 @@ pub(crate) async fn found(
     let mut bundles = dir.bundles()?.into_iter();
     if !was_open && bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists()) {
         founder.expect_archive().await;
-    }
-    if !was_open && status.programs.is_empty() {
-        founder.guard_imports().await;
     }
     Ok((status, was_open))
 }

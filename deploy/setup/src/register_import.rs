@@ -178,7 +178,8 @@ impl Importer<'_> {
                 rows,
             };
             let (operator, mut shown) = (self.context.operator()?, self.progress("done"));
-            let answered = |answer: ImportRegisterResponse| {
+            let done = &mut *done;
+            let answered = move |answer: ImportRegisterResponse| {
                 done.last_line = last_lines.try_recv().ok().flatten();
                 done.add(bare_effects(&answer), answer.refused);
                 shown(done);

@@ -97,8 +97,8 @@ impl Fuel {
                 members: case["members"].as_u64().unwrap().try_into().unwrap(),
                 ..Entitlement::default()
             },
-            dated_ms: None,
             card_serial: case["serial"].as_u64().unwrap().try_into().unwrap(),
+            ..RegisterRow::default()
         };
         self.cluster
             .script(1, move |received| match received.query() {

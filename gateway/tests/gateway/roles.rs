@@ -137,13 +137,19 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             assert!(entries.is_empty(), "{method}: {entries:?}");
         } else {
             assert!((1..=2).contains(&admitted.len()), "{method}: {admitted:?}");
-            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no shard, no cluster or no pepper.
+            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no shard, no cluster, no import or no pepper.
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
                 "SettleSale",
                 "GetHolder",
                 "SetRegisterRow",
+                "CorrectRegisterRow",
+                "SetHold",
+                "BeginImport",
+                "ImportRows",
+                "EndLacking",
+                "UndoImport",
                 "BlockCards",
                 "ReviewLargeSale",
                 "RebuildRecords",
@@ -156,6 +162,12 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             // An archiver makes them every few seconds. They show no sales.
             if ["ReportArchive", "ListKeys"].contains(&&*method) {
                 assert_eq!((&*admitted, entries.len()), (&["cluster"][..], 0));
+            } else if ["ListImports", "CountRegister"].contains(&&*method) {
+                // They show only totals.
+                assert_eq!(
+                    (&*admitted, entries.len()),
+                    (&["auditor", "registrar"][..], 0)
+                );
             } else if !named_nobody.contains(&&*method) {
                 assert_eq!(entries, admitted, "{method}");
             }

@@ -1,4 +1,4 @@
-// What the help desk can correct: sales, large paper sales, rows of the register, and cards.
+// What the help desk can correct: sales, large paper sales, rows of the register, holds, and cards.
 
 import { textOf } from "./format.js";
 import { className, classOptions, day, linesText, productOf } from "./programs.js";
@@ -8,7 +8,7 @@ import { words } from "./words.js";
 /** @typedef {import("./case.js").Correction} Correction */
 /** @typedef {import("./case.js").Values} Values */
 /** @typedef {import("./programs.js").Program} Program */
-/** @typedef {{ class: string, members: number, until: string, then: string }} Entitlement */
+/** @typedef {{ class: string, members: number, first_day: string, until: string, then: string }} Entitlement */
 
 /**
  * What a correction is about. `names` has the fields of the request that name the holder or the site.
@@ -121,17 +121,29 @@ export const review = (subject, sale, confirmed) =>
  */
 function rowText(program, row) {
   const end = row.until && words.desk.untilThen(day(row.until), className(program, row.then || "other"));
-  return [className(program, row.class), `${words.desk.members}: ${row.members}`, end].filter(Boolean).join(" · ");
+  const start = row.first_day && `${words.desk.firstDay}: ${day(row.first_day)}`;
+  return [className(program, row.class), `${words.desk.members}: ${row.members}`, start, end].filter(Boolean).join(" · ");
 }
 
-/** @type {(subject: Subject, present: Entitlement | undefined) => Correction} */
-export function setRow(subject, present) {
+/**
+ * The time of a change: when the holder was looked up, by the ledger's clock. What somebody has changed since then stays.
+ * @param {string} readAt
+ * @param {string} [changedAt] the stored time, which the change must follow
+ */
+export const decidedAt = (readAt, changedAt) =>
+  new Date(Math.max(Date.parse(readAt), changedAt ? Date.parse(changedAt) + 1 : 0)).toISOString();
+
+/** @param {{ is_outdated: boolean }} answer */
+const outdated = (answer) => (answer.is_outdated ? words.refusal.outdated : "");
+
+/** @type {(subject: Subject, present: Entitlement | undefined, at: string) => Correction} */
+export function setRow(subject, present, at) {
   const { program } = subject;
   const options = classOptions(program);
   /** @type {(values: Values) => Entitlement} */
-  const wanted = ({ class: id, members, until, then }) =>
+  const wanted = ({ class: id, members, first_day, until, then }) =>
     // biome-ignore lint/suspicious/noThenProperty: the contract's name, and no function
-    ({ class: id, members: Number(members), until, then: until && then !== "other" ? then : "" });
+    ({ class: id, members: Number(members), first_day, until, then: until && then !== "other" ? then : "" });
   return about(subject, {
     title: words.task.setRow,
     fields: [
@@ -142,6 +154,7 @@ export function setRow(subject, present) {
         value: String(present?.members ?? 1),
         input: { type: "number", min: 1, max: 999, required: true },
       },
+      { name: "first_day", label: words.task.firstDay, value: present?.first_day ?? "", input: { type: "date", max: "9999-12-31" } },
       { name: "until", label: words.task.until, value: present?.until ?? "", input: { type: "date", max: "9999-12-31" } },
       { name: "then", label: words.task.classAfter, options, value: present?.then || "other" },
     ],
@@ -150,10 +163,21 @@ export function setRow(subject, present) {
       const before = present ? rowText(program, present) : words.desk.noRow;
       return [words.task.before(before), words.task.after(rowText(program, wanted(values))), words.task.staysUntilImport];
     },
-    method: "SetRegisterRow",
-    request: (values) => ({ entitlement: wanted(values), ...groundsInOne(values) }),
+    method: "CorrectRegisterRow",
+    request: (values) => ({ values: wanted(values), decided_at: at, ...groundsInOne(values) }),
+    refusal: outdated,
   });
 }
+
+/** @type {(subject: Subject, isHeld: boolean, at: string) => Correction} */
+export const setHold = (subject, isHeld, at) =>
+  about(subject, {
+    title: isHeld ? words.task.hold : words.task.release,
+    plan: () => [isHeld ? words.task.willHold : words.task.willRelease],
+    method: "SetHold",
+    request: (values) => ({ is_held: isHeld, decided_at: at, ...groundsInOne(values) }),
+    refusal: outdated,
+  });
 
 /**
  * The request names the serial, so that sending it again does not block a replacement.

@@ -2,7 +2,7 @@
 
 import { overview } from "./calls.js";
 import { begin } from "./case.js";
-import { blockCards, lower, review, setRow, undo } from "./corrections.js";
+import { blockCards, decidedAt, lower, review, setHold, setRow, undo } from "./corrections.js";
 import { denialFacts, leftText, limitText, reasonText, windowText } from "./denials.js";
 import { html } from "./format.js";
 import { className, day, linesText, listsLimits, moment, nameOf, productOf } from "./programs.js";
@@ -24,7 +24,9 @@ import { words } from "./words.js";
 /**
  * A `quorate.admin.v1.GetHolderResponse`.
  * @typedef {object} Holder
- * @property {{ entitlement: import("./corrections.js").Entitlement, dated_at?: string, card_serial: number }} [row]
+ * @property {{ entitlement: Omit<import("./corrections.js").Entitlement, "first_day">, first_day: string, dated_at?: string,
+ *   card_serial: number, is_held: boolean, hold_changed_at?: string }} [row]
+ * @property {string} read_at
  * @property {string} holder_class
  * @property {string} rule_version
  * @property {import("./denials.js").Standing[]} standings
@@ -59,13 +61,15 @@ const siteName = ({ sites }, code) => (Object.hasOwn(sites, code) ? `${sites[cod
 function Register({ found, subject, holder }) {
   const { program } = subject;
   const { entitlement, dated_at: datedAt, card_serial: serial = 0 } = holder.row ?? {};
-  const row = datedAt ? entitlement : undefined;
+  const { first_day: firstDay = "", is_held: isHeld = false, hold_changed_at: heldAt } = holder.row ?? {};
+  const row = datedAt && entitlement ? { ...entitlement, first_day: firstDay } : undefined;
   const hasCards = program.cards !== "CARD_USE_UNSPECIFIED";
   const isBlocked = found.card_serial !== null && found.card_serial < serial;
   const scanned = isBlocked ? ["HEALTH_BAD", words.desk.cardBlocked] : ["HEALTH_OK", words.desk.cardValid];
   const facts = [
     [words.desk.class, html`<strong>${className(program, holder.holder_class)}</strong>`],
     [words.desk.members, row?.members ?? 1],
+    [words.desk.firstDay, firstDay && day(firstDay)],
     [
       words.desk.validity,
       row?.until &&
@@ -76,9 +80,11 @@ function Register({ found, subject, holder }) {
     [words.desk.scannedCard, found.card_serial !== null && html`<span class=${scanned[0]}>${scanned[1]}</span>`],
   ];
   return html`<section aria-labelledby="register"><h2 id="register">${words.desk.register}</h2>
+    ${isHeld && heldAt && html`<p class="notice HEALTH_BAD">${words.desk.held(moment(program, heldAt))}</p>`}
     ${!row && html`<p class="notice">${words.desk.noRow}</p>`}
     <dl class="facts">${facts.map(([name, value]) => value && html`<dt>${name}</dt><dd>${value}</dd>`)}</dl>
-    ${correcting(words.task.setRow, () => setRow(subject, row))}
+    ${correcting(words.task.setRow, () => setRow(subject, row, decidedAt(holder.read_at, datedAt)))}
+    ${correcting(isHeld ? words.task.release : words.task.hold, () => setHold(subject, !isHeld, decidedAt(holder.read_at, heldAt)))}
     ${hasCards && correcting(words.task.block, () => blockCards(subject, serial))}
   </section>`;
 }

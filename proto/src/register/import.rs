@@ -367,6 +367,17 @@ impl Cursor {
         position: RingPosition(0),
         is_second_walk: false,
     };
+
+    /// Where the scan continues after pages that have named this [next](super::scan::Scanned::next) one; `None`: it is over.
+    #[must_use]
+    pub fn after(self, next: Option<RingPosition>, has_two_peppers: bool) -> Option<Self> {
+        let second_walk = (has_two_peppers && !self.is_second_walk).then_some(Self {
+            is_second_walk: true,
+            ..Self::START
+        });
+        next.map(|position| Self { position, ..self })
+            .or(second_walk)
+    }
 }
 
 impl RowCounts {

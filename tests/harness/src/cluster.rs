@@ -416,6 +416,24 @@ impl Cluster {
         Cli::new(self.program(), &self.context())
     }
 
+    /// The same as another operator with all roles.
+    ///
+    /// # Errors
+    /// The files of that operator cannot be written.
+    pub fn cli_as(&self, name: &str) -> anyhow::Result<Cli> {
+        let material = self.material(&Role::operator(name))?;
+        fs::write(self.path(&format!("{name}.pem")), &material.cert_pem)?;
+        fs::write(self.path(&format!("{name}.key")), &material.key_pem)?;
+        fs::write(self.path(&format!("{name}-ca.pem")), &material.ca_pem)?;
+        let (path, gateways) = (self.path(&format!("{name}.toml")), self.gateway_addresses());
+        let operator = format!("[operator]\ncert = \"{name}.pem\"\nkey = \"{name}.key\"");
+        fs::write(
+            &path,
+            format!("gateways = {gateways:?}\nca = \"{name}-ca.pem\"\n{operator}\n"),
+        )?;
+        Ok(Cli::new(self.program(), &path))
+    }
+
     /// The program under test.
     #[must_use]
     pub fn program(&self) -> &Path {
@@ -588,7 +606,10 @@ impl Cluster {
     }
 
     /// Another operator. Gateways admit few calls of each at once, so a busy one must not share the name of the test.
-    pub(crate) fn operator_named(&self, name: &str) -> anyhow::Result<Operator> {
+    ///
+    /// # Errors
+    /// The certificate cannot be used.
+    pub fn operator_named(&self, name: &str) -> anyhow::Result<Operator> {
         let tls = TlsClient::new(&self.material(&Role::operator(name))?, &self.env)?;
         Ok(Operator::new(self.connect(&tls, 0)?))
     }

@@ -30,9 +30,11 @@ pub enum Intent {
     Slip,
     /// An operator decides a slip that awaits confirmation.
     Review,
-    /// A file of the register is imported, a new one or an old one again.
+    /// A file of the register is imported, a new one or an old one again, with a number or without, perhaps as a complete one.
     Import,
-    /// An operator corrects a row, or blocks a card.
+    /// The last numbered import is undone, or some of its rows arrive once more.
+    UndoImport,
+    /// An operator corrects a row, blocks a card, or puts a holder on hold or releases them.
     Correct,
     /// A program gets a rule, a product or a class, or is edited.
     ChangeProgram,
@@ -59,7 +61,7 @@ pub enum Intent {
 }
 
 /// How often each intent occurs in a year, on average.
-const PER_YEAR: [(Intent, u32); 21] = [
+const PER_YEAR: [(Intent, u32); 22] = [
     (Intent::Wait, 180),
     (Intent::Sell, 1100),
     (Intent::SellOften, 120),
@@ -69,7 +71,8 @@ const PER_YEAR: [(Intent, u32); 21] = [
     (Intent::Slip, 350),
     (Intent::Review, 25),
     (Intent::Import, 20),
-    (Intent::Correct, 25),
+    (Intent::UndoImport, 10),
+    (Intent::Correct, 35),
     (Intent::ChangeProgram, 16),
     (Intent::Succeed, 3),
     (Intent::UpdateZone, 4),

@@ -141,6 +141,7 @@ pub(crate) fn entitlement(row: model::Entitlement) -> Entitlement {
             .map(|(_, then)| then)
             .filter(|it| *it != OTHER)
             .map(class),
+        from: row.first_day.map(date_of),
     }
 }
 

@@ -6,6 +6,7 @@
 mod audit;
 mod corrections;
 mod housekeeping;
+mod imports;
 mod policy;
 mod register;
 mod repair;
@@ -46,6 +47,8 @@ pub(crate) struct World {
     zone_release: u32,
     /// The files of each program's register, in the order of their dates.
     files: BTreeMap<usize, Vec<register::File>>,
+    /// The last numbered import of each program.
+    imports: BTreeMap<usize, imports::Numbered>,
     /// Set while a shard's writes are going to be lost.
     loss: Option<repair::Loss>,
     /// Thousandths of a unit that a repair has made a site's stock miss, by product.
@@ -86,6 +89,7 @@ impl World {
             last_request: 0,
             zone_release: 0,
             files: BTreeMap::new(),
+            imports: BTreeMap::new(),
             loss: None,
             stock_missed: BTreeMap::new(),
             on_time_from_ms: now_ms + housekeeping::PROBATION_MS,
@@ -116,6 +120,7 @@ impl World {
             Intent::Slip => self.upload_any(),
             Intent::Review => self.review_any(),
             Intent::Import => self.import(),
+            Intent::UndoImport => self.undo_import(),
             Intent::Correct => self.correct(),
             Intent::ChangeProgram => self.change_program(),
             Intent::Succeed => self.succeed(),

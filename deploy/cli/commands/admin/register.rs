@@ -14,6 +14,7 @@ use quorate_shell::{
     exit::{EXIT_CODES_HELP, Exit, Failure},
 };
 
+pub(crate) use self::row::correct as correct_row;
 use crate::counter::args::PersonArgs;
 
 #[derive(Debug, Subcommand)]

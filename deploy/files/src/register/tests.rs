@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use quorate_proto::admin::Entitlement;
+
 use super::*;
 use crate::table::tests::encoded;
 
@@ -18,7 +20,10 @@ fn read_as(
     };
     let mut rows = Vec::new();
     let findings = read(bytes, &context, |row| {
-        let (id, it) = (row.citizen.unwrap(), row.entitlement.unwrap());
+        let (id, it) = (
+            row.citizen.unwrap(),
+            Entitlement::from(&row.values.unwrap()),
+        );
         let text = format!(
             "{} {} {} {} {} {}",
             row.line, id.number, it.class, it.members, it.until, it.then
@@ -61,6 +66,45 @@ fn rows_are_read_as_people_save_them() {
         );
         assert_eq!(findings.bad_count, 0, "{name}");
     }
+}
+
+#[test]
+fn a_column_that_is_absent_gives_no_value_and_an_empty_cell_gives_an_empty_one() {
+    let program = sample::program(&["9{6}"], false);
+    let context = RegisterContext {
+        program: &program,
+        scheme: sample::SCHEME,
+        now_ms: 1_584_241_200_000,
+    };
+    let values = |text: &str| {
+        let mut values = Vec::new();
+        let findings = read(text.as_bytes(), &context, |row| {
+            values.extend(row.values);
+            ControlFlow::Continue(())
+        });
+        (
+            values.pop(),
+            findings.unwrap().bad_lines.pop().map(|it| it.column),
+        )
+    };
+    let bare = RowValues {
+        class: "small".to_owned(),
+        ..RowValues::default()
+    };
+    let full = RowValues {
+        members: Some(1),
+        first_day: Some("2020-04-01".to_owned()),
+        until: Some(String::new()),
+        ..bare.clone()
+    };
+    assert_eq!(values("id,class\n123456,small\n"), (Some(bare), None));
+    let header = "id,class,members,valid from,until\n";
+    assert_eq!(
+        values(&format!("{header}123456,small,,2020-04-01,\n")),
+        (Some(full), None)
+    );
+    let reversed = format!("{header}123456,small,,2020-04-01,2020-03-31\n");
+    assert_eq!(values(&reversed), (None, Some("first_day")));
 }
 
 #[test]

@@ -102,6 +102,11 @@ impl<'a> Row<'a> {
         cell.map(String::as_str)
     }
 
+    /// Whether the table has the column.
+    pub(crate) fn has(&self, column: usize) -> bool {
+        self.header.places[column].is_some()
+    }
+
     /// Whether the row has fewer cells than the header.
     pub(crate) fn is_short(&self) -> bool {
         self.cells.len() < self.header.width()

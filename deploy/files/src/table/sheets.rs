@@ -9,7 +9,7 @@ use super::{BadLine, TableError, View, findings::quoted, plain, row::cell};
 use crate::limits::SHEET_LINES_MAX;
 
 /// The sheets that the user wants.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) enum Choice {
     /// The only visible one that has the columns.
     #[default]

@@ -2,14 +2,17 @@
 
 use std::{
     fs::File,
-    io::{self, BufReader, Cursor, Read, Seek, SeekFrom},
+    io::{self, BufRead as _, BufReader, Cursor, Read, Seek, SeekFrom},
     path::Path,
+    sync::Arc,
 };
 
 use jiff::tz::TimeZone;
 use zeroize::Zeroizing;
 
-use super::{Choice, Grid, Setting, TableError, TableOptions, names::Names, row::cell, text::Text, workbook};
+use super::{
+    Choice, Grid, Setting, TableError, TableOptions, names::Names, row::cell, text::Text, workbook,
+};
 use crate::limits::PIPE_BYTES_MAX;
 
 /// How `.xlsx` and `.ods` begin.
@@ -18,7 +21,8 @@ const ZIP: &[u8] = b"PK\x03\x04";
 /// How `.xls` begins, and `.xlsx` with a password.
 const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0";
 
-/// A file with a table.
+/// A file with a table. Its clones share a position in the file, so they are read one after the other.
+#[derive(Clone)]
 pub struct Source<'a> {
     content: Content<'a>,
     /// `None`: the user cannot give any, so no message names one.
@@ -27,9 +31,21 @@ pub struct Source<'a> {
     pub(super) sheets: Choice,
 }
 
+#[derive(Clone)]
 enum Content<'a> {
-    File(File),
+    File(Arc<File>),
+    Piped(Piped),
     Bytes(&'a [u8]),
+}
+
+/// What a pipe has delivered.
+#[derive(Clone)]
+struct Piped(Arc<Zeroizing<Vec<u8>>>);
+
+impl AsRef<[u8]> for Piped {
+    fn as_ref(&self) -> &[u8] {
+        &self.0
+    }
 }
 
 /// Bytes that can be read several times.
@@ -46,7 +62,7 @@ impl<'a> Source<'a> {
     /// It cannot be opened.
     pub fn file(path: &Path) -> Result<Self, TableError> {
         Ok(Self {
-            content: Content::File(File::open(path)?),
+            content: Content::File(Arc::new(File::open(path)?)),
             options: None,
             setting: Setting::default(),
             sheets: Choice::Only,
@@ -85,28 +101,70 @@ impl<'a> Source<'a> {
         Self { sheets, ..self }
     }
 
+    /// Reads a pipe into memory now, so that a clone can read it too.
+    ///
+    /// # Errors
+    /// It cannot be read, or is too long.
+    pub fn buffered(self) -> Result<Self, TableError> {
+        let content = self.content.buffered(u64::MAX)?;
+        Ok(Self { content, ..self })
+    }
+
+    /// Passes all its bytes on, in order. A pipe must be [buffered](Self::buffered).
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn for_each_chunk(&self, mut take: impl FnMut(&[u8])) -> Result<(), TableError> {
+        let mut input = BufReader::new(self.content.clone().open(u64::MAX)?);
+        while let chunk @ [_, ..] = input.fill_buf()? {
+            take(chunk);
+            let count = chunk.len();
+            input.consume(count);
+        }
+        Ok(())
+    }
+
     pub(super) fn open(
         self,
-        mut bytes_max: u64,
+        bytes_max: u64,
         names: &Names<'_>,
     ) -> Result<Box<dyn Grid + 'a>, TableError> {
-        let mut input: Input<'a> = match self.content {
-            Content::Bytes(bytes) => Box::new(Cursor::new(bytes)),
-            Content::File(file) if file.metadata()?.is_file() => Box::new(BufReader::new(file)),
-            Content::File(pipe) => {
-                bytes_max = bytes_max.min(PIPE_BYTES_MAX);
-                Box::new(Cursor::new(first_bytes(pipe, bytes_max + 1)?))
-            }
-        };
-        if input.seek(SeekFrom::End(0))? > bytes_max {
-            return Err(TableError::TooLarge(bytes_max));
-        }
-        input.rewind()?;
+        let mut input = self.content.open(bytes_max)?;
         match &first_bytes(&mut input, ZIP.len() as u64)?[..] {
             ZIP => workbook::open(input),
             COMPOUND_FILE => Err(TableError::Workbook),
             _ => Ok(Box::new(Text::open(input, names)?)),
         }
+    }
+}
+
+impl<'a> Content<'a> {
+    fn buffered(self, bytes_max: u64) -> Result<Self, TableError> {
+        match self {
+            Self::File(pipe) if !pipe.metadata()?.is_file() => {
+                let bytes_max = bytes_max.min(PIPE_BYTES_MAX);
+                let bytes = first_bytes(pipe, bytes_max + 1)?;
+                if bytes.len() as u64 > bytes_max {
+                    return Err(TableError::TooLarge(bytes_max));
+                }
+                Ok(Self::Piped(Piped(Arc::new(bytes))))
+            }
+            content => Ok(content),
+        }
+    }
+
+    /// At its first byte.
+    fn open(self, bytes_max: u64) -> Result<Input<'a>, TableError> {
+        let mut input: Input<'a> = match self.buffered(bytes_max)? {
+            Self::Bytes(bytes) => Box::new(Cursor::new(bytes)),
+            Self::Piped(bytes) => Box::new(Cursor::new(bytes)),
+            Self::File(file) => Box::new(BufReader::new(file)),
+        };
+        if input.seek(SeekFrom::End(0))? > bytes_max {
+            return Err(TableError::TooLarge(bytes_max));
+        }
+        input.rewind()?;
+        Ok(input)
     }
 }
 

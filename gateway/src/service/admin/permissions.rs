@@ -35,8 +35,7 @@ pub(super) const END_LACKING: Permission = permission("end-lacking", &[Registrar
 pub(super) const UNDO_IMPORT: Permission = permission("undo-import", &[Registrar]);
 pub(super) const SET_IMPORT_GUARDS: Permission = permission("set-import-guards", &[Registrar]);
 pub(super) const LIST_IMPORTS: Permission = permission("list-imports", &[Auditor, Registrar]);
-pub(super) const COUNT_REGISTER: Permission =
-    permission("count-register", &[Auditor, Registrar, RuleMaker]);
+pub(super) const COUNT_REGISTER: Permission = permission("count-register", &[Auditor, Registrar]);
 pub(super) const SUSPEND_SITE: Permission = permission("suspend-site", &[Registrar]);
 pub(super) const ENROLL_DEVICE: Permission = permission("enroll-device", &[Registrar]);
 pub(super) const ISSUE_ENROLLMENT_CODE: Permission =

@@ -323,6 +323,8 @@ impl Recorder {
                 | CommandErrorKind::UnknownSlip
                 | CommandErrorKind::UnknownException
                 | CommandErrorKind::SetAside
+                | CommandErrorKind::ImportState
+                | CommandErrorKind::InTheFuture
                 | CommandErrorKind::NotRestored => None,
             },
         };

@@ -257,6 +257,11 @@ fn answer_to(query: &Query) -> Answer {
         }
         Query::SetAside(_) => Answer::SetAside(last_page(Vec::new())),
         Query::KeptSlip { .. } => Answer::FrozenRecord(last_page(Vec::new())),
+        Query::Imports(_) => Answer::Imports(Default::default()),
+        Query::ScanRegister(_) => Answer::Scanned(Default::default()),
+        Query::PlanRows(_) => {
+            Answer::RowEffects(quorate_proto::register::import::RowEffects { rows: Vec::new() })
+        }
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
         Query::Holder { .. } => Answer::Holder(quorate_proto::register::HolderAnswer {

@@ -237,6 +237,7 @@ fn every_command() -> Vec<CommandBody> {
         .chain(later)
         .chain(Story::of_fifth().commands)
         .chain(Story::of_sixth().commands)
+        .chain(Story::of_imports().commands)
         .collect()
 }
 
@@ -305,10 +306,34 @@ fn stored_values_are_decoded_strictly() {
 
 #[test]
 fn queries_answers_and_outcomes_survive_encoding() {
-    let (fifth, sixth) = (Story::of_fifth(), Story::of_sixth());
-    check_variants(&[samples::queries(), fifth.queries, sixth.queries].concat());
-    check_variants(&[samples::answers(), fifth.answers, sixth.answers].concat());
-    check_variants(&[samples::outcomes(), fifth.outcomes, sixth.outcomes].concat());
+    let (fifth, sixth, imports) = (Story::of_fifth(), Story::of_sixth(), Story::of_imports());
+    check_variants(
+        &[
+            samples::queries(),
+            fifth.queries,
+            sixth.queries,
+            imports.queries,
+        ]
+        .concat(),
+    );
+    check_variants(
+        &[
+            samples::answers(),
+            fifth.answers,
+            sixth.answers,
+            imports.answers,
+        ]
+        .concat(),
+    );
+    check_variants(
+        &[
+            samples::outcomes(),
+            fifth.outcomes,
+            sixth.outcomes,
+            imports.outcomes,
+        ]
+        .concat(),
+    );
 }
 
 #[test]

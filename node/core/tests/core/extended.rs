@@ -187,6 +187,7 @@ pub(crate) fn entitlement(class: &str, members: u16, until: Option<&str>) -> Ent
         members,
         until: until.map(|date| date.parse().unwrap()),
         then: until.map(|_| "large".parse().unwrap()),
+        from: None,
     }
 }
 

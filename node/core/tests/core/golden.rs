@@ -204,6 +204,7 @@ fn values_of_the_sixth_version_are_unchanged() {
     vectors.push(("view-with-archive", codec::encode(&view)));
     vectors.push(("system-expect-archive", codec::encode(&expect)));
     check("values-sixth.hex", &vectors);
+    check("values-sixth-imports.hex", &Story::of_imports().encoded());
 }
 
 #[test]

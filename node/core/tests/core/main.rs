@@ -17,6 +17,7 @@ mod flags;
 mod fleet;
 mod golden;
 mod id_schemes;
+mod imports;
 mod in_flight;
 mod late_slips;
 mod model;

@@ -549,6 +549,8 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         early_voids: None,
         row: None,
         copied_serial: None,
+        copied_hold: None,
+        import: None,
         totals: Vec::new(),
         earlier: None,
         outside: None,

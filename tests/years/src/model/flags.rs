@@ -2,7 +2,7 @@
 
 use super::{
     Model, Program, RETENTION_MS,
-    holder::{Entitlement, Holder, Line, Sale},
+    holder::{Holder, Line, Sale, Status},
     purchases::Purchases,
     scheme::{Kind, Rule},
     zone::{Day, Zone},
@@ -132,7 +132,7 @@ impl Scales<'_> {
         let Some(rule) = self.program.scheme_at(sale.sold_ms).open_rule(sale.sold_ms) else {
             return Some((0, vec![0; lines.len()]));
         };
-        let then = (rule, self.holder.entitlement_at(sale.sold_ms), sale.day);
+        let then = (rule, self.holder.status_at(sale.sold_ms), sale.day);
         let mut over = self.over(then, &lines, sale, sale.day);
         for day in self.others.days_after(sale.day) {
             // A later purchase counts as far as both exceed the limits of the sale and those of its own day.
@@ -144,7 +144,7 @@ impl Scales<'_> {
                 .open_rule(at_ms)
                 .filter(|_| later.total > 0)
             {
-                let of_day = (rule, self.holder.entitlement_at(at_ms), day);
+                let of_day = (rule, self.holder.status_at(at_ms), day);
                 later.combine(&self.over(of_day, &lines, sale, day), u64::min);
             }
             over.combine(&later, u64::max);
@@ -162,15 +162,12 @@ impl Scales<'_> {
     /// Of the lines of a sale, in the windows of `day`, under the limits of a holder with this row on some day.
     fn over(
         &self,
-        (rule, row, class_day): (&Rule, Entitlement, Day),
+        (rule, status, class_day): (&Rule, Status, Day),
         lines: &[Line],
         sale: &Sale,
         day: Day,
     ) -> Over {
-        let limits = rule
-            .limits
-            .iter()
-            .filter(|it| it.is_for(row.class_on(class_day)));
+        let limits = rule.limits.iter().filter(|it| status.has(it, class_day));
         let products = self.program.scheme_at(sale.sold_ms).products.len();
         let has_no_ration = |line: &Line| {
             line.product >= products || !limits.clone().any(|it| it.covers(line.product))
@@ -179,7 +176,7 @@ impl Scales<'_> {
         for limit in limits.clone() {
             let first = *limit.per.around(day).start();
             if first <= sale.day {
-                let left = self.others.left(limit, row.members, first..=day);
+                let left = self.others.left(limit, status.row.members, first..=day);
                 let beyond = match limit.kind {
                     Kind::Visits => self.beyond(0, lines, |_| left == 0),
                     _ => self.beyond(left, lines, |line| limit.covers(line.product)),

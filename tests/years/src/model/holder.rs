@@ -2,7 +2,7 @@
 
 use super::{
     RequestNumber,
-    scheme::{Class, OTHER},
+    scheme::{Class, Limit, OTHER},
     verdict::{Denial, Request},
     zone::Day,
 };
@@ -28,6 +28,12 @@ pub(crate) struct Holder {
     pub(crate) has_early_row: bool,
     /// When cards were blocked. The serial of the valid card is their number.
     pub(crate) blocks_ms: Vec<i64>,
+    /// Each hold or release, with its time.
+    pub(crate) holds: Vec<(i64, bool)>,
+    /// When the last numbered import that wrote the row began.
+    pub(crate) imported_ms: i64,
+    /// What undoing that import brings back. `None`: the row was written again, or the import was undone.
+    pub(crate) before_import: Option<RowHistory>,
     /// When a command last named the holder.
     pub(crate) last_named_ms: i64,
 }
@@ -100,6 +106,14 @@ pub(crate) struct Slip {
     pub(crate) uploaded_ms: i64,
 }
 
+/// The fields of a [`Holder`] with the same names.
+#[derive(Clone, Debug)]
+pub(crate) struct RowHistory {
+    rows: Vec<RowChange>,
+    rows_sent: Vec<RowChange>,
+    row_dated_ms: i64,
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RowChange {
     pub(crate) dated_ms: i64,
@@ -112,6 +126,14 @@ pub(crate) struct Entitlement {
     pub(crate) members: u16,
     /// The last day of the class, and the class after it.
     pub(crate) until: Option<(Day, Class)>,
+    pub(crate) first_day: Option<Day>,
+}
+
+/// What decides which limits a holder has.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Status {
+    pub(crate) row: Entitlement,
+    is_held: bool,
 }
 
 impl Holder {
@@ -129,6 +151,40 @@ impl Holder {
     pub(crate) fn entitlement_at(&self, at_ms: i64) -> Entitlement {
         let held = self.rows.iter().rfind(|row| row.dated_ms <= at_ms);
         held.map_or(Entitlement::NONE, |row| row.entitlement)
+    }
+
+    pub(crate) fn status_at(&self, at_ms: i64) -> Status {
+        let hold = self.holds.iter().rfind(|(from_ms, _)| *from_ms <= at_ms);
+        Status {
+            row: self.entitlement_at(at_ms),
+            is_held: hold.is_some_and(|(_, is_held)| *is_held),
+        }
+    }
+
+    /// Whether the cluster may have a row for the holder.
+    pub(crate) const fn may_have_row(&self) -> bool {
+        !(self.rows_sent.is_empty() && self.blocks_ms.is_empty() && self.holds.is_empty())
+    }
+
+    /// Notes that the numbered import which began at this time is about to write the row.
+    pub(crate) fn note_import(&mut self, begun_ms: i64) {
+        self.imported_ms = begun_ms;
+        self.before_import = Some(RowHistory {
+            rows: self.rows.clone(),
+            rows_sent: self.rows_sent.clone(),
+            row_dated_ms: self.row_dated_ms,
+        });
+    }
+
+    /// Returns whether the import which began at this time was the last to write the row.
+    pub(crate) fn undo_import(&mut self, begun_ms: i64) -> bool {
+        let is_last = self.imported_ms == begun_ms;
+        let Some(before) = self.before_import.take_if(|_| is_last) else {
+            return false;
+        };
+        (self.rows, self.rows_sent) = (before.rows, before.rows_sent);
+        self.row_dated_ms = before.row_dated_ms;
+        true
     }
 
     pub(crate) fn card_serial_at(&self, at_ms: i64) -> u32 {
@@ -169,14 +225,24 @@ impl Sale {
     }
 }
 
+impl Status {
+    pub(crate) fn has(self, limit: &Limit, day: Day) -> bool {
+        !self.is_held && limit.is_for(self.row.class_on(day))
+    }
+}
+
 impl Entitlement {
     pub(crate) const NONE: Self = Self {
         class: OTHER,
         members: 1,
         until: None,
+        first_day: None,
     };
 
     pub(crate) fn class_on(self, day: Day) -> Class {
+        if self.first_day > Some(day) {
+            return OTHER;
+        }
         self.until
             .filter(|(last, _)| *last < day)
             .map_or(self.class, |(_, then)| then)

@@ -108,11 +108,11 @@ impl Judge<'_> {
             return without_ration(Denial::CardNotValid);
         }
 
-        let (day, row) = (self.zone.day(at_ms), self.holder.entitlement_at(at_ms));
-        let limits = rule.limits.iter().filter(|it| it.is_for(row.class_on(day)));
+        let (day, status) = (self.zone.day(at_ms), self.holder.status_at(at_ms));
+        let limits = rule.limits.iter().filter(|it| status.has(it, day));
         let left = |limit: &Limit| {
             self.purchases
-                .left(limit, row.members, limit.per.around(day))
+                .left(limit, status.row.members, limit.per.around(day))
         };
         let limits: Vec<(&Limit, u64)> = limits.map(|limit| (limit, left(limit))).collect();
         let least_left = |product| {

@@ -162,7 +162,7 @@ impl World {
         }
         // Operators import the register again first, which copies these records.
         for who in self.everybody() {
-            if !(self.holder(who).rows_sent.is_empty() && self.holder(who).blocks_ms.is_empty()) {
+            if self.holder(who).may_have_row() {
                 self.holder_mut(who);
                 self.cluster.copy(who, usize::MAX)?;
             }

@@ -1,8 +1,12 @@
-//! Files of the register, corrections, and blocks of cards.
+//! Files of the register, corrections, holds, and blocks of cards.
 
 use quorate_proto::{
     command::CommandBody,
-    register::{self, BlockCards, RowOutcome, SetRegisterRow},
+    register::{
+        self, BlockCards, Hold, RowOutcome, SetRegisterRow,
+        import::Stamp,
+        statement::{CorrectRow, SetHold, Statement},
+    },
 };
 use rand::{RngExt as _, seq::IteratorRandom as _};
 
@@ -10,15 +14,26 @@ use super::{HOLDERS, World};
 use crate::{
     cluster::Who,
     failure::{Check, Checked, Failure},
-    model::{Entitlement, OTHER, RowChange},
+    model::{DAY_MS, Entitlement, Kind, OTHER, RowChange},
     translate::{self, program_id},
 };
 
 /// One export of the authority that keeps the register.
 #[derive(Clone, Debug)]
 pub(super) struct File {
-    dated_ms: i64,
-    rows: Vec<(usize, Entitlement)>,
+    pub(super) dated_ms: i64,
+    pub(super) rows: Vec<(usize, Entitlement)>,
+}
+
+/// Who states a row.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Source {
+    /// With its date.
+    File(i64),
+    Numbered(Stamp),
+    Correction,
+    /// With the time at which it was decided.
+    OrderedCorrection(i64),
 }
 
 impl World {
@@ -40,11 +55,14 @@ impl World {
                 .choose(&mut self.random)
                 .cloned()
         };
-        let Some(File { dated_ms, rows }) = file else {
+        let Some(file) = file else {
             return Ok(());
         };
-        rows.into_iter()
-            .try_for_each(|(holder, row)| self.set_row((program, holder), row, Some(dated_ms)))
+        if self.cluster.is_sixth() && self.chance(0.6) {
+            return self.import_numbered(program, file);
+        }
+        let (mut rows, source) = (file.rows.into_iter(), Source::File(file.dated_ms));
+        rows.try_for_each(|(holder, row)| self.set_row((program, holder), row, source))
     }
 
     pub(super) fn correct(&mut self) -> Checked {
@@ -55,8 +73,59 @@ impl World {
         if self.scheme(who.0).classes == 0 {
             return Ok(());
         }
+        if self.cluster.is_sixth() && self.chance(0.3) {
+            return self.hold_or_release(who.0);
+        }
         let row = self.any_entitlement(who.0);
-        self.set_row(who, row, None)
+        if !self.cluster.is_sixth() || self.chance(0.5) {
+            return self.set_row(who, row, Source::Correction);
+        }
+        let late_ms = self.random.random_range(0..4) * DAY_MS;
+        self.set_row(who, row, Source::OrderedCorrection(self.now_ms() - late_ms))
+    }
+
+    /// Most often it releases somebody, so that most holders can buy.
+    fn hold_or_release(&mut self, program: usize) -> Checked {
+        let is_held = |holder: &usize| {
+            self.holder((program, *holder))
+                .holds
+                .last()
+                .is_some_and(|it| it.1)
+        };
+        let held: Vec<usize> = (0..HOLDERS).filter(is_held).collect();
+        let released = held
+            .into_iter()
+            .choose(&mut self.random)
+            .filter(|_| self.chance(0.8));
+        let who = (
+            program,
+            released.unwrap_or_else(|| self.random.random_range(0..HOLDERS)),
+        );
+        let (hold, now_ms) = (Hold::new(released.is_none(), self.now_ms()), self.now_ms());
+        let holds = &mut self.holder_mut(who).holds;
+        // Of two orders of one instant, the first stays.
+        if holds.last().is_none_or(|(last_ms, _)| *last_ms < now_ms) {
+            holds.push((now_ms, hold.is_held));
+        }
+        self.happen(if hold.is_held { "holds" } else { "releases" });
+        self.note(|| format!("of {who:?}"));
+        let command = SetHold {
+            citizen: self.cluster.key(who.1),
+            program: program_id(who.0),
+            hold,
+        };
+        let outcome = self
+            .cluster
+            .write_about(who, CommandBody::SetHold(command))?;
+        RowOutcome::try_from(outcome)
+            .map(drop)
+            .map_err(Failure::unexpected)
+    }
+
+    /// Whether the size of a household matters also without a class.
+    pub(super) fn counts_members_of_others(&self, program: usize) -> bool {
+        let mut limits = self.scheme(program).rules.iter().flat_map(|it| &it.limits);
+        limits.any(|it| it.kind == Kind::AmountPerMember && it.is_for(OTHER))
     }
 
     pub(super) fn block_card(&mut self, who: Who) -> Checked {
@@ -81,35 +150,70 @@ impl World {
             .map_err(Failure::unexpected)
     }
 
-    /// From a file of this date, or as an operator's correction.
-    fn set_row(&mut self, who: Who, entitlement: Entitlement, dated_ms: Option<i64>) -> Checked {
-        self.holder_mut(who);
-        let command = SetRegisterRow {
-            citizen: self.cluster.key(who.1),
-            program: program_id(who.0),
-            entitlement: translate::entitlement(entitlement),
-            dated_ms,
+    /// Returns what the ledger says of the row.
+    fn send_row(
+        &mut self,
+        who: Who,
+        entitlement: Entitlement,
+        source: Source,
+    ) -> Checked<register::RowChange> {
+        let (citizen, program) = (self.cluster.key(who.1), program_id(who.0));
+        let values = translate::entitlement(entitlement);
+        let set = |dated_ms| {
+            CommandBody::SetRegisterRow(SetRegisterRow {
+                citizen,
+                program,
+                entitlement: values,
+                dated_ms,
+            })
         };
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::SetRegisterRow(command))?;
-        let change = RowOutcome::try_from(outcome)
-            .map_err(Failure::unexpected)?
-            .change;
-        self.note(|| format!("row of {who:?} {entitlement:?}, dated {dated_ms:?}: {change:?}"));
+        let command = match source {
+            Source::Numbered(stamp) => return self.plan_and_write(who, entitlement, stamp),
+            Source::File(dated_ms) => set(Some(dated_ms)),
+            Source::Correction => set(None),
+            Source::OrderedCorrection(decided_ms) => CommandBody::CorrectRow(CorrectRow {
+                citizen,
+                program,
+                statement: Statement { values, omitted: 0 },
+                decided_ms,
+            }),
+        };
+        let outcome = RowOutcome::try_from(self.cluster.write_about(who, command)?);
+        Ok(outcome.map_err(Failure::unexpected)?.change)
+    }
 
+    pub(super) fn set_row(
+        &mut self,
+        who: Who,
+        mut entitlement: Entitlement,
+        source: Source,
+    ) -> Checked {
+        let stored = self.holder_mut(who).entitlement_at(i64::MAX);
+        let change = self.send_row(who, entitlement, source)?;
+        self.note(|| format!("row of {who:?} {entitlement:?}, {source:?}: {change:?}"));
+
+        // The calls of earlier releases cannot remove a first day.
+        if matches!(source, Source::File(_) | Source::Correction)
+            && entitlement.class == stored.class
+        {
+            entitlement.first_day = entitlement.first_day.or(stored.first_day);
+        }
         let sent = RowChange {
-            dated_ms: dated_ms.unwrap_or(self.now_ms()),
+            dated_ms: match source {
+                Source::File(at_ms) | Source::OrderedCorrection(at_ms) => at_ms,
+                Source::Numbered(stamp) => stamp.dated_ms,
+                Source::Correction => self.now_ms(),
+            },
             entitlement,
         };
         let (holder, erasable_ms) = (
             self.holder(who),
             self.model.programs[who.0].erasable_before_ms,
         );
-        let (stored, is_outdated) = (
-            holder.entitlement_at(i64::MAX),
-            sent.dated_ms < holder.row_dated_ms,
-        );
+        let is_outdated = match source {
+            Source::OrderedCorrection(_) => sent.dated_ms <= holder.row_dated_ms,
+            _ => sent.dated_ms < holder.row_dated_ms,
+        };
         // A row that has lapsed is erased with its date, unless the cluster has seen that it takes something away.
         let is_known_cut = holder.rows_sent.contains(&sent)
             && entitlement.last_day() > stored.last_day()
@@ -140,6 +244,13 @@ impl World {
         holder.has_early_row |= is_early;
         if change == register::RowChange::Added {
             holder.rows_sent.clear();
+        }
+        if is_taken || !is_outdated {
+            match source {
+                Source::Numbered(stamp) => holder.note_import(stamp.begun_ms),
+                Source::File(dated_ms) if !is_taken && dated_ms == holder.row_dated_ms => {}
+                _ => holder.before_import = None,
+            }
         }
         if is_taken && is_outdated {
             holder.row_dated_ms = sent.dated_ms;
@@ -180,6 +291,12 @@ impl World {
         } else {
             self.random.random_range(1..=classes)
         };
+        let until = self
+            .chance(0.4)
+            .then(|| (today + self.random.random_range(-10..90), then));
+        let first_day = (self.cluster.is_sixth() && self.chance(0.2))
+            .then(|| today + self.random.random_range(-10..20))
+            .filter(|first| until.is_none_or(|(last, _)| *first <= last));
         Entitlement {
             class,
             members: if self.chance(0.5) {
@@ -187,9 +304,8 @@ impl World {
             } else {
                 self.random.random_range(2..=5)
             },
-            until: self
-                .chance(0.4)
-                .then(|| (today + self.random.random_range(-10..90), then)),
+            until,
+            first_day,
         }
     }
 }

@@ -107,6 +107,9 @@ impl World {
             return Ok(());
         };
         self.happen("repairs");
+        self.imports
+            .values_mut()
+            .for_each(|it| it.may_be_lost = true);
         // The sites have counted what is lost.
         self.cluster.drain()?;
         let (in_place, now_ms) = (self.chance(0.5), self.now_ms());

@@ -14,7 +14,7 @@ use super::World;
 use crate::{
     cluster::Who,
     failure::{Check, Checked},
-    model::{DAY_MS, HOUR_MS, Kind, OTHER, RETENTION_MS, RequestNumber},
+    model::{DAY_MS, HOUR_MS, RETENTION_MS, RequestNumber},
     translate::{self, REQUEST_PREFIX, program_id},
 };
 
@@ -114,14 +114,12 @@ impl World {
             return Ok(());
         }
         // While there is a previous pepper, an empty record marks that the old one was copied.
-        let has_no_row = holder.rows_sent.is_empty() && holder.blocks_ms.is_empty();
-        let is_due = has_no_row
+        let is_due = !holder.may_have_row()
             && holder.last_named_ms < sums_due_ms
             && self.cluster.previous_key(who.1).is_none();
-        let mut limits = scheme.rules.iter().flat_map(|it| &it.limits);
-        let members_count = limits.any(|it| it.kind == Kind::AmountPerMember && it.is_for(OTHER));
-        let has_lapsed =
-            holder.has_lapsed((due_ms, self.model.zone.day(due_ms) - 1)) && !members_count;
+        let has_lapsed = holder.has_lapsed((due_ms, self.model.zone.day(due_ms) - 1))
+            && holder.imported_ms < due_ms
+            && !self.counts_members_of_others(who.0);
         self.expect(
             Check::KeptTooLong,
             ("the record is due", who),

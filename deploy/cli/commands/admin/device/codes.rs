@@ -197,7 +197,8 @@ async fn issue(
     let operator = context.operator()?;
     let mut lines = match &args.from {
         Some(path) => {
-            let (lines, left_out) = table_of_sites::read(path, &args.sheets, &args.table, context, tills::read_orders)?;
+            let (lines, left_out) =
+                table_of_sites::read(path, &args.sheets, &args.table, context, tills::read_orders)?;
             tally.left_out = left_out;
             lines
         }

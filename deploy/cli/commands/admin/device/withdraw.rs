@@ -71,7 +71,13 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
         number: args.till,
     }));
     if let Some(path) = &args.from {
-        (lines, tally.left_out) = table_of_sites::read(path, &args.sheets, &args.table, context, tills::read_withdrawals)?;
+        (lines, tally.left_out) = table_of_sites::read(
+            path,
+            &args.sheets,
+            &args.table,
+            context,
+            tills::read_withdrawals,
+        )?;
     }
     let operator = context.operator()?;
     for (done, lines) in lines.chunks(CODE_SITES_MAX).enumerate() {

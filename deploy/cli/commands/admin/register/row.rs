@@ -1,13 +1,15 @@
 //! One holder's row: `quorate admin register set`, `show`, `hold` and `release`.
 
+use std::time::Duration;
+
 use clap::Args;
 use jiff::civil::Date;
 use prost_types::Timestamp;
-use quorate_client::{AdminClient, NationalId};
+use quorate_client::{AdminClient, NationalId, Operator};
 use quorate_proto::{
     admin::{
-        CorrectRegisterRowRequest, GetHolderRequest, GetHolderResponse, RegisterRow, RowValues,
-        SetHoldRequest, SetRegisterRowRequest, SetRegisterRowResponse,
+        CorrectRegisterRowRequest, CorrectRegisterRowResponse, GetHolderRequest, GetHolderResponse,
+        RegisterRow, RowValues, SetHoldRequest, SetRegisterRowRequest, SetRegisterRowResponse,
     },
     limits::MEMBERS_MAX,
     program::Program,
@@ -97,8 +99,11 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
         reason: args.reason.unwrap_or_default(),
         decided_at: Some(decided_at(read_at, row.dated_at)),
     };
-    let row = correct(request, context).await?;
-    let answer = SetRegisterRowResponse { row };
+    let corrected = correct(request, &context.operator()?, context.time_limit).await?;
+    if corrected.is_outdated {
+        return Err(changed_meanwhile());
+    }
+    let answer = SetRegisterRowResponse { row: corrected.row };
     context.output.print_message(&answer, |painter| {
         let headline = format!("the row is in the register of {}", program.id());
         let row = facts(describe(answer.row.as_ref(), &program));
@@ -110,34 +115,37 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
     Ok(Exit::Ok)
 }
 
-/// Returns the row as it is then.
-async fn correct(
+/// Makes a correction. A cluster before version 6 gets it as a call that has no order.
+pub(crate) async fn correct(
     request: CorrectRegisterRowRequest,
-    context: &CliContext,
-) -> Result<Option<RegisterRow>, Failure> {
+    operator: &Operator,
+    time_limit: Duration,
+) -> Result<CorrectRegisterRowResponse, Failure> {
     let values = request.values.clone().unwrap_or_default();
-    let corrected = context.change(request.clone(), AdminClient::correct_register_row);
-    let corrected = match corrected.await {
-        // An older cluster would drop the first day.
-        result if values.first_day.as_ref().is_some_and(|it| !it.is_empty()) => Some(result?),
-        result => unless_too_old(result)?,
-    };
-    match corrected {
-        Some(answer) if answer.is_outdated => Err(changed_meanwhile()),
-        Some(answer) => Ok(answer.row),
-        None => {
-            let request = SetRegisterRowRequest {
-                citizen: request.citizen,
-                program: request.program,
-                entitlement: Some((&values).into()),
-                reason: request.reason,
-            };
-            Ok(context
-                .change(request, AdminClient::set_register_row)
-                .await?
-                .row)
-        }
+    let corrected = operator.change(
+        request.clone(),
+        AdminClient::correct_register_row,
+        time_limit,
+    );
+    let corrected = corrected.await.map_err(Failure::from);
+    // Such a cluster would drop the first day.
+    if !values.first_day().is_empty() {
+        return corrected;
     }
+    if let Some(answer) = unless_too_old(corrected)? {
+        return Ok(answer);
+    }
+    let request = SetRegisterRowRequest {
+        citizen: request.citizen,
+        program: request.program,
+        entitlement: Some((&values).into()),
+        reason: request.reason,
+    };
+    let set = operator.change(request, AdminClient::set_register_row, time_limit);
+    Ok(CorrectRegisterRowResponse {
+        row: set.await?.row,
+        is_outdated: false,
+    })
 }
 
 pub(super) async fn hold(

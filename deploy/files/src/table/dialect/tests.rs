@@ -116,7 +116,10 @@ fn holders(
         });
     }
     register::read(source, &context, |row| {
-        let (id, it) = (row.citizen.unwrap().number, row.entitlement.unwrap());
+        let (id, it) = (
+            row.citizen.unwrap().number,
+            quorate_proto::admin::Entitlement::from(&row.values.unwrap()),
+        );
         let text = format!("{id} {} {} {} {}", it.class, it.members, it.until, it.then);
         rows.push(text.trim_end().to_owned());
         ControlFlow::Continue(())

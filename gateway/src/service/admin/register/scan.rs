@@ -138,14 +138,9 @@ async fn change(
     let from = cursor.position;
     let scanned = walk(shared, Scan { program, from, job }, Mode::Change, admitted).await?;
     let has_two_peppers = shared.peppers(admitted.deadline).await?.previous.is_some();
-    let second_walk = (has_two_peppers && !cursor.is_second_walk).then_some(Cursor {
-        is_second_walk: true,
-        ..Cursor::START
-    });
-    let next = scanned.next.map(|position| Cursor { position, ..cursor });
     let step = Step::Scanned {
         from: import.state,
-        next: next.or(second_walk),
+        next: cursor.after(scanned.next, has_two_peppers),
         rows: scanned.holders(),
         superseded: scanned.superseded,
     };

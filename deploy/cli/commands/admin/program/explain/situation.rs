@@ -195,8 +195,8 @@ impl SituationArgs {
             card_serial: (card != Card::None).then_some(0),
             row: RegisterRow {
                 entitlement: self.entitlement(program)?,
-                dated_ms: None,
                 card_serial: u32::from(card == Card::Blocked),
+                ..RegisterRow::default()
             },
             bought: bought.collect::<Result<_, Failure>>()?,
         })

@@ -139,6 +139,8 @@ impl Report {
         parts.extend(self.examples());
         if is_last_word {
             parts.extend(self.bad_rows());
+            let notes = self.notes.iter().map(|note| format!("\nnote: {note}"));
+            parts.push(self.dialect.to_string() + &notes.collect::<String>());
         }
         parts.join("\n\n") + "\n"
     }
@@ -169,10 +171,14 @@ impl Report {
             )
         };
         about.push(("left out", thousands(self.left_out_count)));
-        about.push(("read as", self.dialect.to_string()));
         parts.insert(
             0,
-            format!("{}\n{}", painter.paint(style, &headline), facts(about)),
+            format!(
+                "{}\n{}\n{}",
+                painter.paint(style, &headline),
+                facts(about),
+                self.dialect
+            ),
         );
         parts.extend(self.bad_rows());
         let outdated = (self.outdated > 0).then(|| {
@@ -256,7 +262,7 @@ impl Report {
                 in_file,
             ]
         });
-        let head = ["line", "effect", "in the register", "in the file"];
+        let head = ["at line", "effect", "in the register", "in the file"];
         (!examples.is_empty()).then(|| format!("for example:\n{}", table(head, &[0], rows)))
     }
 

@@ -1,0 +1,250 @@
+//! Numbered imports: their plans, complete files, late attempts and undos.
+
+use quorate_proto::{
+    audit::POSITION,
+    command::CommandBody,
+    limits::{IMPORT_OPEN_DAYS, IMPORT_UNDO_DAYS},
+    outcome::Outcome,
+    query::Query,
+    register::{
+        self,
+        import::{
+            self, AdvanceImport, Import, ImportRows, Row, RowCounts, RowEffects, Stamp, State, Step,
+        },
+        scan::{Job, Scan, Scanned},
+        statement::{RowEffect, Statement},
+    },
+};
+use rand::RngExt as _;
+
+use super::{
+    HOLDERS, World,
+    register::{File, Source},
+};
+use crate::{
+    cluster::Who,
+    failure::{Check, Checked, Failure},
+    model::{DAY_MS, Entitlement, RowChange},
+    translate::{self, program_id},
+};
+
+#[derive(Clone, Debug)]
+pub(super) struct Numbered {
+    number: u32,
+    stamp: Stamp,
+    file: File,
+    /// A repair may have lost it, or its rows.
+    pub(super) may_be_lost: bool,
+}
+
+impl World {
+    pub(super) fn import_numbered(&mut self, program: usize, file: File) -> Checked {
+        // The model loses writes holder by holder, and a scan names no holder.
+        let is_complete = self.loss.is_none() && self.chance(0.25);
+        let described = import::File {
+            name: String::new(),
+            sha256: [0; 32],
+            dated_ms: file.dated_ms,
+            is_complete,
+            batches: 1,
+            content: self.random.random(),
+        };
+        let import = self.advance(program, 0, Step::Begin(described))?;
+        let (number, stamp) = (import.number, import.stamp());
+        self.happen("numbered imports");
+        for (holder, row) in &file.rows {
+            self.set_row((program, *holder), *row, Source::Numbered(stamp))?;
+        }
+        let counts = RowCounts::default();
+        self.advance(program, number, Step::Wrote { batch: 0, counts })?;
+        if is_complete {
+            self.end_lacking(program, number, stamp, &file)?;
+        }
+        let import = Numbered {
+            number,
+            stamp,
+            file,
+            may_be_lost: false,
+        };
+        self.imports.insert(program, import);
+        Ok(())
+    }
+
+    /// A row does what its plan has said.
+    pub(super) fn plan_and_write(
+        &mut self,
+        who: Who,
+        row: Entitlement,
+        stamp: Stamp,
+    ) -> Checked<register::RowChange> {
+        let query = Query::PlanRows(self.one_row(who, row, Stamp::planned(stamp.dated_ms)));
+        let planned = RowEffects::try_from(self.cluster.read_about(who, &query)?);
+        let planned = planned.map_err(Failure::unexpected)?.rows[0];
+        let effect = self.write_row(who, row, stamp)?;
+        self.expect(
+            Check::Register,
+            ("the plan of a row", who),
+            planned,
+            Some(Some(effect)),
+        )?;
+        Ok(effect.change)
+    }
+
+    pub(super) fn undo_import(&mut self) -> Checked {
+        let program = self.any_program();
+        let Some(last) = self
+            .imports
+            .get(&program)
+            .cloned()
+            .filter(|_| self.loss.is_none())
+        else {
+            return Ok(());
+        };
+        let age_ms = self.now_ms() - last.stamp.begun_ms;
+        if self.chance(0.7) {
+            self.undo(program, &last, age_ms <= IMPORT_UNDO_DAYS * DAY_MS)?;
+        }
+        if age_ms > IMPORT_OPEN_DAYS * DAY_MS || last.may_be_lost {
+            return Ok(());
+        }
+        // The model stays as it is, so every later verdict shows that these attempts have changed nothing.
+        let today = self.model.zone.day(self.now_ms());
+        for (holder, row) in last.file.rows {
+            let who = (program, holder);
+            // The row of a holder without a ration may have been erased with its mark.
+            if self.holder(who).imported_ms == last.stamp.begun_ms && row.last_day() >= today {
+                self.holder_mut(who);
+                self.write_row(who, row, last.stamp)?;
+                self.happen("late rows of imports");
+            }
+        }
+        Ok(())
+    }
+
+    fn undo(&mut self, program: usize, last: &Numbered, is_in_time: bool) -> Checked {
+        let begun = self.try_advance(program, last.number, Step::Undo)?;
+        let Ok(import) = Box::<Import>::try_from(begun) else {
+            let what = ("an undo is refused, in program", program);
+            return self.expect(
+                Check::Register,
+                what,
+                is_in_time,
+                (!last.may_be_lost).then_some(false),
+            );
+        };
+        self.scan(program, *import, Job::Undo(last.stamp))?;
+        for holder in 0..HOLDERS {
+            if self.model.programs[program].holders[holder].undo_import(last.stamp.begun_ms) {
+                self.happen("rows undone");
+            }
+        }
+        Ok(())
+    }
+
+    fn end_lacking(&mut self, program: usize, number: u32, stamp: Stamp, file: &File) -> Checked {
+        let import = self.advance(program, number, Step::EndLacking)?;
+        self.scan(program, import, Job::EndLacking(stamp))?;
+        let today = self.model.zone.day(self.now_ms());
+        let members_count = self.counts_members_of_others(program);
+        for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
+            let holder = &mut self.model.programs[program].holders[index];
+            let row = holder.entitlement_at(i64::MAX);
+            let gives_more = row.last_day() >= today || (row.members > 1 && members_count);
+            if gives_more && holder.row_dated_ms <= stamp.dated_ms {
+                holder.note_import(stamp.begun_ms);
+                holder.row_dated_ms = stamp.dated_ms;
+                holder.rows.push(RowChange {
+                    dated_ms: stamp.dated_ms,
+                    entitlement: Entitlement::NONE,
+                });
+                self.happen("holders that a complete file lacks");
+                self.note(|| format!("holder {index} of program {program}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Walks the ring as a gateway does. Some pages are sent twice, and some are followed by a split or by a holder's return.
+    fn scan(&mut self, program: usize, mut import: Import, job: Job) -> Checked {
+        while let State::Ending(cursor) | State::Undoing(cursor) = import.state {
+            let scan = Scan {
+                program: program_id(program),
+                from: cursor.position,
+                job,
+            };
+            let page = self.scan_page(scan)?;
+            if self.chance(0.3) {
+                let again = self.scan_page(scan)?.holders();
+                self.expect(
+                    Check::Register,
+                    "a repeated page",
+                    again,
+                    Some(page.holders()),
+                )?;
+            }
+            if self.chance(0.02) {
+                self.split()?;
+            }
+            if self.chance(0.5) {
+                let who = (program, self.random.random_range(0..HOLDERS));
+                self.holder_mut(who);
+                self.cluster.copy(who, usize::MAX)?;
+            }
+            let step = Step::Scanned {
+                from: import.state,
+                next: cursor.after(page.next, self.cluster.previous_key(0).is_some()),
+                rows: page.holders(),
+                superseded: page.superseded,
+            };
+            import = self.advance(program, import.number, step)?;
+        }
+        Ok(())
+    }
+
+    fn scan_page(&mut self, scan: Scan) -> Checked<Scanned> {
+        let shard = self.cluster.owner(scan.from);
+        let outcome = self.cluster.apply(shard, CommandBody::ScanRegister(scan))?;
+        outcome.try_into().map_err(Failure::unexpected)
+    }
+
+    fn write_row(&mut self, who: Who, row: Entitlement, stamp: Stamp) -> Checked<RowEffect> {
+        let command = CommandBody::ImportRows(self.one_row(who, row, stamp));
+        let written = RowEffects::try_from(self.cluster.write_about(who, command)?);
+        let written = written.map_err(Failure::unexpected)?;
+        written.rows[0].ok_or_else(|| Failure::unexpected(&written))
+    }
+
+    fn one_row(&self, (program, holder): Who, row: Entitlement, stamp: Stamp) -> ImportRows {
+        let row = Row {
+            citizen: self.cluster.key(holder),
+            line: holder as u64 + 2,
+            statement: Statement {
+                values: translate::entitlement(row),
+                omitted: 0,
+            },
+        };
+        ImportRows {
+            program: program_id(program),
+            stamp,
+            rows: vec![row],
+        }
+    }
+
+    fn advance(&mut self, program: usize, number: u32, step: Step) -> Checked<Import> {
+        let import = Box::<Import>::try_from(self.try_advance(program, number, step)?);
+        import.map(|it| *it).map_err(Failure::unexpected)
+    }
+
+    fn try_advance(&mut self, program: usize, number: u32, step: Step) -> Checked<Outcome> {
+        let command = AdvanceImport {
+            program: program_id(program),
+            operator: "registrar".to_owned(),
+            history: self.cluster.view.history(),
+            number,
+            step,
+        };
+        let keeper = self.cluster.owner(POSITION);
+        self.cluster
+            .apply(keeper, CommandBody::AdvanceImport(command))
+    }
+}

@@ -130,6 +130,10 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+.PHONY: test-locales
+test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
+	@python3 -B tests/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
+
 .PHONY: test-proxies
 test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProxy and nginx, which must be installed
 	@haproxy=$$(.ci/need haproxy) && nginx=$$(.ci/need nginx) && openssl=$$(.ci/need openssl) && web=$$(.ci/need browser) \

@@ -22,6 +22,7 @@ pub(crate) fn of_list(context: &ListContext) -> Setting {
     let tags = languages.iter().map(|it| &*it.language);
     let mut setting = Setting::new(context.zone, tags).at(context.zone, context.now_ms);
     let default = context.default_product();
+    setting.has_named_product = context.product.is_some();
     for product in context.products {
         let names = languages
             .iter()

@@ -38,7 +38,7 @@ pub(crate) enum CardCommand {
 }
 
 #[derive(Args, Debug)]
-#[command(mut_group("TableArgs", |it| it.requires("from")))]
+#[command(mut_group("TableArgs", |it| it.conflicts_with("id")))]
 pub(crate) struct IssueArgs {
     #[command(flatten)]
     person: PersonArgs,

@@ -65,8 +65,13 @@ pub(super) fn infer(sample: &[u8], names: &Names<'_>) -> CodePage {
         if detected == EUC_KR {
             return CodePage::Known(EUC_KR);
         }
-        if local.contains(&EUC_KR) || names.options.is_none() {
+        // The western code page is also the detector's answer when it has none.
+        let has_rival = local.contains(&detected) && detected != WINDOWS_1252;
+        if (local.contains(&EUC_KR) && !has_rival) || names.options.is_none() {
             return CodePage::KoreanOr(detected);
+        }
+        if local.contains(&EUC_KR) {
+            return CodePage::Unclear(vec![EUC_KR, detected]);
         }
     }
     let text = detected.decode_without_bom_handling(sample).0;

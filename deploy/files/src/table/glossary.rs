@@ -126,7 +126,7 @@ static ENTRIES: &[Entry] = &[
             ("ar", "تاريخ الانتهاء"), ("hi", "समाप्ति तिथि"), ("ms", "tarikh tamat"), ("si", "අවසන් දිනය"), ("ta", "காலாவதி தேதி"),
             ("zh", "到期日"), ("ko", "만료일"),
         ],
-        hints: "expir exp until till thru through to end ends enddate validto validity lastday deadline venc vence caduc vigencia \
+        hints: "expir exp until till thru through to end ends enddate validto validity lastday deadline venc vence vencim caduc vigencia \
             hasta fin bis ende ablauf validade tamat luput 만료 종료 유효 到期 انتهاء انقضا समाप्ति วันหมดอายุ окончан действ",
         needs_hint: false,
     },

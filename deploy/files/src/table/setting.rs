@@ -27,6 +27,8 @@ pub(crate) struct Setting {
     pub(super) units: Vec<(String, String)>,
     /// Whether a product is measured in thousandths, so that `12.345` is a usual quantity.
     pub(crate) has_three_decimals: bool,
+    /// Whether the user has named the product of a whole list.
+    pub(crate) has_named_product: bool,
     /// The only column whose cells the reader uses. `None`: it uses all.
     pub(crate) only_column: Option<usize>,
 }

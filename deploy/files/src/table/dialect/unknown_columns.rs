@@ -139,7 +139,12 @@ impl Suspect {
                     Some(choice) if choice.is_default => Fit::Idle,
                     Some(_) => Fit::Matters,
                     // A product may have a name that the program lacks. An `item` may also be the number of its line.
-                    None => matters_if(self.is_hinted && self.missing == "product" && !is_number()),
+                    None => matters_if(
+                        self.is_hinted
+                            && self.missing == "product"
+                            && !setting.has_named_product
+                            && !is_number(),
+                    ),
                 }
             }
             Kind::Text => Fit::Matters,

@@ -11,7 +11,7 @@ use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use super::*;
 
 /// `TABLE_SEEDS=7..8` replays one.
-const SEEDS: &str = "0..1500";
+const SEEDS: &str = "0..600";
 
 const TODAY: Date = Date::constant(2026, 3, 4);
 

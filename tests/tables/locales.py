@@ -1,0 +1,234 @@
+"""Runs tables that LibreOffice saves in ten locales through every reader of a demo, and compares them with the clean tables.
+
+The program is in Peru and has no other language, so that it says nothing about most of the files. A refusal must name an option, which
+is then answered as the author of the file would. All holders and shops are invented.
+
+Usage: python3 tests/tables/locales.py PROGRAM [--port-base PORT] [--locales de-DE,th-TH] [--forms CSV,xlsx]
+"""
+
+import argparse
+import contextlib
+import csv
+import functools
+import json
+import re
+import subprocess
+import sys
+import tempfile
+import urllib.parse
+import urllib.request
+from collections import Counter
+from collections.abc import Callable, Iterator
+from datetime import date, time
+from decimal import Decimal
+from pathlib import Path
+from time import sleep
+from typing import Any
+
+from spreadsheet import COLUMNS, FORMS, LOCALES, Form, Locale, Table, save
+
+PROGRAM = """id: fuel
+time_zone: America/Lima
+id_schemes: [{name: PERMIT, shapes: ["9{6,8}"]}]
+cards: optional
+unit: L
+decimals: 3
+classes: [car, van]
+products: [{id: petrol, name: Petrol}, {id: diesel, name: Diesel}]
+rules:
+- {id: first, from: 2026-02-01T00:00, largest_sale: 100, allow: [{for: [car, van], amount: 40, per: week}]}
+"""
+POLLS, POLL_SECONDS = 1200, 0.1
+QUESTIONS_MAX = 10
+OUTCOMES = ["read", "with options", "save as UTF-8", "refused", "misread"]
+
+
+class RefusedError(Exception):
+    """The table, or a row of it, was not read."""
+
+
+def tables(locale: Locale) -> dict[str, Table]:
+    one, two, three, four = locale.words.split()
+    holders: Table = [["id", "class", "members", "until", "remark"]]
+    sales: Table = [["date", "time", "id", "product", "quantity", "remark"]]
+    return {
+        "register": [*holders, [100001, "car", 1, date(2026, 7, 1), one], [100002, "van", 4, date(2026, 12, 31), two]],
+        "unclear register": [*holders, [100003, "car", 2, date(2027, 2, 3), three]],
+        "list": [
+            *sales,
+            [date(2026, 2, 27), time(9, 10), 100001, "diesel", Decimal("0.75"), one],
+            [date(2026, 3, 2), time(15, 5), 100002, "petrol", Decimal("12.345"), two],
+        ],
+        "unclear list": [*sales, [date(2026, 3, 2), time(12, 30), 100003, "diesel", Decimal("1.125"), four]],
+        "cards": [["id", "remark"], [100001, one], [100002, two]],
+        "sites": [
+            ["code", "name", "addr", "latitude", "longitude", "type"],
+            [3001, f"{one} {two}", f"{three} 3, {four}", Decimal("-12.125"), Decimal("-77.0312"), 1],
+            [3002, four, f"{three} 5", Decimal("-12.5"), Decimal("-77.25"), 47],
+        ],
+        "orders": [["code", "tills", "remark"], [3001, 3, one], [3002, 2, two]],
+        "withdrawals": [["code", "till"], [3001, 2], [3002, 1]],
+        "landmarks": [["name", "latitude", "longitude"], [f"{two} {four}", Decimal("-12.125"), Decimal("-77.0312")]],
+    }
+
+
+class Demo:
+    """Each reader returns what it has made of a file, in a form that is the same whenever it reads the same."""
+
+    def __init__(self, program: Path, work: Path, port: int) -> None:
+        self.program, self.work, self.port = program, work, port
+
+    def reader(self, table: str) -> Callable[[Path, list[str]], object]:
+        reader: Callable[[Path, list[str]], object] = getattr(self, f"read_{table.split()[-1]}")
+        return reader
+
+    def run(self, *words: str | Path) -> Any:
+        command = [self.program, "--context", self.work / "demo/context.toml", "--timeout", "60s", "--log", "error", "-o", "json"]
+        done = subprocess.run([*command, *words], capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+        if done.returncode == 0:
+            return json.loads(done.stdout)
+        answer = json.loads(done.stdout or done.stderr)
+        raise RefusedError(answer["error"]["message"] if "error" in answer else json.dumps(answer, ensure_ascii=False))
+
+    def written(self, *words: str | Path) -> list[dict[str, str]]:
+        path = self.work / "written.csv"
+        path.unlink(missing_ok=True)
+        self.run(*words, "--csv", path)
+        with path.open(encoding="utf-8-sig") as file:
+            return list(csv.DictReader(file))
+
+    def read_register(self, path: Path, options: list[str]) -> object:
+        answer = self.run("admin", "register", "import", path, *options)
+        return answer["valid"], answer["unchanged"]
+
+    def read_sites(self, path: Path, options: list[str]) -> object:
+        answer = self.run("admin", "sites", "import", path, *options)
+        return answer["added"], answer["replaced"], answer["unchanged"]
+
+    def read_list(self, path: Path, options: list[str]) -> object:
+        return self.run("terminal", "upload", path, "--dry-run", *options)["lines"]
+
+    def read_cards(self, path: Path, options: list[str]) -> object:
+        return [row["id"] for row in self.written("admin", "card", "issue", "--from", path, *options)]
+
+    def read_orders(self, path: Path, options: list[str]) -> object:
+        self.withdraw_all()
+        return Counter(row["site_code"] for row in self.written("admin", "device", "codes", "--from", path, *options))
+
+    def read_withdrawals(self, path: Path, options: list[str]) -> object:
+        self.read_orders(self.work / "orders.csv", [])
+        self.run("admin", "device", "withdraw", "--from", path, "--reason", "a test", *options)
+        return self.withdraw_all()
+
+    def withdraw_all(self) -> list[int]:
+        return [self.run("admin", "device", "withdraw", "--site", it, "--reason", "a test")["withdrawn"] for it in ["3001", "3002"]]
+
+    def read_landmarks(self, path: Path, _options: list[str]) -> object:
+        """Starts a second gateway, and searches for the place of the clean table."""
+        text = (self.work / "demo/gateway-1/gateway.toml").read_text()
+        text = re.sub(r"\[tills\][^\[]*", "", text).replace("../landmarks.csv", str(path))
+        for port in [self.port, self.port + 50]:
+            text = text.replace(f':{port}"', f':{port + 1}"')
+        config, log = self.work / "demo/gateway-1/second.toml", self.work / "second.log"
+        config.write_text(text)
+        name = (self.work / "landmarks.csv").read_text(encoding="utf-8").splitlines()[1].split(",")[0]
+        url = f"http://127.0.0.1:{self.port + 51}/v1/sites?q={urllib.parse.quote(name)}"
+        with started([self.program, "gateway", "--config", config], log) as gateway:
+            for _ in range(POLLS):
+                if gateway.poll() is not None:
+                    raise RefusedError(log.read_text())
+                with contextlib.suppress(OSError), urllib.request.urlopen(url, timeout=30) as answer:
+                    found = json.load(answer)
+                    return found.get("place"), [(it["code"], it.get("distance_m")) for it in found["sites"]]
+                sleep(POLL_SECONDS)
+        raise TimeoutError(log.read_text())
+
+
+@contextlib.contextmanager
+def started(command: list[str | Path], log: Path) -> Iterator[subprocess.Popen[bytes]]:
+    with log.open("w") as file, subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=file, stderr=file) as process:
+        try:
+            yield process
+        finally:
+            process.terminate()
+
+
+def answers(refusal: str, locale: Locale, form: Form) -> list[str]:
+    """The options that a refusal names, with their true values."""
+    calendar = "gregorian" if form.is_plain else locale.calendar
+    known = [f"--decimal-mark {locale.mark}", f"--date-order {locale.order}", f"--calendar {calendar}"]
+    options = [option.replace(" ", "=") for option in known if option in refusal]
+    if "--encoding" in refusal and form.is_plain:
+        options.append(f"--encoding={locale.encoding}")
+    return options + [f"--column={name}={locale.header(name)}" for name in COLUMNS.split() if f'--column "{name}=' in refusal]
+
+
+def attempt(read: Callable[[list[str]], object], expected: object, locale: Locale, form: Form) -> tuple[str, str]:
+    """One of OUTCOMES, and what was needed or seen."""
+    options: list[str] = []
+    for _ in range(QUESTIONS_MAX):
+        try:
+            seen = read(options)
+        except RefusedError as refusal:
+            new = [option for option in answers(str(refusal), locale, form) if option not in options]
+            if not new:
+                return "save as UTF-8" if "`CSV UTF-8`" in str(refusal) and form.is_plain else "refused", str(refusal)
+            options += new
+            continue
+        if seen != expected:
+            return "misread", f"{seen} in place of {expected}, with {options}"
+        return "with options" if options else "read", " ".join(sorted({option.split("=")[0] for option in options}))
+    return "refused", f"the questions do not end: {options}"
+
+
+def try_locale(demo: Demo, locale: Locale, forms: list[Form]) -> Counter[str]:
+    clean = {name: demo.work / f"{name}.csv" for name in tables(locale)}
+    expected = {}
+    for name, table in tables(locale).items():
+        with clean[name].open("w", encoding="utf-8", newline="") as file:
+            csv.writer(file).writerows(table)
+        # The first import changes the cluster, and the second shows what an equal file gives.
+        demo.reader(name)(clean[name], [])
+        expected[name] = demo.reader(name)(clean[name], [])
+        assert expected[name], f"the clean table {name} has no effect"
+    outcomes: Counter[str] = Counter()
+    for form in forms:
+        for name, path in save(tables(locale), locale, form, demo.work).items():
+            reader = demo.reader(name)
+            outcome, detail = attempt(functools.partial(reader, path), expected[name], locale, form)
+            outcomes[outcome] += 1
+            if outcome != "read":
+                print(f"{locale.tag}, {form.name}, {name}: {outcome}: {' '.join(detail.split())[:400]}", flush=True)
+            if outcome in OUTCOMES[2:]:
+                reader(clean[name], [])
+    return outcomes
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("program", type=Path)
+    parser.add_argument("--port-base", type=int, default=7800)
+    parser.add_argument("--locales", default=",".join(it.tag for it in LOCALES))
+    parser.add_argument("--forms", default=",".join(it.name for it in FORMS))
+    args = parser.parse_args()
+    forms = [it for it in FORMS if it.name in args.forms.split(",")]
+    with tempfile.TemporaryDirectory() as folder:
+        work = Path(folder)
+        (work / "fuel.yaml").write_text(PROGRAM)
+        demo, log = Demo(args.program.resolve(), work, args.port_base), work / "demo.log"
+        flags = ["--shards", "1", "--port-base", str(args.port_base), "--clock", "2026-03-04T10:00-05:00"]
+        with started([demo.program, "demo", "--dir", work / "demo", "--program", work / "fuel.yaml", *flags], log) as cluster:
+            while "\nReady" not in log.read_text():
+                if cluster.poll() is not None:
+                    sys.exit(log.read_text())
+                sleep(POLL_SECONDS)
+            results = {it.tag: try_locale(demo, it, forms) for it in LOCALES if it.tag in args.locales.split(",")}
+    total = results["all"] = sum(results.values(), Counter[str]())
+    print(f"\n| locale | {' | '.join(OUTCOMES)} |\n|---|{'--:|' * len(OUTCOMES)}")
+    for tag, outcomes in results.items():
+        print(f"| {tag} | {' | '.join(str(outcomes[it]) for it in OUTCOMES)} |")
+    return int(total["refused"] + total["misread"] > 0 or not total["read"])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -187,6 +187,10 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         places: &["deploy/files/src/table/"],
     },
     ForeignCrate {
+        name: "cfb",
+        places: &["deploy/files/src/table/"],
+    },
+    ForeignCrate {
         name: "encoding_rs",
         places: &["deploy/files/", "gateway/src/public/euc_kr.rs"],
     },

@@ -2,7 +2,7 @@
 //! ([`record`], [`level`]), the holders of a program ([`register`]), the sites that need enrolment codes ([`tills`]), and places
 //! to search for ([`landmarks`]).
 //!
-//! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx` or `.ods`. Each kind of file names its
+//! One reader (`table`) turns a [`Source`] into rows: text in several encodings, `.xlsx`, `.xls` or `.ods`. Each kind of file names its
 //! columns and reads the cells of a row. Every error names its line, and whatever is not read is named in a note.
 
 #![forbid(unsafe_code)]

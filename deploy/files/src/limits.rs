@@ -25,6 +25,15 @@ pub(crate) const PAPER_LINES_MAX: usize = 100_000;
 /// Largest workbook once it is unpacked, bytes: twice the size of 270,000 sites as `.ods`, which is read into memory.
 pub(crate) const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 
+/// Largest `.xls` file, bytes: about two million holders, on thirty full sheets. It is read into memory.
+pub(crate) const XLS_BYTES_MAX: u64 = 256 << 20;
+
+/// Cells of one sheet of an `.xls` file, 24 bytes each: all its 65,536 rows, with 64 columns.
+pub(crate) const XLS_SHEET_CELLS_MAX: usize = 4 << 20;
+
+/// Sheets of an `.xls` file: as many as the format can number.
+pub(crate) const XLS_SHEETS_MAX: usize = 1 << 16;
+
 /// Largest list of a workbook's styles, bytes. Excel allows 65,490 styles, and each takes more memory than text.
 pub(crate) const STYLES_BYTES_MAX: u64 = 16 << 20;
 

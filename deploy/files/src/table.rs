@@ -41,13 +41,13 @@ pub enum TableError {
     TooManyRows(usize),
     /// The workbook is too large once it is unpacked.
     #[error(
-        "the workbook unpacks to more than {} MiB, or has too many styles: save it as `CSV UTF-8`",
+        "the workbook unpacks to more than {} MiB, or has too many styles or cells: save it as `CSV UTF-8`",
         UNPACKED_BYTES_MAX >> 20
     )]
     Expands,
     /// It begins like a workbook, but is none that can be read.
     #[error(
-        "the workbook is damaged, has a password, or is neither .xlsx nor .ods: save it as `CSV UTF-8` or as .xlsx"
+        "the workbook is damaged, has a password, is older than Excel 97, or is not .xlsx, .xls or .ods: save it as `CSV UTF-8` or as .xlsx"
     )]
     Workbook,
     /// The sheet that was asked for does not exist.
@@ -117,6 +117,11 @@ trait Grid {
     fn open_line(&self) -> Option<u64> {
         None
     }
+
+    /// Why the view that was scanned last may lack rows.
+    fn doubt(&self) -> Option<&'static str> {
+        None
+    }
 }
 
 /// Passes each row to `take`, which uses it or says what is wrong with it. Gives up after many bad rows without a good one.
@@ -176,6 +181,9 @@ pub(crate) fn read_while(
             return Err(TableError::TooManyRows(layout.rows_max));
         }
         (findings, taken) = (reader.findings, reader.taken);
+        if let Some(doubt) = grid.doubt() {
+            findings.note(|| doubt.to_owned());
+        }
         findings.end_sheet();
         if findings.gave_up_at.is_some() || !is_wanted() {
             break;

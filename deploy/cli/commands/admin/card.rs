@@ -43,7 +43,7 @@ pub(crate) struct IssueArgs {
     #[command(flatten)]
     person: PersonArgs,
 
-    /// CSV, .xlsx or .ods with a column id, such as the register; needs --csv or --html
+    /// CSV, .xlsx, .xls or .ods with a column id, such as the register; needs --csv or --html
     #[arg(long, value_name = "FILE", conflicts_with = "id")]
     from: Option<PathBuf>,
 

@@ -70,7 +70,7 @@ terminal keeps the lines with encrypted IDs for 35 days, and uploads them again 
 #[derive(Args, Debug)]
 #[command(after_help = UPLOAD_HELP)]
 pub(crate) struct UploadArgs {
-    /// The list as CSV, .xlsx or .ods: date,time,id,quantity,proxy_reason
+    /// The list as CSV, .xlsx, .xls or .ods: date,time,id,quantity,proxy_reason
     #[arg(value_name = "FILE")]
     file: PathBuf,
 

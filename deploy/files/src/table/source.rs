@@ -77,7 +77,7 @@ impl<'a> Source<'a> {
         input.rewind()?;
         match &first_bytes(&mut input, ZIP.len() as u64)?[..] {
             ZIP => workbook::open(input),
-            COMPOUND_FILE => Err(TableError::Workbook),
+            COMPOUND_FILE => workbook::open_xls(input),
             _ => Ok(Box::new(Text::open(input)?)),
         }
     }

@@ -1,4 +1,4 @@
-//! The rows of `.xlsx` and `.ods` files. A cell becomes the text that a person would type for what it shows.
+//! The rows of `.xlsx`, `.xls` and `.ods` files. A cell becomes the text that a person would type for what it shows.
 //!
 //! Invariant: a cell whose value the file does not have, such as a formula that was never computed, is never read as an empty one.
 
@@ -9,6 +9,7 @@ mod size;
 #[cfg(test)]
 mod tests;
 mod value;
+mod xls;
 mod xlsx;
 
 use calamine::{Reader, SheetType, SheetVisible, Xlsx};
@@ -27,6 +28,11 @@ pub(super) fn open<'a>(mut input: Input<'a>) -> Result<Box<dyn Grid + 'a>, Table
         Format::Xlsx => Box::new(Xlsx::new(input).map_err(unreadable)?),
         Format::Ods => Box::new(ods::Book::open(input)?),
     })
+}
+
+/// Opens a compound file as the `.xls` workbook that it holds.
+pub(super) fn open_xls<'a>(input: Input<'_>) -> Result<Box<dyn Grid + 'a>, TableError> {
+    Ok(Box::new(xls::Book::open(input)?))
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -54,7 +54,7 @@ pub(crate) struct CodeArgs {
 #[command(group(ArgGroup::new("sites").required(true).args(["from", "all"])))]
 #[command(group(ArgGroup::new("files").required(true).multiple(true).args(["csv", "html"])))]
 pub(crate) struct CodesArgs {
-    /// CSV, .xlsx or .ods with a column code, such as the file of sites, and optionally a column tills
+    /// CSV, .xlsx, .xls or .ods with a column code, such as the file of sites, and optionally a column tills
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 

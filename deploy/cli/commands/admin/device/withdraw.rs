@@ -34,7 +34,7 @@ pub(crate) struct WithdrawArgs {
     #[arg(long, value_name = "N", conflicts_with = "from", value_parser = clap::value_parser!(u16).range(1..=i64::from(TILL_NUMBER_MAX)))]
     till: Option<u16>,
 
-    /// CSV, .xlsx or .ods with a column code, and optionally a column till, such as the file of `device codes`
+    /// CSV, .xlsx, .xls or .ods with a column code, and optionally a column till, such as the file of `device codes`
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 

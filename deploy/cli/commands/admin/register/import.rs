@@ -33,7 +33,7 @@ const PROGRESS_ROWS: u64 = 1_000_000;
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx or .ods with the columns id and class, and optionally members, until and then
+    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, until and then
     file: PathBuf,
 
     /// The program [default: the context's]

@@ -24,7 +24,7 @@ const BAD_ROWS_LISTED: usize = 20;
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
+    /// CSV, .xlsx, .xls or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
     file: PathBuf,
 
     #[command(flatten)]

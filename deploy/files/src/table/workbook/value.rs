@@ -5,6 +5,9 @@ use jiff::SignedDuration;
 
 use crate::table::row::{ROUNDED, cell};
 
+/// Stands for every failed formula: there are more kinds than a row knows by name.
+pub(super) const FAILED: &str = "#VALUE!";
+
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 
 /// The first number with more than the 15 digits that spreadsheet programs keep.
@@ -23,8 +26,7 @@ pub(super) fn typed(value: &Data, is_1904: bool) -> String {
             Ok(duration) => clock(duration.as_secs_f64().round() as i64),
             Err(_) => text.clone(),
         },
-        // There are more kinds than a row knows by name.
-        Data::Error(_) => "#VALUE!".to_owned(),
+        Data::Error(_) => FAILED.to_owned(),
         other => other.to_string(),
     }
 }

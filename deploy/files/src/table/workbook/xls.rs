@@ -35,6 +35,8 @@ pub(super) struct Book {
     /// The records of the whole workbook.
     stream: Zeroizing<Vec<u8>>,
     globals: Globals,
+    /// Of the cells of one sheet. Any number of cells can refer to one long string.
+    text_bytes_max: u64,
     /// Whether the sheet that was scanned last has something in the last row that the format has.
     is_full: bool,
 }
@@ -55,6 +57,7 @@ impl Book {
         Ok(Self {
             globals: Globals::read(&stream).ok_or(TableError::Workbook)?,
             stream,
+            text_bytes_max: UNPACKED_BYTES_MAX,
             is_full: false,
         })
     }
@@ -112,12 +115,14 @@ impl Grid for Book {
             let holds = header.and_then(|it| it.holds(cell.column.into()));
             let text = self.text(cell, &content, holds);
             let text = text.ok_or(TableError::Workbook)?;
-            // Any number of cells can refer to one long string.
             text_bytes += text.len() as u64;
-            if text_bytes > UNPACKED_BYTES_MAX {
+            if text_bytes > self.text_bytes_max {
                 return Err(TableError::Expands);
             }
-            if rows.add((cell.row.into(), cell.column.into()), text).is_break() {
+            if rows
+                .add((cell.row.into(), cell.column.into()), text)
+                .is_break()
+            {
                 return Ok(());
             }
         }

@@ -87,7 +87,8 @@ impl Content {
                     let mut next = || fields.u16().map(u32::from);
                     let [top, bottom, left, right] = [next()?, next()?, next()?, next()?];
                     (top <= bottom && left <= right).then_some(())?;
-                    self.merged.push(Dimensions::new((top, left), (bottom, right)));
+                    self.merged
+                        .push(Dimensions::new((top, left), (bottom, right)));
                 }
             }
             TEXT_OF_FORMULA => {
@@ -104,7 +105,8 @@ impl Content {
                 }
                 (column.checked_sub(1) == Some(fields.u16()?)).then_some(())?;
             }
-            NUMBER | SHORT_NUMBER | SHARED_TEXT | TEXT | TEXT_WITH_FONTS | BOOL_OR_ERROR | FORMULA => {
+            NUMBER | SHORT_NUMBER | SHARED_TEXT | TEXT | TEXT_WITH_FONTS | BOOL_OR_ERROR
+            | FORMULA => {
                 let (row, column) = (fields.u16()?, fields.u16()?);
                 self.add_cell(kind, row, column, fields)?;
             }
@@ -113,7 +115,13 @@ impl Content {
         Some(())
     }
 
-    fn add_cell(&mut self, kind: u16, row: u16, column: u16, fields: &mut Fields<'_>) -> Option<()> {
+    fn add_cell(
+        &mut self,
+        kind: u16,
+        row: u16,
+        column: u16,
+        fields: &mut Fields<'_>,
+    ) -> Option<()> {
         let style = fields.u16()?;
         let value = match kind {
             NUMBER => number(f64::from_le_bytes(fields.array()?)),
@@ -123,11 +131,13 @@ impl Content {
                 [value, 0] => Value::Bool(value != 0),
                 _ => Value::Failed,
             },
-            FORMULA => match fields.array()? {
+            FORMULA => match fields.array::<8>()? {
                 // The text is in a record of its own.
                 [0, .., 0xff, 0xff] => Value::Uncomputed,
                 [1, _, value, .., 0xff, 0xff] => Value::Bool(value != 0),
-                [3, .., 0xff, 0xff] | [0, 0, 0, 0, 0, 0, 0, 0] if !self.was_computed => Value::Uncomputed,
+                [3, .., 0xff, 0xff] | [0, 0, 0, 0, 0, 0, 0, 0] if !self.was_computed => {
+                    Value::Uncomputed
+                }
                 [3, .., 0xff, 0xff] => Value::Own(self.strings.add("")?),
                 [.., 0xff, 0xff] => Value::Failed,
                 bytes => number(f64::from_le_bytes(bytes)),
@@ -159,5 +169,9 @@ fn unpacked(bits: u32) -> f64 {
     } else {
         f64::from(bits.cast_signed() >> 2)
     };
-    if bits & 1 == 0 { number } else { number / 100.0 }
+    if bits & 1 == 0 {
+        number
+    } else {
+        number / 100.0
+    }
 }

@@ -64,7 +64,9 @@ impl Globals {
                 }
                 FORMAT => {
                     let number = fields.u16()?;
-                    globals.formats.insert(number, Format::of(&fields.string()?));
+                    globals
+                        .formats
+                        .insert(number, Format::of(&fields.string()?));
                 }
                 SHEET => {
                     let start = fields.u32()? as usize;
@@ -148,10 +150,24 @@ mod tests {
 
     #[test]
     fn letters_make_a_date_only_outside_texts_and_brackets() {
-        for code in ["DD/MM/YYYY", "[$-412]yyyy\"년\"", "[h]", "h:mm AM/PM", "[$-411]ggge"] {
+        for code in [
+            "DD/MM/YYYY",
+            "[$-412]yyyy\"년\"",
+            "[h]",
+            "h:mm AM/PM",
+            "[$-411]ggge",
+        ] {
             assert!(shows_date(code), "{code}");
         }
-        for code in ["GENERAL", "0.00E+00", "\"DS-\"000", "\\D\\S000", "[Red]0", "0_m", "0;d"] {
+        for code in [
+            "GENERAL",
+            "0.00E+00",
+            "\"DS-\"000",
+            "\\D\\S000",
+            "[Red]0",
+            "0_m",
+            "0;d",
+        ] {
             assert!(!shows_date(code), "{code}");
         }
     }

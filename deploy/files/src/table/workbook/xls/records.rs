@@ -87,8 +87,16 @@ impl Fields<'_> {
         const HAS_READING: u8 = 4;
         const HAS_FONTS: u8 = 8;
         let mut flags = self.u8()?;
-        let fonts = if flags & HAS_FONTS == 0 { 0 } else { self.u16()? };
-        let reading_bytes = if flags & HAS_READING == 0 { 0 } else { self.u32()? };
+        let fonts = if flags & HAS_FONTS == 0 {
+            0
+        } else {
+            self.u16()?
+        };
+        let reading_bytes = if flags & HAS_READING == 0 {
+            0
+        } else {
+            self.u32()?
+        };
         let mut units = Zeroizing::new(Vec::with_capacity(length));
         while units.len() < length {
             // Each continuation says again how wide its characters are.

@@ -1,0 +1,219 @@
+//! `.xls` files as LibreOffice has saved them, and records as scripts write them.
+//!
+//! The two samples are invented. LibreOffice converted them from `.xlsx`; they differ in the year from which days are counted.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::{io::Cursor, io::Write as _, ops::ControlFlow};
+
+use super::*;
+use crate::table::{Column, Layout, Source, read};
+
+const SAVED: &[u8] = include_bytes!("samples/saved.xls");
+const SAVED_1904: &[u8] = include_bytes!("samples/saved-1904.xls");
+
+const LAYOUT: Layout = Layout {
+    columns: &[
+        Column::required(&["id"], &[]),
+        Column::optional(&["until"], &[]),
+        Column::optional(&["quantity"], &[]).holding(Holds::Quantity),
+        Column::optional(&["remark"], &[]),
+    ],
+    bytes_max: 1 << 30,
+    rows_max: usize::MAX,
+};
+
+/// Each row as `id|until|quantity|remark`, then the start of each bad line's message, and then the notes.
+fn lines(source: Source<'_>) -> Result<Vec<String>, TableError> {
+    let mut lines = Vec::new();
+    let findings = read(source, &LAYOUT, |row| {
+        lines.push([0, 1, 2, 3].map(|it| row.text(it)).join("|"));
+        Ok(())
+    })?;
+    for bad in &findings.bad_lines {
+        let cause = bad.message.split([':', ',']).next().unwrap();
+        lines.push(format!("line {} {cause}", bad.line));
+    }
+    lines.extend(findings.notes());
+    Ok(lines)
+}
+
+fn stream_of(file: &[u8]) -> Vec<u8> {
+    Book::open(Box::new(Cursor::new(file)))
+        .unwrap()
+        .stream
+        .to_vec()
+}
+
+fn file_of(stream: &[u8]) -> Vec<u8> {
+    let mut file = CompoundFile::create(Cursor::new(Vec::new())).unwrap();
+    file.create_stream("Workbook")
+        .unwrap()
+        .write_all(stream)
+        .unwrap();
+    file.into_inner().into_inner()
+}
+
+fn record(kind: u16, fields: &[u8]) -> Vec<u8> {
+    let length = u16::try_from(fields.len()).unwrap();
+    [&kind.to_le_bytes(), &length.to_le_bytes(), fields].concat()
+}
+
+fn cell_record(kind: u16, row: u16, column: u8, value: &[u8]) -> Vec<u8> {
+    record(
+        kind,
+        &[&row.to_le_bytes()[..], &[column, 0, 0, 0], value].concat(),
+    )
+}
+
+fn text(row: u16, column: u8, text: &str) -> Vec<u8> {
+    let length = u8::try_from(text.len()).unwrap();
+    cell_record(
+        0x0204,
+        row,
+        column,
+        &[&[length, 0, 0], text.as_bytes()].concat(),
+    )
+}
+
+/// A workbook with these further global records, and one sheet with the header `id,until` and these records.
+fn scripted(globals: &[Vec<u8>], cells: &[Vec<u8>]) -> Result<Vec<String>, TableError> {
+    let (begin, end) = (record(0x0809, &[0, 6]), record(0x000a, &[]));
+    let before_sheet = |start: usize| {
+        let start = u32::try_from(start).unwrap().to_le_bytes();
+        let sheet = record(0x0085, &[&start[..], &[0, 0, 1, 0, b's']].concat());
+        [
+            begin.clone(),
+            record(0x00e0, &[0; 4]),
+            globals.concat(),
+            sheet,
+            end.clone(),
+        ]
+        .concat()
+    };
+    let globals = before_sheet(before_sheet(0).len());
+    let stream = [
+        globals,
+        begin,
+        text(0, 0, "id"),
+        text(0, 1, "until"),
+        cells.concat(),
+        end,
+    ];
+    lines(file_of(&stream.concat())[..].into())
+}
+
+#[test]
+fn a_cell_is_read_as_libreoffice_shows_it() {
+    for file in [SAVED, SAVED_1904] {
+        let lines = lines(Source::from(file).sheet(Some("Junín"))).unwrap();
+        let expected = [
+            "Invented holders|||",
+            "012345678901|2026-07-01|4.2|",
+            "DS-0012|2026-12-31 09:05:00|2|",
+            "3902|15:10:00|-12.34|",
+            "A7||0|",
+            "द्वीप 약국 🍚|2027-03-31|6|",
+            "b|2027-03-31||",
+            "00042||0.1|",
+            "line 10 holds a number of more than 15 digits",
+            "line 11 holds #VALUE! in place of a value",
+        ];
+        assert_eq!(lines[..expected.len()], expected);
+    }
+}
+
+#[test]
+fn strings_continue_across_records_and_a_hidden_sheet_is_not_read() {
+    let lines = lines(Source::from(SAVED).all_sheets(&["Junín"])).unwrap();
+    let expected = [
+        format!("é1|||{}", "r".repeat(8300)),
+        format!("é2|||{}x", "가".repeat(4200)),
+        "the sheet `Junín` is not read".to_owned(),
+        "the sheet `old` is not read".to_owned(),
+    ];
+    assert_eq!(lines, expected);
+}
+
+#[test]
+fn a_string_may_change_its_width_and_have_fonts() {
+    let first = [&[0; 8][..], &[3, 0, 8, 1, 0, b'a']].concat();
+    let strings = [
+        record(0x00fc, &first),
+        record(0x003c, &[1, 0x00, 0xac, b'c', 0, 9, 9]),
+        record(0x003c, &[9, 9, 1, 0, 0, b'd']),
+    ];
+    let shared = |column, index: u32| cell_record(0x00fd, 1, column, &index.to_le_bytes());
+    // Not in reading order.
+    let read = scripted(&strings, &[text(2, 0, "e"), shared(1, 1), shared(0, 0)]);
+    assert_eq!(read.unwrap(), ["a가c|d||", "e|||"]);
+    assert!(scripted(&strings, &[shared(0, 2)]).is_err());
+}
+
+#[test]
+fn a_formula_that_a_script_has_written_has_no_result() {
+    for result in [
+        [3, 0, 0, 0, 0, 0, 0xff, 0xff],
+        [0, 0, 0, 0, 0, 0, 0xff, 0xff],
+        [0; 8],
+    ] {
+        let read = scripted(&[], &[text(1, 0, "a"), cell_record(0x0006, 1, 1, &result)]);
+        assert_eq!(read.unwrap(), ["line 2 holds a formula without a result"]);
+    }
+}
+
+#[test]
+fn the_cells_of_a_chart_are_no_rows() {
+    let chart = [
+        record(0x0809, &[0, 6]),
+        text(1, 0, "x"),
+        record(0x000a, &[]),
+        text(2, 0, "a"),
+    ];
+    assert_eq!(scripted(&[], &chart).unwrap(), ["a|||"]);
+}
+
+#[test]
+fn a_full_sheet_is_pointed_out() {
+    let read = scripted(&[], &[text(u16::MAX, 0, "a")]).unwrap();
+    assert!(read[1].contains("65,536 rows"), "{read:?}");
+}
+
+#[test]
+fn a_password_an_older_version_and_a_cut_off_sheet_are_refused() {
+    let is_refused = |read| matches!(read, Err(TableError::Workbook));
+    assert!(is_refused(scripted(&[record(0x002f, &[0; 6])], &[])));
+    let mut stream = stream_of(SAVED_1904);
+    assert!(is_refused(lines(
+        file_of(&stream[..stream.len() - 4])[..].into()
+    )));
+    stream[5] = 5;
+    assert!(is_refused(lines(file_of(&stream)[..].into())));
+}
+
+fn scan(mut book: Book) -> Result<(), TableError> {
+    book.scan(0, None, &mut |_, _| ControlFlow::Continue(()))
+}
+
+#[test]
+fn the_text_of_a_sheet_is_limited() {
+    let mut book = Book::of(stream_of(SAVED).into()).unwrap();
+    book.text_bytes_max = 50;
+    assert!(matches!(scan(book), Err(TableError::Expands)));
+}
+
+#[test]
+fn no_damaged_byte_causes_a_panic_and_no_cut_goes_unnoticed() {
+    let mut refused = 0;
+    for at in (0..SAVED_1904.len()).step_by(5) {
+        let mut file = SAVED_1904.to_vec();
+        file[at] ^= [0x01, 0x80, 0xff][at % 3];
+        refused += usize::from(lines(file[..].into()).is_err());
+    }
+    assert!(refused > 50, "{refused}");
+    let stream = stream_of(SAVED_1904);
+    for length in (0..stream.len()).step_by(3) {
+        let book = Book::of(stream[..length].to_vec().into());
+        assert!(book.and_then(scan).is_err(), "{length}");
+    }
+}

@@ -255,6 +255,12 @@ impl Region {
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }
+
+    /// Whether the name has more than 64 bytes, which needs the sixth cluster version.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        self.as_str().len() > limits::SHORT_REGION_BYTES_MAX
+    }
 }
 
 impl fmt::Display for Region {

@@ -190,6 +190,19 @@ mod tests {
     }
 
     #[test]
+    fn the_longest_session_fits_into_a_token() {
+        let mut session = session();
+        session.site.code = SiteCode::parse(&"1".repeat(32)).unwrap();
+        session.device = DeviceId::parse(&"d".repeat(64)).unwrap();
+        // JSON doubles each of these.
+        let region = "\"".repeat(quorate_proto::limits::REGION_BYTES_MAX);
+        session.site.region = Region::new(&region).unwrap();
+        let tokens = tokens(1, &"c".repeat(64));
+        let sealed = tokens.seal(&session, NOW).unwrap();
+        assert_eq!(tokens.verify(&sealed, NOW), Ok(session));
+    }
+
+    #[test]
     fn the_first_key_seals_and_all_open() {
         let rotating = Tokens::new(&[[2; 32].into(), [1; 32].into()], "demo");
         let (old, new) = (tokens(1, "demo"), tokens(2, "demo"));

@@ -62,6 +62,8 @@ fn is_of_sixth(command: &CommandBody) -> bool {
     match command {
         CommandBody::AcceptStock(_) | CommandBody::RebuildRecord(_) => true,
         CommandBody::IssueCodes(_) | CommandBody::WithdrawCodes(_) => true,
+        // Sales and counts have the region of a site that was put before.
+        CommandBody::PutSites(sites) => sites.iter().any(|site| site.region.is_long()),
         CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
             review.original.is_some()
         }

@@ -9,7 +9,7 @@ use quorate_proto::{
         SuspendSiteRequest, SuspendSiteResponse,
     },
     command::{GatewayCommand, PutDevice},
-    ids::{ShardId, SiteKey},
+    ids::{ClusterVersion, ShardId, SiteKey},
     outcome::{PutSitesOutcome, StockOutcome},
     shard_map::ShardMap,
     site::SiteProfile,
@@ -52,6 +52,10 @@ async fn put_batch(
 ) -> Result<PutSitesOutcome, Status> {
     let sites = parse::sites::batch(batch)?;
     let map = shared.shard_map(deadline).await?;
+    if let Some(index) = sites.iter().position(|site| site.region.is_long()) {
+        let field = format!("sites[{index}].region");
+        parse::require_version(&map, ClusterVersion::SIXTH, &field)?;
+    }
     let put = shared.shards.directory.between_splits(map, |map| {
         let by_shard = group_by_shard(&map, sites.clone()).into_values();
         try_join_all(by_shard.map(|sites| put_in_shard(shared, sites, deadline)))

@@ -3,11 +3,12 @@
 use quorate_core::{ledger, version::Logged as _};
 use quorate_proto::{
     backup::StoredRow,
-    command::{CommandBody, DeliverStock, PutDevice, ReviewLargeSale},
+    command::{Batch, CommandBody, DeliverStock, PutDevice, ReviewLargeSale},
     fleet::{IssueCodes, SiteCodes, WantedTills},
     ids::ClusterVersion,
     query::{Query, TimeRange},
     set_aside::RecordName,
+    site::Region,
     stock::{AcceptStock, StockOffset},
 };
 
@@ -131,4 +132,17 @@ fn what_the_fifth_version_cannot_decode_needs_the_sixth() {
     let (older, newer) = versions.split_at(versions.len() - 6);
     assert!(older.iter().all(|it| *it < ClusterVersion::SIXTH));
     assert_eq!(newer, [ClusterVersion::SIXTH; 6]);
+}
+
+#[test]
+fn a_region_of_more_than_64_bytes_needs_the_sixth() {
+    for (bytes, version) in [(64, ClusterVersion::FIRST), (65, ClusterVersion::SIXTH)] {
+        let mut site = profile(1, "Shop");
+        site.region = Region::new(&"x".repeat(bytes)).unwrap();
+        let batch = Batch {
+            time_ms: NINE_MS,
+            commands: vec![command(CommandBody::PutSites(vec![site]))],
+        };
+        assert_eq!(batch.since(), version);
+    }
 }

@@ -43,6 +43,7 @@ fn paper_list(bytes: &[u8]) {
         products: &[],
         extended: None,
         product: None,
+        unnamed_product: None,
         scheme: NationalId::KR_RRN,
         zone: &zone,
         now_ms: NOW_MS,

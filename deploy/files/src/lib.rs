@@ -16,6 +16,7 @@ mod ids;
 pub mod landmarks;
 pub mod level;
 mod limits;
+mod named;
 pub mod paper_list;
 pub mod record;
 pub mod register;

@@ -5,6 +5,7 @@
 //! list and in whatever order the lines are.
 
 mod order_cells;
+mod products;
 mod request_ids;
 #[cfg(test)]
 mod tests;
@@ -14,13 +15,14 @@ use quorate_client::{NationalId, PaperListKey, PaperSale, SaleLine};
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId, SiteCode},
     quantity::Amount,
-    v1::ProductSummary,
+    v1::{Names, ProductSummary},
 };
 use zeroize::Zeroizing;
 
 use crate::{
     counts, dates, ids,
     limits::{LIST_BYTES_MAX, PAPER_LINES_MAX},
+    named,
     table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
@@ -112,6 +114,8 @@ pub struct ListContext<'a> {
     pub extended: Option<Extended<'a>>,
     /// The product that the user has named for the whole list.
     pub product: Option<ProductId>,
+    /// The product that the user has named for the lines that name none.
+    pub unnamed_product: Option<ProductId>,
     /// The scheme of the IDs.
     pub scheme: &'a str,
     /// The time zone of the dates and times.
@@ -151,10 +155,20 @@ pub struct Line {
 }
 
 impl ListContext<'_> {
-    /// The product of lines that name none.
-    #[must_use]
-    pub fn default_product(&self) -> ProductId {
+    /// The product that earlier releases give the lines that name none.
+    fn default_product(&self) -> ProductId {
         self.product.unwrap_or_else(|| self.first_product())
+    }
+
+    /// The program's own names. One in the older form has none.
+    fn languages(&self) -> &[Names] {
+        self.extended.map_or(&[], |it| &it.program.languages)
+    }
+
+    /// The ground of a proxy or an exception with this name.
+    fn ground_named(&self, cell: &str) -> Option<GroundId> {
+        let names = self.languages().iter().flat_map(|it| &it.grounds);
+        named::id(cell, names)?.parse().ok()
     }
 
     fn first_product(&self) -> ProductId {
@@ -179,12 +193,14 @@ pub fn read<'a>(
     } else {
         &LAYOUT_OF_ONE_PRODUCT
     };
-    let mut entries = Vec::new();
+    let (mut entries, mut unnamed) = (Vec::new(), products::Unnamed::default());
     let mut findings = table::read(source.into(), layout, |row| {
         let product = if has_choice { row.text(PRODUCT) } else { "" };
+        unnamed.look_at(row, product, context);
         entries.push(entry(row, product, context)?);
         Ok(())
     })?;
+    unnamed.settle(&mut entries, context, &mut findings);
     let lines = request_ids::assign(&entries, context, &mut findings);
     Ok(PaperList { lines, findings })
 }
@@ -204,13 +220,17 @@ struct Entry {
     proxy_ground: Option<GroundId>,
     /// Whether earlier releases knew the name of the ground's column.
     ground_was_read: bool,
+    names_product: bool,
+    /// What earlier releases record if the program takes lines: they know fewer names of columns, and none of grounds.
+    formerly: (ProductId, Option<GroundId>),
 }
 
 fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, Fault> {
     let sold_at_ms = sold_at_ms(row, context)?;
     let number = ids::number(context.scheme, row.text(ID), context.now_ms);
     let number = number.map_err(|fault| row.fault(ID, fault))?;
-    let product = product_named(product, context).map_err(|fault| row.fault(PRODUCT, fault));
+    let names_product = !product.is_empty();
+    let product = products::of_line(product, context).map_err(|fault| row.fault(PRODUCT, fault));
     let (citizen, number, exact, exception, product) = if let Some(extended) = context.extended {
         let citizen = extended
             .citizen(&number, context)
@@ -220,7 +240,7 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
             .quantity(row.text(QUANTITY), product)
             .map_err(|fault| row.fault(QUANTITY, fault))?;
         let exception = extended
-            .exception(row.text(EXCEPTION))
+            .exception(row.text(EXCEPTION), context)
             .map_err(|fault| row.fault(EXCEPTION, fault))?;
         let number = Zeroizing::new(citizen.to_message().number);
         (citizen, number, exact, exception, Ok(product))
@@ -233,13 +253,19 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
             .ok_or_else(|| row.fault(QUANTITY, "a quantity is a whole number, 1 or more"))?;
         (citizen, number, Amount::whole(quantity), None, product)
     };
-    let proxy_ground =
-        match &*plain(row.text(PROXY)).to_lowercase() {
-            "" => None,
-            ground => Some(GroundId::parse(ground).map_err(|_| {
-                row.fault(PROXY, "a ground is named as in the rule, such as `family`")
-            })?),
-        };
+    let typed_ground = GroundId::parse(&plain(row.text(PROXY)).to_lowercase()).ok();
+    let proxy_ground = proxy_ground(row, typed_ground, context)?;
+    let product = product?;
+    let formerly = (
+        if names_product && has_released_name(row, PRODUCT) {
+            product
+        } else {
+            context.default_product()
+        },
+        typed_ground
+            .or(proxy_ground)
+            .filter(|_| has_released_name(row, PROXY)),
+    );
     let is_exact = |title: &str| {
         let mut names = LAYOUT.columns[PROXY].names.iter();
         names.any(|name| title.eq_ignore_ascii_case(name))
@@ -252,10 +278,42 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
         quantity: exact.whole_up(),
         exact,
         exception,
-        product: product?,
+        product,
+        names_product,
+        formerly,
         proxy_ground,
         ground_was_read: row.title(PROXY).is_some_and(is_exact),
     })
+}
+
+/// `typed`: the cell as an id. One that the program lacks is passed on: the sale was made, and the ledger judges it.
+fn proxy_ground(
+    row: &Row<'_>,
+    typed: Option<GroundId>,
+    context: &ListContext,
+) -> Result<Option<GroundId>, Fault> {
+    if plain(row.text(PROXY)).is_empty() {
+        return Ok(None);
+    }
+    let grounds = context
+        .extended
+        .map_or(&[][..], |it| &it.program.proxy_grounds);
+    let known = typed.filter(|typed| grounds.iter().any(|it| it == typed.as_str()));
+    let ground = known
+        .or_else(|| context.ground_named(row.text(PROXY)))
+        .or(typed);
+    let fault = || row.fault(PROXY, "a ground is named as in the rule, such as `family`");
+    ground.map(Some).ok_or_else(fault)
+}
+
+/// Whether the header gives a column one of the names in [`LAYOUT`], which 0.3.0 knows.
+fn has_released_name(row: &Row<'_>, column: usize) -> bool {
+    let Column { names, aliases, .. } = LAYOUT.columns[column];
+    let title = row.title(column).map(named::folded);
+    names
+        .iter()
+        .chain(aliases)
+        .any(|name| Some(named::folded(name)) == title)
 }
 
 /// The time is in its own column, or after the date.
@@ -288,28 +346,4 @@ fn sold_at_ms(row: &Row<'_>, context: &ListContext) -> Result<i64, Fault> {
     let sold_at = context.zone.to_timestamp(date.to_datetime(time));
     let sold_at = sold_at.map_err(|_| row.fault(DATE, "there is no such day and time"))?;
     Ok(sold_at.as_millisecond())
-}
-
-/// The product with this id or name.
-fn product_named(cell: &str, context: &ListContext) -> Result<ProductId, String> {
-    if cell.is_empty() {
-        return Ok(context.default_product());
-    }
-    let fold = |name: &str| plain(name).to_lowercase().replace(' ', "");
-    let (wanted, products) = (fold(cell), context.products.iter());
-    let by_id = products.clone().find(|product| product.id == wanted);
-    let mut by_name = products
-        .clone()
-        .filter(|product| fold(&product.name) == wanted);
-    let found = by_id.or(by_name.next().filter(|_| by_name.next().is_none()));
-    let Some(product) = found.and_then(|product| product.id.parse().ok()) else {
-        let ids: Vec<_> = products.map(|product| &*product.id).collect();
-        return Err(format!("it must be one of {}", ids.join(", ")));
-    };
-    match context.product {
-        Some(named) if named != product => {
-            Err(format!("it is {product}, but --product is {named}"))
-        }
-        _ => Ok(product),
-    }
 }

@@ -25,7 +25,8 @@ use self::{conflicts::Conflicts, holder_ids::HolderIds};
 use crate::{
     counts, dates,
     limits::REGISTER_BYTES_MAX,
-    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
+    named::folded,
+    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError},
 };
 
 /// By whether `class` is required, and then by whether `members` is.
@@ -218,9 +219,4 @@ impl Classes {
         let found = self.0.get(&folded(cell)).filter(|_| !cell.is_empty());
         found.and_then(Option::as_deref).unwrap_or(cell).to_owned()
     }
-}
-
-/// A name without what people write differently.
-fn folded(name: &str) -> String {
-    plain(name).to_lowercase().replace([' ', '-', '_'], "")
 }

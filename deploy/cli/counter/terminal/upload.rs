@@ -81,9 +81,13 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "ID")]
     program: Option<ProgramId>,
 
-    /// The product [default: that of each line, or the program's first]
+    /// The product of all lines [default: that of each line]
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
+
+    /// The product of the lines that name none [default: the program's first, unless the list names another]
+    #[arg(long, value_name = "ID", conflicts_with = "product")]
+    default_product: Option<ProductId>,
 
     /// The scheme of the IDs [default: the program's only one; the context's if it has several or is in the older form]
     #[arg(long, value_name = "SCHEME")]
@@ -178,7 +182,8 @@ fn program(
     if products.is_empty() {
         products.push(&program.id);
     }
-    if let Some(product) = args.product.filter(|it| !products.contains(&it.as_str())) {
+    let named = args.product.or(args.default_product);
+    if let Some(product) = named.filter(|it| !products.contains(&it.as_str())) {
         let what = format!("program \"{id}\" has no product \"{product}\"");
         return Err(Failure::usage(what).next(format!("it has {}", products.join(", "))));
     }
@@ -203,6 +208,7 @@ fn read(
         program: context.program(args.program)?,
         products: &program.products,
         product: args.product,
+        unnamed_product: args.default_product,
         scheme: args.id_scheme.as_deref().unwrap_or(default.scheme()),
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),

@@ -59,7 +59,11 @@ impl Extended<'_> {
         }
     }
 
-    pub(super) fn exception(self, cell: &str) -> Result<Option<GroundId>, String> {
+    pub(super) fn exception(
+        self,
+        cell: &str,
+        context: &ListContext,
+    ) -> Result<Option<GroundId>, String> {
         let wanted = plain(cell).to_lowercase();
         let grounds: Vec<_> = self
             .program
@@ -69,6 +73,11 @@ impl Extended<'_> {
             .collect();
         if wanted.is_empty() || grounds.contains(&&*wanted) {
             Ok(wanted.parse().ok())
+        } else if let Some(named) = context
+            .ground_named(cell)
+            .filter(|it| grounds.contains(&it.as_str()))
+        {
+            Ok(Some(named))
         } else if grounds.is_empty() {
             Err("the program has no exceptions".to_owned())
         } else {
@@ -138,6 +147,7 @@ mod tests {
                 card_keys: &[],
             }),
             product: None,
+            unnamed_product: None,
             scheme: "PLATE",
             zone: &TimeZone::UTC,
             now_ms: 1_584_241_200_000,

@@ -96,11 +96,21 @@ impl Numbering<'_> {
     }
 
     fn add_former_ids(&mut self, line: &mut Line, entry: &Entry) {
-        if self.context.extended.is_some() {
-            return;
-        }
         let number = national_id::normalize(&entry.number);
         let current = self.content(entry, &number);
+        if self.context.extended.is_some() {
+            let (product, proxy_ground) = entry.formerly;
+            if (product, proxy_ground) != (entry.product, entry.proxy_ground) {
+                let former = ListLine {
+                    product: Some(product).filter(|it| *it != self.context.first_product()),
+                    proxy_ground,
+                    ..current
+                };
+                line.former_ids.push(self.next_id(&former, entry).0);
+                (line.id_has_changed, line.sale_has_changed) = (true, true);
+            }
+            return;
+        }
         let typed = Zeroizing::new(entry.number.replace('-', ""));
         // They refused any other spelling.
         let differs_by_case = typed.eq_ignore_ascii_case(&number);

@@ -41,6 +41,7 @@ fn read_source(
         products: &products,
         extended: None,
         product: None,
+        unnamed_product: None,
         scheme: NationalId::KR_RRN,
         zone: &zone,
         // 2020-03-15 12:00 in Korea.

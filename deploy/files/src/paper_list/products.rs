@@ -1,0 +1,263 @@
+//! The product of a line.
+//!
+//! Invariant: a line that names no product gets the program's first only if nothing in the list names another.
+
+use quorate_proto::ids::ProductId;
+
+use super::{Entry, LAYOUT, ListContext, PRODUCT};
+use crate::{
+    named,
+    table::{Fault, Findings, Row, plain},
+};
+
+/// Decides about the lines that name no product, once all lines are known.
+#[derive(Default)]
+pub(super) struct Unnamed {
+    /// The first line that names something other than the first product.
+    other_at: Option<u64>,
+}
+
+impl Unnamed {
+    /// `cell` is that of the row's product. Rows that turn out to be bad count as well.
+    pub(super) fn look_at(&mut self, row: &Row<'_>, cell: &str, context: &ListContext) {
+        if self.other_at.is_some() || !is_left_open(context) {
+            return;
+        }
+        let first = context.first_product();
+        let is_other = |name: &str| find(name, context).is_some_and(|it| it != first);
+        let names_other = if cell.is_empty() {
+            row.sheets()
+                .find(row.line)
+                .is_some_and(|(sheet, _)| is_other(sheet))
+        } else {
+            find(cell, context) != Some(first)
+        };
+        self.other_at = names_other.then_some(row.line);
+    }
+
+    /// Makes those lines bad ones, or notes what they are read as.
+    pub(super) fn settle(
+        self,
+        entries: &mut Vec<Entry>,
+        context: &ListContext,
+        findings: &mut Findings,
+    ) {
+        if !is_left_open(context) || entries.iter().all(|it| it.names_product) {
+            return;
+        }
+        let first = context.first_product();
+        let Some(other_at) = self.other_at else {
+            return findings.note(|| {
+                format!("lines without a product are read as {first}, the program's first: --default-product names another")
+            });
+        };
+        let other_at = findings.sheets.line(other_at);
+        for entry in entries.extract_if(.., |it| !it.names_product) {
+            let why = format!(
+                "is missing, and {other_at} is not for {first}: name it in every line, also below a merged cell, or give --default-product"
+            );
+            findings.add_bad(entry.line, Fault::new(LAYOUT.columns[PRODUCT].name(), why));
+        }
+        findings.bad_lines.sort_by_key(|it| it.line);
+    }
+}
+
+/// The product that a cell names, or that an empty one stands for.
+pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, String> {
+    if cell.is_empty() {
+        let named = context.product.or(context.unnamed_product);
+        return Ok(named.unwrap_or_else(|| context.first_product()));
+    }
+    let Some(product) = find(cell, context) else {
+        let ids: Vec<_> = context.products.iter().map(|it| &*it.id).collect();
+        return Err(format!("it must be one of {}", ids.join(", ")));
+    };
+    match context.product {
+        Some(named) if named != product => {
+            Err(format!("it is {product}, but --product is {named}"))
+        }
+        _ => Ok(product),
+    }
+}
+
+/// Whether there are several products, and no option says which one an empty cell stands for.
+const fn is_left_open(context: &ListContext) -> bool {
+    context.products.len() > 1 && context.product.is_none() && context.unnamed_product.is_none()
+}
+
+/// The product with this id, or else with this name, or else with this name in one of the program's languages.
+fn find(cell: &str, context: &ListContext) -> Option<ProductId> {
+    let fold = |name: &str| plain(name).to_lowercase().replace(' ', "");
+    let (wanted, products) = (fold(cell), context.products.iter());
+    let by_id = products.clone().find(|product| product.id == wanted);
+    let mut by_name = products.clone().filter(|it| fold(&it.name) == wanted);
+    let found = by_id.or_else(|| by_name.next().filter(|_| by_name.next().is_none()));
+    let found = found.map(|product| &*product.id).or_else(|| {
+        let translated = context.languages().iter().flat_map(|it| &it.products);
+        named::id(
+            cell,
+            products.map(|it| (&it.id, &it.name)).chain(translated),
+        )
+    });
+    found?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use jiff::tz::TimeZone;
+    use quorate_client::PaperListKey;
+    use quorate_proto::v1::{Exception, Names, ProductSummary, ProgramSummary};
+
+    use super::{
+        super::{Extended, PaperList, read},
+        *,
+    };
+    use crate::table::{Source, tests::xlsx};
+
+    fn read_source(source: Source<'_>, unnamed_product: Option<&str>) -> PaperList {
+        let products = ["rice", "sugar"].map(|id| ProductSummary {
+            id: id.to_owned(),
+            ..ProductSummary::default()
+        });
+        let pairs = |pairs: &[(&str, &str)]| {
+            let owned = pairs
+                .iter()
+                .map(|(id, name)| ((*id).to_owned(), (*name).to_owned()));
+            owned.collect()
+        };
+        let names = |products, grounds| Names {
+            products: pairs(products),
+            grounds: pairs(grounds),
+            ..Names::default()
+        };
+        let program = ProgramSummary {
+            products: products.to_vec(),
+            proxy_grounds: vec!["family".to_owned()],
+            exceptions: vec![Exception {
+                ground: "flood".to_owned(),
+                lifts_limits: true,
+            }],
+            languages: vec![
+                names(
+                    &[("rice", "Arroz"), ("sugar", "Azúcar")],
+                    &[("family", "Familiar"), ("flood", "Inundación")],
+                ),
+                names(&[("sugar", "चीनी")], &[("family", "परिवार")]),
+                names(&[("rice", "Grain"), ("sugar", "grain")], &[]),
+            ],
+            ..ProgramSummary::default()
+        };
+        let context = ListContext {
+            site: "P-0001".parse().unwrap(),
+            key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
+            program: "food".parse().unwrap(),
+            products: &products,
+            extended: Some(Extended {
+                program: &program,
+                card_keys: &[],
+            }),
+            product: None,
+            unnamed_product: unnamed_product.map(|it| it.parse().unwrap()),
+            scheme: "KR-RRN",
+            zone: &TimeZone::UTC,
+            now_ms: 1_584_241_200_000,
+        };
+        read(source, &context).unwrap()
+    }
+
+    /// A list with these further columns, and a line for each of these further cells.
+    fn list(columns: &str, lines: &[&str], unnamed_product: Option<&str>) -> PaperList {
+        let mut text = format!("date,time,id,quantity,{columns}\n");
+        for (minute, cells) in lines.iter().enumerate() {
+            text += &format!("2020-03-11,09:0{minute},850303-1970011,1,{cells}\n");
+        }
+        read_source(text.as_bytes().into(), unnamed_product)
+    }
+
+    /// The products of the valid lines, and the numbers of the others.
+    fn seen(list: &PaperList) -> String {
+        let products = list
+            .lines
+            .iter()
+            .map(|it| it.sale.sale.product.unwrap().to_string());
+        let bad = list.findings.bad_lines.iter().map(|it| it.line.to_string());
+        products.chain(bad).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn an_empty_cell_is_no_product_if_the_list_has_another_than_the_first() {
+        for (lines, expected) in [
+            (["sugar", "", "rice"], "sugar rice 3"),
+            (["", "rice", "sugar"], "rice sugar 2"),
+            (["suggar", "", "rice"], "rice 2 3"),
+        ] {
+            let list = list("product", &lines, None);
+            assert_eq!(seen(&list), expected);
+            let message = &list.findings.bad_lines.last().unwrap().message;
+            assert!(message.contains("--default-product"), "{message}");
+        }
+        assert_eq!(
+            seen(&list("product", &["sugar", ""], Some("rice"))),
+            "sugar rice"
+        );
+    }
+
+    #[test]
+    fn a_list_that_knows_no_other_product_is_for_the_first_and_says_so() {
+        for list in [
+            list("remark", &["paid", ""], None),
+            list("product", &["rice", ""], None),
+        ] {
+            assert_eq!(seen(&list), "rice rice");
+            assert!(
+                list.findings
+                    .notes()
+                    .last()
+                    .unwrap()
+                    .contains("read as rice")
+            );
+            assert!(list.lines.iter().all(|it| it.former_ids.is_empty()));
+        }
+    }
+
+    #[test]
+    fn the_lines_of_a_sheet_with_the_name_of_a_product_are_not_for_the_first() {
+        let sheet: &[&[&str]] = &[
+            &["date", "time", "id", "quantity"],
+            &["2020-03-11", "09:00", "850303-1970011", "1"],
+        ];
+        let book = xlsx(&[("Sugar", sheet)]);
+        let source = Source::from(&book[..]).all_sheets(&[""; 0]);
+        assert_eq!(seen(&read_source(source, None)), "10000002");
+    }
+
+    #[test]
+    fn products_and_grounds_may_have_the_names_of_any_language() {
+        let columns = "product,proxy_reason,exception";
+        let by_id = list(columns, &["sugar,family,flood"], None).lines.remove(0);
+        for named in ["AZÚCAR,Familiar,inundación", "चीनी,परिवार,flood"] {
+            let line = list(columns, &[named], None).lines.remove(0);
+            assert_eq!(line.sale.request_id, by_id.sale.request_id, "{named}");
+        }
+        assert_eq!(seen(&list("product", &["Grain"], None)), "2");
+    }
+
+    #[test]
+    fn a_line_that_is_read_differently_now_has_its_former_request_id() {
+        let first = |columns, cells, unnamed| list(columns, &[cells], unnamed).lines.remove(0);
+        let (before, now) = (
+            first("product", "", None),
+            first("product", "", Some("sugar")),
+        );
+        assert_eq!(now.former_ids, [before.sale.request_id]);
+        assert!(now.id_has_changed && now.sale_has_changed);
+        // The name `Familiar` has the form of an id, and was recorded as one.
+        let (by_id, named) = (
+            first("proxy_reason", "family", None),
+            first("proxy_reason", "Familiar", None),
+        );
+        assert_eq!((by_id.former_ids.len(), named.former_ids.len()), (0, 1));
+        assert!(named.id_has_changed && named.sale_has_changed);
+    }
+}

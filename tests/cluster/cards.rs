@@ -207,6 +207,10 @@ fn a_print_run_keeps_its_order_and_names_the_lines_without_a_card() -> Result<()
     let denied = place.run(3, &format!("check {}", rows[600][3]))?;
     ensure!(denied["detail"] == "DENIAL_DETAIL_NOT_ENTITLED", "{denied}");
 
+    // The table of cards is a table of holders.
+    place.run(0, "admin card issue --from @cards.csv --csv @again.csv")?;
+    ensure!(place.rows("again.csv")? == rows);
+
     // An existing file is not replaced.
     fs::write(place.path("plates.csv"), format!("plate\n{plate}\n"))?;
     ensure!(place.run(2, command)?.is_null() && place.rows("cards.csv")? == rows);

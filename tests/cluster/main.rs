@@ -17,6 +17,7 @@ mod demo;
 mod devices;
 mod diagnosis;
 mod disks;
+mod exports;
 mod failover;
 mod fleet;
 mod founding;

@@ -119,7 +119,14 @@ impl Station {
         Ok(())
     }
 
-    fn with_file(&self, code: i32, line: &str, name: &str, text: &str) -> anyhow::Result<Value> {
+    /// Writes a file, and runs a command that ends with its path.
+    pub(crate) fn with_file(
+        &self,
+        code: i32,
+        line: &str,
+        name: &str,
+        text: &str,
+    ) -> anyhow::Result<Value> {
         let path = self.directory.join(name);
         fs::write(&path, text)?;
         self.run(code, &format!("{line} {}", path.display()))

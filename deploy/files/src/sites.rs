@@ -3,6 +3,8 @@
 //! Real files are untidy: surplus spaces, no coordinates, no province. Those rows are cleaned up and accepted. A row is
 //! refused only if the site would be unusable, or if a gateway would refuse it.
 
+mod stored;
+
 use std::collections::{HashMap, hash_map::Entry};
 
 use quorate_places::{region::region_of, spelling};
@@ -10,13 +12,17 @@ use quorate_proto::{
     admin::Site,
     ids::{SiteCode, SiteType},
     limits::{REGION_BYTES_MAX, SITE_TEXT_BYTES_MAX},
+    program::Names,
     spreadsheet, text,
 };
 use serde::Serialize;
 
+use self::stored::Origin;
+pub use self::stored::{SimilarCodes, SimilarCodesError, without_zeros};
 use crate::{
     coordinates, counts, dates,
     limits::FILE_BYTES_MAX,
+    named,
     table::{self, BadLine, Column, Fault, Layout, Row, Sheets, Source, TableError},
 };
 
@@ -93,6 +99,8 @@ pub struct SitesFile {
     pub notes: Vec<String>,
     /// Names the lines.
     pub sheets: Sheets,
+    /// One for each of `sites`.
+    origins: Vec<Origin>,
 }
 
 /// A row that was left out.
@@ -137,12 +145,23 @@ impl From<BadLine> for BadRow {
 /// # Errors
 /// See [`TableError`].
 pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> {
-    let mut sites = Vec::new();
+    read_with_names(source, &[])
+}
+
+/// As [`read`], but a type may have the name that one of these languages of the cluster's programs gives it.
+///
+/// # Errors
+/// See [`TableError`].
+pub fn read_with_names<'a>(
+    source: impl Into<Source<'a>>,
+    languages: &[Names],
+) -> Result<SitesFile, TableError> {
+    let (mut sites, mut origins) = (Vec::new(), Vec::new());
     let mut lines_by_code = HashMap::new();
     let mut regions = Spellings::default();
     let mut has_replaced = false;
     let findings = table::read(source.into(), &LAYOUT, |row| {
-        let (code, site) = site(row)?;
+        let (code, site) = site(row, languages)?;
         match lines_by_code.entry(code) {
             Entry::Vacant(new) => new.insert(row.line),
             Entry::Occupied(before) => {
@@ -153,11 +172,13 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> 
         };
         regions.add(row, &site.region);
         has_replaced = has_replaced || note_replaced_province(row, &site);
+        origins.push(Origin::new(row, &site));
         sites.push(site);
         Ok(())
     })?;
     Ok(SitesFile {
         sites,
+        origins,
         notes: findings.notes(),
         bad_count: findings.bad_count,
         bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
@@ -193,7 +214,7 @@ pub(crate) fn code(row: &mut Row<'_>, column: usize) -> Result<SiteCode, Fault> 
     Ok(code)
 }
 
-fn site(row: &mut Row<'_>) -> Result<(SiteCode, Site), Fault> {
+fn site(row: &mut Row<'_>, languages: &[Names]) -> Result<(SiteCode, Site), Fault> {
     let mut columns = [CODE, TYPE, PLACE[0], PLACE[1], NAME, ADDRESS].into_iter();
     if let Some(column) = columns.find(|column| row.get(*column).is_none()) {
         let message = format!("the row ends before `{}`", COLUMNS[column]);
@@ -202,7 +223,7 @@ fn site(row: &mut Row<'_>) -> Result<(SiteCode, Site), Fault> {
     let name = words(row, NAME, NAME_BYTES_MAX)?;
     let address = words(row, ADDRESS, SITE_TEXT_BYTES_MAX)?;
     let code = code(row, CODE)?;
-    let site_type = site_type(row)?;
+    let site_type = site_type(row, languages)?;
     let place = coordinates::read(row, PLACE)?.filter(|it| !coordinates::is_origin(*it));
     let site = Site {
         code: code.to_string(),
@@ -289,17 +310,24 @@ fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, F
     text::required_line(words, bytes_max).map_err(|fault| row.fault(column, fault.to_string()))
 }
 
-fn site_type(row: &Row<'_>) -> Result<SiteType, Fault> {
+/// The names of the programs come before the Korean meanings of the numbers.
+fn site_type(row: &Row<'_>, languages: &[Names]) -> Result<SiteType, Fault> {
     let text = counts::unformatted(row.text(TYPE)).to_lowercase();
-    let named = TYPES.iter().find(|(_, names)| names.contains(&&*text));
-    let digits = named.map_or(&*text, |(digits, _)| digits);
     // Spreadsheet programs save `01` as `1`.
-    let site_type = SiteType::parse(&format!("{digits:0>2}"));
-    site_type.map_err(|_| {
-        row.fault(
-            TYPE,
-            "must be a number from 01 to 99, such as 01 for a pharmacy",
-        )
+    if let Ok(site_type) = SiteType::parse(&format!("{text:0>2}")) {
+        return Ok(site_type);
+    }
+    let mut own = named::ids(&text, languages.iter().flat_map(|it| &it.site_types));
+    let first = own.next();
+    if let Some((first, other)) = first.zip(own.find(|it| Some(*it) != first)) {
+        let why = format!("is the name of both {first} and {other}: write the number");
+        return Err(row.fault(TYPE, why));
+    }
+    let korean = TYPES.iter().find(|(_, names)| names.contains(&&*text));
+    let digits = first.or(korean.map(|(digits, _)| *digits));
+    digits.and_then(|it| SiteType::parse(it).ok()).ok_or_else(|| {
+        let why = "must be a number from 01 to 99, such as 01 for a pharmacy, or a name under `site_types` in a program";
+        row.fault(TYPE, why)
     })
 }
 
@@ -384,6 +412,39 @@ mod tests {
     fn a_type_may_have_lost_its_zero() {
         let file = parse_text(&format!("{HEAD}서울특별시 중구,1,,,가나약국,1\n"));
         assert_eq!(file.sites[0].site_type, "01");
+    }
+
+    #[test]
+    fn a_type_may_have_the_name_that_a_program_gives_it() {
+        let names = |types: &[(&str, &str)]| Names {
+            site_types: types
+                .iter()
+                .map(|(id, name)| ((*id).to_owned(), (*name).to_owned()))
+                .collect(),
+            ..Names::default()
+        };
+        let languages = [
+            names(&[
+                ("04", "Estación de servicio"),
+                ("05", "Pharmacy"),
+                ("06", "Kiosk"),
+            ]),
+            names(&[
+                ("04", "Filling station"),
+                ("05", "pharmacy"),
+                ("07", "Kiosk"),
+            ]),
+        ];
+        let text = format!(
+            "{HEAD}a,1,,,a,ESTACIÓN DE SERVICIO\na,2,,,a,filling-station\na,3,,,a,pharmacy\na,4,,,a,mart\na,5,,,a,kiosk\n"
+        );
+        let file = read_with_names(text.as_bytes(), &languages).unwrap();
+        let types: Vec<_> = file.sites.iter().map(|site| &*site.site_type).collect();
+        assert_eq!(types, ["04", "04", "05", "03"]);
+        assert!(
+            file.bad_rows[0].fault.contains("both 06 and 07"),
+            "{file:?}"
+        );
     }
 
     #[test]

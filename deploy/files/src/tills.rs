@@ -42,7 +42,7 @@ pub struct SiteLine {
     pub line: u64,
     /// The site.
     pub site: SiteCode,
-    /// What the second column says; `None`: its cell is empty, or there is no such column.
+    /// What the second column says; `None`: it names no number, or there is no such column.
     pub number: Option<u16>,
 }
 
@@ -57,8 +57,10 @@ pub fn read_orders<'a>(
     let findings = table::read(source.into(), &ORDERS, |row| {
         let max = ENROLLED_WITH_CODE_MAX.into();
         let line = line(row, |cell| match counts::without_decimals(cell) {
-            "0" => Ok(0),
-            _ => number(cell, max).ok_or(format!("must be a whole number from 0 to {max}")),
+            "0" => Ok(Some(0)),
+            _ => number(cell, max)
+                .map(Some)
+                .ok_or(format!("must be a whole number from 0 to {max}")),
         })?;
         match earlier.entry(line.site) {
             Entry::Vacant(new) => lines.push(*new.insert(line)),
@@ -74,7 +76,8 @@ pub fn read_orders<'a>(
     Ok((lines, findings))
 }
 
-/// Reads whose codes are withdrawn: `code` and optionally `till`, such as `till-2` or `2`.
+/// Reads whose codes are withdrawn: `code` and optionally `till`, such as `till-2` or `2`. `all` stands for the whole site, as a
+/// table without that column does.
 ///
 /// # Errors
 /// See [`TableError`].
@@ -83,12 +86,19 @@ pub fn read_withdrawals<'a>(
 ) -> Result<(Vec<SiteLine>, Findings), TableError> {
     let mut lines = Vec::new();
     let findings = table::read(source.into(), &WITHDRAWALS, |row| {
+        if row.title(NUMBER).is_some() && row.text(NUMBER).is_empty() {
+            let why = "is empty: name a till, or write `all` for every code of the site";
+            return Err(row.fault(NUMBER, why));
+        }
         lines.push(line(row, |cell| {
+            if cell == "all" {
+                return Ok(None);
+            }
             let digits = cell
                 .strip_prefix("till")
                 .map(|it| it.trim_start_matches(['-', ' ']));
             let number = number(digits.unwrap_or(cell), TILL_NUMBER_MAX);
-            number.ok_or(format!(
+            number.map(Some).ok_or(format!(
                 "must be a till from till-1 to till-{TILL_NUMBER_MAX}, or its number"
             ))
         })?);
@@ -97,10 +107,17 @@ pub fn read_withdrawals<'a>(
     Ok((lines, findings))
 }
 
-fn line(row: &mut Row<'_>, read: impl Fn(&str) -> Result<u16, String>) -> Result<SiteLine, Fault> {
+fn line(
+    row: &mut Row<'_>,
+    read: impl Fn(&str) -> Result<Option<u16>, String>,
+) -> Result<SiteLine, Fault> {
     let site = sites::code(row, SITE)?;
     let cell = plain(row.text(NUMBER)).to_lowercase();
-    let number = (!cell.is_empty()).then(|| read(&cell)).transpose();
+    let number = if cell.is_empty() {
+        Ok(None)
+    } else {
+        read(&cell)
+    };
     Ok(SiteLine {
         line: row.line,
         site,
@@ -136,9 +153,9 @@ mod tests {
 
     #[test]
     fn a_till_that_cannot_be_read_does_not_stand_for_its_whole_site() {
-        let text = "site_code,till\nA1,till-2\nA1,Till 3\nA1,4\nB2,\nC3,0\nD4,pump-1\nE5,till-\n";
+        let text = "site_code,till\nA1,till-2\nA1,Till 3\nA1,4\nB2,All\nC3,0\nD4,pump-1\nE5,till-\nF6,\nG7\n";
         let expected = "A1 Some(2), A1 Some(3), A1 Some(4), B2 None".to_owned();
         let read = read_withdrawals(text.as_bytes()).unwrap();
-        assert_eq!(seen(read), (expected, vec![6, 7, 8]));
+        assert_eq!(seen(read), (expected, vec![6, 7, 8, 9, 10]));
     }
 }

@@ -163,8 +163,10 @@ async fn fill(
     output: Output,
 ) -> Result<(), Failure> {
     let existing = |name| Some(dir.path(name)).filter(|path| path.exists());
+    let mut languages = Vec::new();
     if let Some(path) = existing(PROGRAM_FILE) {
         let program = quorate_policy::load(&path)?;
+        languages = program.languages().to_vec();
         let name = format!("applying program {}", program.id());
         step(&name, founder.apply_program(&(&program).into()), output).await?;
         if let Some(register) = FirstDay::read(&dir.path(""))?.register {
@@ -174,7 +176,7 @@ async fn fill(
         }
     }
     for path in SITES_FILES.into_iter().filter_map(existing) {
-        let sites = sites_file::read_whole(&path)?.sites;
+        let sites = sites_file::read_whole(&path, &languages)?.sites;
         let name = format!("importing {}", path.display());
         step(&name, founder.import_sites(&sites), output).await?;
     }

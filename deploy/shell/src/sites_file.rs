@@ -6,16 +6,23 @@ use quorate_files::{
     Source,
     sites::{self, SitesFile},
 };
+use quorate_proto::program::Names;
 
 use crate::{exit::Failure, sheet_args::SheetArgs};
 
 /// Reads a file of sites, or these sheets of it. Bad rows are listed, not fatal. The caller shows them and the notes.
+/// A type may have a name of the `languages`.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
-pub fn read_sheet(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
+pub fn read_sheet(
+    path: &Path,
+    sheets: &SheetArgs,
+    languages: &[Names],
+) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let file = Source::file(path).and_then(|source| sites::read(sheets.choose(source)));
+    let file = Source::file(path)
+        .and_then(|source| sites::read_with_names(sheets.choose(source), languages));
     let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
@@ -34,7 +41,7 @@ pub fn read(path: &Path) -> Result<SitesFile, Failure> {
 
 /// As [`read_sheet`], but what was not read is logged.
 pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, sheets)?;
+    let file = read_sheet(path, sheets, &[])?;
     let left_out = file.bad_rows.first().map(|first| {
         let (count, line) = (file.bad_count, file.sheets.line(first.line));
         format!("rows that are left out: {count}; {line}: {}", first.fault)
@@ -44,8 +51,8 @@ pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure
 }
 
 /// As [`read`], but a bad row is an error.
-pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_sheet(path, &SheetArgs::default())?;
+pub fn read_whole(path: &Path, languages: &[Names]) -> Result<SitesFile, Failure> {
+    let file = read_sheet(path, &SheetArgs::default(), languages)?;
     log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);

@@ -28,6 +28,7 @@ use quorate_client::{
 use quorate_files::{
     Source,
     record::{self, Only, RecordError, Transition},
+    sites::without_zeros,
 };
 use quorate_link::{CLOCK_SPEED_MAX, Env};
 use quorate_policy::stored::Stored;
@@ -159,6 +160,16 @@ fn profiles(args: &ReplayArgs, transitions: &[Transition]) -> Result<Vec<Site>, 
         .iter()
         .map(|transition| transition.site)
         .collect();
+    let numbers: BTreeSet<_> = known.keys().filter_map(|it| without_zeros(it)).collect();
+    let is_similar = |code: &&SiteCode| {
+        let number = without_zeros(code.as_str());
+        !known.contains_key(code.as_str()) && number.is_some_and(|it| numbers.contains(it))
+    };
+    if let Some(code) = codes.iter().find(is_similar) {
+        tracing::warn!(
+            "site {code} is invented, because --sites has its code with other leading zeros: has a spreadsheet removed them?"
+        );
+    }
     let profile = |code: SiteCode| {
         known
             .remove(code.as_str())

@@ -62,9 +62,8 @@ impl Opening {
         let [first_site_file, sites_file] = SITES_FILES;
         opening.files.add(PROGRAM_FILE, text);
         if let Some(path) = &inventory.value.sites {
-            opening
-                .files
-                .add(sites_file, all_sites(&inventory.resolve(path))?);
+            let sites = all_sites(&inventory.resolve(path), &opening.program)?;
+            opening.files.add(sites_file, sites);
         }
         if let Some(site) = &inventory.value.first_site {
             let (table, terminal) = first_site(site)
@@ -202,8 +201,8 @@ fn register(
 }
 
 /// The file, if every row is valid.
-fn all_sites(path: &Path) -> Result<Vec<u8>, Failure> {
-    sites_file::read_whole(path)?;
+fn all_sites(path: &Path, program: &Program) -> Result<Vec<u8>, Failure> {
+    sites_file::read_whole(path, program.languages())?;
     fs::read(path).map_err(|error| files::cannot_read(path, &error))
 }
 

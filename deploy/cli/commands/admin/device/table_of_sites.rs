@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use quorate_files::{BadLine, Findings, Sheets, Source, TableError, tills::SiteLine};
+use quorate_files::{
+    BadLine, Findings, Sheets, Source, TableError, sites::without_zeros, tills::SiteLine,
+};
 use quorate_shell::{
     exit::{Exit, Failure},
     sheet_args::SheetArgs,
@@ -15,6 +17,9 @@ const LISTED_MAX: usize = 20;
 
 /// Refusals by the gateway that are kept for JSON. Further ones are counted.
 const KEPT_MAX: usize = 10_000;
+
+/// Why a line is left out whose site the cluster does not know, in the words of the gateway.
+pub(super) const NO_SUCH_SITE: &str = "there is no such site";
 
 type Read = Result<(Vec<SiteLine>, Findings), TableError>;
 
@@ -60,10 +65,16 @@ impl LeftOut {
         self.left_out_count += 1;
         if self.left_out.len() < KEPT_MAX {
             let at = self.left_out.partition_point(|it| it.line <= line.line);
+            let may_lack_zeros = without_zeros(line.site.as_str()) == Some(line.site.as_str());
+            let hint = if why == NO_SUCH_SITE && may_lack_zeros {
+                "; if its code begins with zeros, a spreadsheet has removed them: format the column as text and type it again"
+            } else {
+                ""
+            };
             let bad = BadLine {
                 line: line.line,
                 column: "code",
-                message: format!("{}: {why}", line.site),
+                message: format!("{}: {why}{hint}", line.site),
             };
             self.left_out.insert(at, bad);
         }

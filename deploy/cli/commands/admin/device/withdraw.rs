@@ -105,7 +105,7 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
                 .iter()
                 .any(|it| it == line.site.as_str())
             {
-                tally.left_out.add(line, "there is no such site");
+                tally.left_out.add(line, table_of_sites::NO_SUCH_SITE);
                 answered += 1;
             }
         }

@@ -1,11 +1,15 @@
 //! `quorate admin sites import`.
 
-use std::{collections::HashMap, path::PathBuf};
+use std::{path::PathBuf, time::Duration};
 
-use clap::Args;
-use quorate_client::{AdminClient, Operator};
-use quorate_files::sites::SitesFile;
-use quorate_proto::admin::{ImportSitesResponse, ListSitesRequest, Site};
+use clap::{Args, ValueEnum};
+use quorate_client::{AdminClient, AdminError, Operator};
+use quorate_files::sites::{SimilarCodes, SimilarCodesError, SitesFile};
+use quorate_policy::stored;
+use quorate_proto::{
+    admin::{ImportSitesResponse, ListSitesRequest, Site},
+    program::{Names, Program},
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -22,6 +26,9 @@ use serde_json::json;
 /// Bad rows that are listed as text; JSON has all that the reader keeps.
 const BAD_ROWS_LISTED: usize = 20;
 
+/// How long a change of a site may take to reach a gateway's list: twice the longest pause of a shard's feed.
+const LIST_DELAY: Duration = Duration::from_secs(1);
+
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
     /// CSV, .xlsx, .xls or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
@@ -29,6 +36,10 @@ pub(crate) struct ImportArgs {
 
     #[command(flatten)]
     sheets: SheetArgs,
+
+    /// What a new code means that differs only in leading zeros from that of a site with the same name or address [default: stop]
+    #[arg(long, value_name = "MEANING", value_enum)]
+    similar_codes: Option<Meaning>,
 
     /// Count what would be added and replaced, and change nothing
     #[arg(long)]
@@ -39,11 +50,40 @@ pub(crate) struct ImportArgs {
     _strict: bool,
 }
 
+#[derive(Clone, Copy, Debug, ValueEnum)]
+enum Meaning {
+    /// That site, which keeps its code
+    Same,
+    /// Another site
+    New,
+}
+
 pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let file = sites_file::read_sheet(&args.file, &args.sheets)?;
+    // A fault of the file is reported first, also without a cluster.
+    let languages = languages(context).await;
+    let known = languages.as_deref().unwrap_or_default();
+    let mut file = sites_file::read_sheet(&args.file, &args.sheets, known)?;
+    languages?;
     let operator = context.operator()?;
+    let stored = match stored_sites(&operator, context).await {
+        // A gateway of 0.2.0 has no such call.
+        Err(AdminError::Rejected(refusal)) if refusal.reason.is_none() && !args.dry_run => {
+            let note = "the gateway cannot list its sites, so the file was not compared with them";
+            file.notes.push(note.to_owned());
+            Vec::new()
+        }
+        stored => stored?,
+    };
+    let meaning = args.similar_codes.map(|it| match it {
+        Meaning::Same => SimilarCodes::Same,
+        Meaning::New => SimilarCodes::New,
+    });
+    let planned = file
+        .compare(&stored, meaning)
+        .map_err(|error| stopped_by(&error))?;
+    drop(stored);
     let changes = if args.dry_run {
-        compare(&file.sites, &operator, context).await?
+        planned
     } else {
         import(&file.sites, &operator, context).await?
     };
@@ -77,29 +117,35 @@ async fn import(
     Ok(changes?)
 }
 
-/// What an import would change.
-async fn compare(
-    sites: &[Site],
-    operator: &Operator,
-    context: &CliContext,
-) -> Result<ImportSitesResponse, Failure> {
-    let mut new: HashMap<_, _> = sites.iter().map(|site| (&*site.code, site)).collect();
-    let mut changes = ImportSitesResponse::default();
+/// The names of all programs. A program that this build cannot read has none.
+async fn languages(context: &CliContext) -> Result<Vec<Names>, Failure> {
+    let programs = stored::listed(context).await?.programs.into_iter();
+    let programs = programs.filter_map(|program| Program::try_from(program).ok());
+    Ok(programs.flat_map(|it| it.languages().to_vec()).collect())
+}
+
+/// All sites, with those of an import that has ended just before this one.
+async fn stored_sites(operator: &Operator, context: &CliContext) -> Result<Vec<Site>, AdminError> {
+    context.env.sleep(LIST_DELAY).await;
     let (method, time_limit) = (AdminClient::list_sites, context.full_read_time_limit());
-    let mut pages = operator
-        .pages(ListSitesRequest {}, method, time_limit)
-        .await?;
+    let pages = operator.pages(ListSitesRequest {}, method, time_limit);
+    let (mut pages, mut sites) = (pages.await?, Vec::new());
     while let Some(page) = pages.next().await? {
-        for known in page.sites.into_iter().filter_map(|listed| listed.site) {
-            match new.remove(&*known.code) {
-                Some(site) if *site == known => changes.unchanged += 1,
-                Some(_) => changes.replaced += 1,
-                None => {}
-            }
-        }
+        sites.extend(page.sites.into_iter().filter_map(|listed| listed.site));
     }
-    changes.added = u32::try_from(new.len()).unwrap_or(u32::MAX);
-    Ok(changes)
+    Ok(sites)
+}
+
+fn stopped_by(error: &SimilarCodesError) -> Failure {
+    let remedy = match error {
+        SimilarCodesError::Undecided(_) => {
+            "`--similar-codes same` imports such a row under the code that its site has, and `--similar-codes new` adds a second site"
+        }
+        SimilarCodesError::NotUnique(_) => {
+            "these rows and sites do not match one to one: correct their codes or delete the repeated rows, or give `--similar-codes new`"
+        }
+    };
+    Failure::usage(format!("nothing was imported: {error}")).next(remedy)
 }
 
 fn render(

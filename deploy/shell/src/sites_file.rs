@@ -6,17 +6,22 @@ use quorate_files::{
     Dialect, Source,
     sites::{self, SitesFile},
 };
+use quorate_proto::program::Names;
 
 use crate::{exit::Failure, sheet_args::SheetArgs};
 
 /// Reads the file of sites at `path`, which `source` has opened. Bad rows are listed, not fatal. The caller shows them, the dialect
-/// and the notes.
+/// and the notes. A type may have a name of the `languages`.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
-pub fn read_source(path: &Path, source: Source<'_>) -> Result<SitesFile, Failure> {
+pub fn read_source(
+    path: &Path,
+    source: Source<'_>,
+    languages: &[Names],
+) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let file = sites::read(source);
+    let file = sites::read_with_names(source, languages);
     let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
@@ -29,10 +34,14 @@ pub fn read_source(path: &Path, source: Source<'_>) -> Result<SitesFile, Failure
 }
 
 /// For commands that have no options for the dialect of the table. Logs it.
-fn read_plainly(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
+fn read_plainly(
+    path: &Path,
+    sheets: &SheetArgs,
+    languages: &[Names],
+) -> Result<SitesFile, Failure> {
     let source = Source::file(path)
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))?;
-    let file = read_source(path, sheets.choose(source))?;
+    let file = read_source(path, sheets.choose(source), languages)?;
     log_dialect(path, &file.dialect);
     Ok(file)
 }
@@ -44,7 +53,7 @@ pub fn read(path: &Path) -> Result<SitesFile, Failure> {
 
 /// As [`read_source`], but what was not read is logged.
 pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure> {
-    let file = read_plainly(path, sheets)?;
+    let file = read_plainly(path, sheets, &[])?;
     let left_out = file.bad_rows.first().map(|first| {
         let (count, line) = (file.bad_count, file.sheets.line(first.line));
         format!("rows that are left out: {count}; {line}: {}", first.fault)
@@ -54,8 +63,8 @@ pub fn read_logged(path: &Path, sheets: &SheetArgs) -> Result<SitesFile, Failure
 }
 
 /// As [`read`], but a bad row is an error.
-pub fn read_whole(path: &Path) -> Result<SitesFile, Failure> {
-    let file = read_plainly(path, &SheetArgs::default())?;
+pub fn read_whole(path: &Path, languages: &[Names]) -> Result<SitesFile, Failure> {
+    let file = read_plainly(path, &SheetArgs::default(), languages)?;
     log_notes(path, &file.notes);
     let Some(row) = file.bad_rows.first() else {
         return Ok(file);

@@ -25,7 +25,10 @@ use quorate_client::{
     AdminClient, DeviceKey, NationalId, Operator, SaleRequest, StockClient, Terminal,
     TerminalIdentity,
 };
-use quorate_files::record::{self, Only, RecordError, Transition};
+use quorate_files::{
+    record::{self, Only, RecordError, Transition},
+    sites::without_zeros,
+};
 use quorate_link::{CLOCK_SPEED_MAX, Env};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
@@ -161,6 +164,16 @@ fn profiles(args: &ReplayArgs, transitions: &[Transition]) -> Result<Vec<Site>, 
         .iter()
         .map(|transition| transition.site)
         .collect();
+    let numbers: BTreeSet<_> = known.keys().filter_map(|it| without_zeros(it)).collect();
+    let is_similar = |code: &&SiteCode| {
+        let number = without_zeros(code.as_str());
+        !known.contains_key(code.as_str()) && number.is_some_and(|it| numbers.contains(it))
+    };
+    if let Some(code) = codes.iter().find(is_similar) {
+        tracing::warn!(
+            "site {code} is invented, because --sites has its code with other leading zeros: has a spreadsheet removed them?"
+        );
+    }
     let profile = |code: SiteCode| {
         known
             .remove(code.as_str())

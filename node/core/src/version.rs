@@ -72,6 +72,8 @@ fn is_of_sixth(command: &CommandBody) -> bool {
         CommandBody::ImportRegisterRows(import) => {
             import.rows.iter().any(|(_, row)| row.from.is_some())
         }
+        // Sales and counts have the region of a site that was put before.
+        CommandBody::PutSites(sites) => sites.iter().any(|site| site.region.is_long()),
         CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
             review.original.is_some()
         }

@@ -68,7 +68,7 @@ terminal keeps the lines with encrypted IDs for 35 days, and uploads them again 
 #[derive(Args, Debug)]
 #[command(after_help = UPLOAD_HELP)]
 pub(crate) struct UploadArgs {
-    /// The list as CSV, .xlsx or .ods: date,time,id,quantity,proxy_reason
+    /// The list as CSV, .xlsx, .xls or .ods: date,time,id,quantity,proxy_reason
     #[arg(value_name = "FILE")]
     file: PathBuf,
 
@@ -79,9 +79,13 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "ID")]
     program: Option<ProgramId>,
 
-    /// The product [default: that of each line, or the program's first]
+    /// The product of all lines [default: that of each line]
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
+
+    /// The product of the lines that name none [default: the program's first, unless the list names another]
+    #[arg(long, value_name = "ID", conflicts_with = "product")]
+    default_product: Option<ProductId>,
 
     /// The scheme of the IDs [default: the program's only one; the context's if it has several or is in the older form]
     #[arg(long, value_name = "SCHEME")]
@@ -179,7 +183,8 @@ fn program(
     if products.is_empty() {
         products.push(&program.id);
     }
-    if let Some(product) = args.product.filter(|it| !products.contains(&it.as_str())) {
+    let named = args.product.or(args.default_product);
+    if let Some(product) = named.filter(|it| !products.contains(&it.as_str())) {
         let what = format!("program \"{id}\" has no product \"{product}\"");
         return Err(Failure::usage(what).next(format!("it has {}", products.join(", "))));
     }
@@ -204,6 +209,7 @@ fn read(
         program: context.program(args.program)?,
         products: &program.products,
         product: args.product,
+        unnamed_product: args.default_product,
         scheme: args.id_scheme.as_deref().unwrap_or(default.scheme()),
         zone: &context.time_zone,
         now_ms: open::env(context).unix_ms(),

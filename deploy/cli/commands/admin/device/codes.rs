@@ -56,7 +56,7 @@ pub(crate) struct CodeArgs {
 #[command(group(ArgGroup::new("files").required(true).multiple(true).args(["csv", "html"])))]
 #[command(mut_group("TableArgs", |it| it.conflicts_with("all")))]
 pub(crate) struct CodesArgs {
-    /// CSV, .xlsx or .ods with a column code, such as the file of sites, and optionally a column tills
+    /// CSV, .xlsx, .xls or .ods with a column code, such as the file of sites, and optionally a column tills
     #[arg(long, value_name = "FILE")]
     from: Option<PathBuf>,
 

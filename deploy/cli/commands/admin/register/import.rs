@@ -36,7 +36,7 @@ use super::count::{self, Counts};
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV or a workbook with the columns id and class, and optionally members, first_day, until and then
+    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, first_day, until and then
     file: PathBuf,
 
     /// The program [default: the context's]

@@ -30,7 +30,7 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 32] = [
+const FILES: [File; 33] = [
     file!("/", "console/index.html"),
     file!(
         "/console.css",
@@ -60,6 +60,7 @@ const FILES: [File; 32] = [
     file!("/fields.js", "console/fields.js"),
     file!("/holder.js", "console/holder.js"),
     file!("/pending.js", "console/pending.js"),
+    file!("/effect.js", "console/effect.js"),
     file!("/programs.js", "console/programs.js"),
     file!("/quantity.js", "console/quantity.js"),
     file!("/reports.js", "console/reports.js"),

@@ -12,6 +12,7 @@ use crate::{
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
+    program::Program,
     register::HolderAnswer,
     sale::{Claims, Sale, SaleRequest, Verdict, Window},
     set_aside::{RecordName, SetAsideRecord},
@@ -202,6 +203,16 @@ pub enum Query {
     /// How far are this shard's sites equipped? From cluster version 6 on. → [`Answer::Fleet`]
     #[n(20)]
     Fleet(#[n(0)] PageRequest),
+    /// What did this version of a program say? From cluster version 6 on. → [`Answer::ProgramVersion`]
+    #[n(21)]
+    ProgramVersion {
+        /// Of which program.
+        #[n(0)]
+        program: ProgramId,
+        /// The present version, or an earlier one.
+        #[n(1)]
+        version: u64,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -300,6 +311,9 @@ pub enum Answer {
     /// In the order of the ring.
     #[n(19)]
     Fleet(#[n(0)] Page<SiteFleet>),
+    /// `None`: this shard has never had that version, or has erased it.
+    #[n(20)]
+    ProgramVersion(#[n(0)] Option<Program>),
 }
 
 /// A site and one of its devices.
@@ -354,6 +368,7 @@ variants!(Answer {
     Device(DeviceAnswer),
     Daily(Page<(DayKey, DayCounts)>),
     Shadow(Vec<ShadowRow>),
+    ProgramVersion(Option<Program>),
     Stock(StockAnswer),
     SiteSales(Page<ListedSale>),
     OverQuota(Page<(Option<SiteProfile>, ListedSale)>),

@@ -35,6 +35,7 @@ web_tests! {
     languages: run_with_ports("languages.test.mjs"),
     public_abroad: run_with_ports("page-abroad.test.mjs"),
     public_phone: run_with_ports("page-phone.test.mjs"),
+    rules: run_with_ports("rules.test.mjs"),
     selling: run_with_ports("selling.test.mjs"),
     console: run_with_demo("console.test.mjs"),
     outage: run_with_demo("outage.test.mjs"),

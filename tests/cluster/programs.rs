@@ -183,6 +183,70 @@ fn rules_that_have_begun_do_not_change_by_a_new_reading() {
 }
 
 #[test]
+fn a_change_shows_its_effect_and_can_be_taken_back() {
+    with_cluster(on_a_monday(), async |cluster| {
+        let (cli, person) = (cluster.cli(), citizens::number(1));
+        let error = |line: &str| cli.error(2, &Vec::from_iter(line.split(' ')));
+        let limit = || {
+            let verdict = run(cluster, &format!("check {person} --program fuel --qty 1"))?;
+            anyhow::Ok(verdict["limit"].clone())
+        };
+        let file = saved(cluster, FUEL)?;
+        let (apply, revert) = (
+            format!("admin program apply {file}"),
+            "admin program revert fuel",
+        );
+        run(cluster, &apply)?;
+        ensure!(error(revert)?.contains("no earlier version"));
+
+        saved(
+            cluster,
+            &FUEL.replace("Petrol}", "Petrol}, {id: oil, name: Oil}"),
+        )?;
+        ensure!(error(&format!("{apply} --not-now"))?.contains("at once"));
+        let said = shown(cluster, &format!("admin program diff {file}"))?;
+        ensure!(said.contains("change at once: oil (everybody)"), "{said}");
+
+        saved(cluster, &FUEL.replace("limit: 1,", "limit: 10,"))?;
+        let typo = run(cluster, &format!("{apply} --now"))?;
+        let line = &typo["effect"]["lines"][0];
+        ensure!(
+            typo["version"] == 2 && line["at_once"] == true && line["direction"] == "gains",
+            "{typo}"
+        );
+        ensure!(line["after"] == "10 a calendar week", "{typo}");
+
+        let tried = run(cluster, &format!("{revert} --dry-run"))?;
+        ensure!(
+            tried["effect"]["lines"][0]["direction"] == "loses",
+            "{tried}"
+        );
+        ensure!(error(revert)?.contains("--now"));
+        ensure!(error(&format!("{revert} --to 2"))?.contains("are 1 to 1"));
+        ensure!(limit()? == 10);
+        ensure!(run(cluster, &format!("{revert} --now"))?["version"] == 3);
+        ensure!(limit()? == 1);
+
+        run(cluster, "admin program approval require")?;
+        let proposed = run(cluster, &format!("{revert} --to 2 --now"))?;
+        ensure!(
+            proposed["awaits_approval"] != 0 && limit()? == 1,
+            "{proposed}"
+        );
+        let pending = run(cluster, "admin program changes")?["changes"][0].take();
+        ensure!(
+            pending["effect"]["lines"][0]["after"] == line["after"],
+            "{pending}"
+        );
+        // The proposer cannot approve it, but sees the effect first, as anybody would.
+        let approve = format!("admin program approve {}", proposed["awaits_approval"]);
+        let said = shown(cluster, &approve).err().context("it is approved")?;
+        ensure!(said.to_string().contains("10 a calendar week"), "{said}");
+        Ok(())
+    });
+}
+
+#[test]
 fn every_shipped_program_comes_back_as_a_file_that_changes_nothing() {
     with_cluster(on_a_monday(), async |cluster| {
         for entry in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/programs"))? {

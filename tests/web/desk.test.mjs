@@ -295,6 +295,11 @@ test("a rule is checked by line, tried on a basket, run in shadow, and approved 
   const second = await consoleOf("rule-maker");
   await show("Rules", second);
   await press("Approve", second);
+  await second
+    .locator("dialog")
+    .getByText(/From 2026-04-01 00:00.*sugar/)
+    .first()
+    .waitFor();
   await confirm(`change-${quorate("admin", "program", "changes").changes[0].number}`, second);
   await says("effects", "the cluster has this program");
   assert.equal(state(), "RULE_STATE_ACTIVE");

@@ -1,10 +1,14 @@
-//! Changes the state of a program's rules. Pure.
+//! Makes the next version of a program from the present one. Pure.
 
 use quorate_proto::{
     ids::RuleId,
+    limits::{DAY_MS, RULES_MAX},
     program::{Program, ProgramDraft, Rule, RuleState},
+    time::timestamp,
 };
-use quorate_shell::exit::Failure;
+use quorate_shell::{exit::Failure, ui::time};
+
+use crate::{Warning, effect};
 
 /// The current program, with the wanted one's new rules as shadow rules.
 pub fn with_shadows(current: &Program, wanted: &Program) -> Result<Program, Failure> {
@@ -64,6 +68,96 @@ pub fn rolled_back(current: &Program) -> Result<Program, Failure> {
             .next("to stop sales, apply a rule that says `closed: true`"));
         }
     }
+    build(draft)
+}
+
+/// The next version of `current`, which decides as the `earlier` version did, and a warning if it cannot. `now_ms` is the cluster's
+/// time.
+///
+/// It keeps what a cluster never gives up: products, classes and schemes of IDs, and later rules, which are withdrawn. It also
+/// keeps the longer `erase_after_days`, because a shorter one would erase sales for good.
+pub fn reverted(
+    current: &Program,
+    earlier: &Program,
+    now_ms: i64,
+) -> Result<(Program, Option<Warning>), Failure> {
+    let present = current.to_draft();
+    let mut draft = earlier
+        .without_rules_dropped_from(current, now_ms)
+        .to_draft();
+    // Products that name no decimals have those of their own version.
+    if draft.decimals != present.decimals {
+        draft.products.clear();
+    }
+    let lacks = |id| draft.products.iter().all(|it| it.id != id);
+    let added: Vec<_> = (present.products.into_iter())
+        .filter(|it| lacks(it.id))
+        .collect();
+    draft.products.extend(added);
+    draft.decimals = present.decimals;
+    draft.classes = present.classes;
+    draft.defined_schemes = present.defined_schemes;
+    let later = present.rules.into_iter();
+    let later = later.filter(|rule| earlier.rule(rule.id).is_none());
+    draft.rules.extend(later.map(|rule| Rule {
+        state: RuleState::Withdrawn,
+        ..rule
+    }));
+    draft.erase_after_days = if earlier.erase_after_ms() > current.erase_after_ms() {
+        u16::try_from(earlier.erase_after_ms() / DAY_MS).ok()
+    } else {
+        present.erase_after_days
+    };
+    let reverted = build(draft)?;
+    let warning = effect::left_by_revert(earlier, &reverted, now_ms).map(|left| {
+        Warning::new(format!(
+            "products, classes and IDs cannot be removed, so more is allowed than in version {}: {left}. To end that, add a rule \
+             whose amounts name their products and classes",
+            earlier.version()
+        ))
+    });
+    Ok((reverted, warning))
+}
+
+/// The rule in force at `now_ms`, as `wanted` has it, if `wanted` changes what it says, and neither its start nor its state.
+pub fn edited_in_force<'w>(
+    current: &Program,
+    wanted: &'w Program,
+    now_ms: i64,
+) -> Option<&'w Rule> {
+    let (was, is) = (current.rule_at(now_ms)?, wanted.rule_at(now_ms)?);
+    ((was.id, was.effective_from_ms) == (is.id, is.effective_from_ms) && was != is).then_some(is)
+}
+
+/// `wanted` with the rules that have begun as `current` has them. The [edited](edited_in_force) one follows as a new rule from
+/// `from_ms` on.
+pub fn postponed(
+    current: &Program,
+    wanted: &Program,
+    now_ms: i64,
+    from_ms: i64,
+) -> Result<Program, Failure> {
+    let edited = edited_in_force(current, wanted, now_ms)
+        .ok_or_else(|| Failure::usage("the rule in force is not edited"))?;
+    let date = time::format(timestamp(from_ms), wanted.zone(), "%Y-%m-%d");
+    let numbered = (2..=RULES_MAX + 1).map(|number| format!("{date}.{number}"));
+    let ids = std::iter::once(date.clone()).chain(numbered);
+    let mut ids = ids.filter_map(|id| RuleId::parse(&id).ok());
+    let id = (ids.find(|id| wanted.rule(*id).is_none()))
+        .ok_or_else(|| Failure::usage("choose a time within the calendar"))?;
+    let mut draft = wanted.to_draft();
+    // Earlier rules too: they may share the edited list through a YAML anchor.
+    let has_begun = |it: &&Rule| it.state == RuleState::Active && it.effective_from_ms <= now_ms;
+    for rule in &mut draft.rules {
+        if let Some(begun) = current.rule(rule.id).filter(has_begun) {
+            rule.clone_from(begun);
+        }
+    }
+    draft.rules.push(Rule {
+        id,
+        effective_from_ms: from_ms,
+        ..edited.clone()
+    });
     build(draft)
 }
 

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use quorate_proto::{
+    ids::RuleId,
     limits::ENDED_RULE_KEPT_MS,
     program::{Program, ProgramDraft},
     text::composed,
@@ -142,6 +143,12 @@ impl ProgramInFile {
     /// The validated program.
     pub const fn program(&self) -> &Program {
         &self.program
+    }
+
+    /// The line at which a rule begins, from 1; that of the first rule if the file has no such rule.
+    pub fn line_of_rule(&self, id: Option<RuleId>) -> Option<usize> {
+        let index = self.program.rules().iter().position(|it| Some(it.id) == id);
+        self.lines.line(&format!("rules.{}", index.unwrap_or(0)))
     }
 
     /// What its author probably does not mean, in the order of the lines.

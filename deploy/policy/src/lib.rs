@@ -14,6 +14,7 @@ mod allow;
 pub mod change;
 mod doubts;
 mod draft;
+mod effect;
 mod goods;
 mod holders;
 mod in_file;
@@ -31,6 +32,7 @@ pub mod text;
 pub mod yaml;
 
 pub use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit};
+pub use effect::Effect;
 pub use in_file::ProgramInFile;
 pub use remark::Warning;
 

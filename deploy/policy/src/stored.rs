@@ -1,8 +1,10 @@
 //! The programs that a cluster has.
 
-use quorate_client::AdminClient;
+use std::time::Duration;
+
+use quorate_client::{AdminClient, Operator};
 use quorate_proto::{
-    admin::{ListProgramsRequest, ListProgramsResponse},
+    admin::{self, GetProgramVersionRequest, ListProgramsRequest, ListProgramsResponse},
     ids::ProgramId,
     program::Program,
     time::unix_ms,
@@ -27,14 +29,7 @@ impl Stored {
 
     /// Reads a gateway's list.
     pub fn of(listed: ListProgramsResponse) -> Result<Self, Failure> {
-        let programs = listed.programs.into_iter().map(|program| {
-            let version = program.version;
-            let program = Program::try_from(program).map_err(|error| {
-                Failure::unexpected(format!("cannot read the cluster's program: {error}"))
-                    .next("use a quorate of the gateway's version")
-            })?;
-            Ok(program.with_version(version))
-        });
+        let programs = listed.programs.into_iter().map(read);
         Ok(Self {
             programs: programs.collect::<Result<_, Failure>>()?,
             default: listed.default_program.parse().ok(),
@@ -64,4 +59,50 @@ pub async fn listed(context: &CliContext) -> Result<ListProgramsResponse, Failur
         listed.default_program.clone_from(&first.id);
     }
     Ok(listed)
+}
+
+/// An earlier version of a program; `None`: the one before `current`.
+pub async fn earlier(
+    current: &Program,
+    version: Option<u64>,
+    operator: &Operator,
+    time_limit: Duration,
+) -> Result<Program, Failure> {
+    let (id, last) = (current.id(), current.version().saturating_sub(1));
+    let version = version.unwrap_or(last);
+    if last == 0 {
+        let failure = Failure::usage(format!("program {id} has no earlier version"));
+        return Err(failure.next("to stop sales, apply a rule that says `closed: true`"));
+    }
+    if !(1..=last).contains(&version) {
+        let what = format!("the earlier versions of program {id} are 1 to {last}");
+        return Err(Failure::usage(what));
+    }
+    let request = GetProgramVersionRequest {
+        program: id.to_string(),
+        version,
+    };
+    let answer = operator.call(request, AdminClient::get_program_version, time_limit);
+    read(answer.await?.program.ok_or_else(|| {
+        Failure::usage(format!(
+            "the cluster does not have version {version} of program {id}: it keeps a replaced version as long as the program's \
+             sales, and none that was replaced before cluster version 6"
+        ))
+        .next("apply the file of that version")
+    })?)
+}
+
+/// The version of a program that a change would put; `None`: it is another kind of change, or this build cannot read it.
+pub fn proposed(change: &admin::PendingChange) -> Option<Program> {
+    let is_version = !change.is_removed && !change.becomes_default;
+    read(change.program.clone().filter(|_| is_version)?).ok()
+}
+
+fn read(program: admin::Program) -> Result<Program, Failure> {
+    let version = program.version;
+    let program = Program::try_from(program).map_err(|error| {
+        Failure::unexpected(format!("cannot read the cluster's program: {error}"))
+            .next("use a quorate of the gateway's version")
+    })?;
+    Ok(program.with_version(version))
 }

@@ -1,7 +1,7 @@
 //! Describes a program as text, to show and to compare it. Pure.
 
 pub mod allow;
-mod options;
+pub(crate) mod options;
 
 use std::fmt::Display;
 
@@ -201,7 +201,7 @@ fn window(window: WindowKind) -> String {
     }
 }
 
-fn whose_day(rotation: &Rotation) -> String {
+pub(crate) fn whose_day(rotation: &Rotation) -> String {
     let digit = match rotation.digit {
         RotationDigit::BirthYear => "birth year",
         RotationDigit::Id => "ID",

@@ -545,6 +545,15 @@ impl Admin for Services {
         Ok(Response::new(program::list(&map)))
     }
 
+    async fn get_program_version(
+        &self,
+        request: Request<admin::GetProgramVersionRequest>,
+    ) -> Reply<admin::GetProgramVersionResponse> {
+        let (admitted, map) = self.admit_to_map(&request).await?;
+        let found = program::version(&self.shared, &map, request.get_ref(), admitted.deadline);
+        Ok(Response::new(found.await?))
+    }
+
     async fn get_shadow_counts(
         &self,
         request: Request<GetShadowCountsRequest>,

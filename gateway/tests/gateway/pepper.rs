@@ -5,9 +5,10 @@ use std::time::Duration;
 use quorate_gateway::{RotatingKeys, pepper_name};
 use quorate_proto::{
     admin::{
-        AcceptStockRequest, GetPeppersRequest, GetStatusRequest, IssueEnrollmentCodesRequest,
-        ListSetAsideRequest, RebuildRecordsRequest, ReportIrregularRequest, ReportTillsRequest,
-        RetirePepperRequest, ReviewLargeSaleRequest, WithdrawEnrollmentCodesRequest,
+        AcceptStockRequest, GetPeppersRequest, GetProgramVersionRequest, GetStatusRequest,
+        IssueEnrollmentCodesRequest, ListSetAsideRequest, RebuildRecordsRequest,
+        ReportIrregularRequest, ReportTillsRequest, RetirePepperRequest, ReviewLargeSaleRequest,
+        WithdrawEnrollmentCodesRequest,
     },
     backup::StoredRow,
     cluster::{ClusterView, SettingChange, SystemOutcome},
@@ -301,8 +302,13 @@ async fn the_calls_of_the_sixth_version_reach_no_earlier_node() {
         all: true,
         ..RebuildRecordsRequest::default()
     };
+    let earlier = GetProgramVersionRequest {
+        program: "mask".to_owned(),
+        version: 0,
+    };
     for refusal in [
         operator.rebuild_records(all).await.unwrap_err(),
+        operator.get_program_version(earlier).await.unwrap_err(),
         operator
             .list_set_aside(ListSetAsideRequest {})
             .await

@@ -19,6 +19,18 @@ function select(line) {
   area.previousElementSibling?.children[line - 1]?.scrollIntoView({ block: "nearest" });
 }
 
+/**
+ * Scrolls the text, unless somebody is typing in it, so that a line and the one before it are at its top.
+ * @param {number} line from 1
+ */
+export function reveal(line) {
+  const area = document.getElementById("yaml");
+  const [box, number] = [area?.parentElement, area?.previousElementSibling?.children[Math.max(line - 2, 0)]];
+  if (box && number && area !== document.activeElement) {
+    box.scrollTop += number.getBoundingClientRect().top - box.getBoundingClientRect().top - box.clientTop;
+  }
+}
+
 /** @param {{ text: string, error: Remark | null, warnings: Remark[], set: (text: string) => void }} props */
 export function Editor({ text, error, warnings, set }) {
   const count = text.split("\n").length;

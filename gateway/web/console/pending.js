@@ -1,7 +1,8 @@
 // Changes of programs that await a second operator.
 
-import { hasRole, overview } from "./calls.js";
+import { call, hasRole, overview } from "./calls.js";
 import { Button } from "./change.js";
+import { effectLines } from "./effect.js";
 import { html } from "./format.js";
 import { words } from "./words.js";
 
@@ -28,21 +29,25 @@ function row(one) {
   const effects = one.becomes_default ? [words.becomesDefault(one.program, present)] : one.differences;
   const lines = [...(effects ?? [words.liftsApproval]), ...(one.immediate ? [words.immediate] : [])];
   const title = words.pending(one.number, one.operator);
-  /** @type {(text: string, method: string, plan: string[]) => unknown} */
+  /** @type {(text: string, method: string, plan: () => Promise<string[]> | string[]) => unknown} */
   const button = (text, method, plan) => {
     const change = {
       title: `${text}: ${title}`,
       name: `change-${one.number}`,
-      plan: () => plan,
+      plan,
       method,
       request: () => ({ number: one.number }),
     };
     return hasRole("rule-maker") && html`<${Button} text=${text} change=${change} />`;
   };
+  const withEffect = async () => {
+    const effect = await call("effect-of-change", { number: one.number });
+    return [...(effect ? effectLines(effect) : []), ...lines];
+  };
   return html`<li key=${one.number}><strong>${title}</strong> ${one.program}
     <${Differences} lines=${lines} />
-    ${one.operator === operator?.name ? html`<p class="soft">${words.ownChange}</p>` : button(words.approve, "ApproveChange", lines)}
-    ${button(words.discard, "DiscardChange", [words.dropped, ...lines])}
+    ${one.operator === operator?.name ? html`<p class="soft">${words.ownChange}</p>` : button(words.approve, "ApproveChange", withEffect)}
+    ${button(words.discard, "DiscardChange", () => [words.dropped, ...lines])}
   </li>`;
 }
 

@@ -15,6 +15,7 @@ import { language, locale, words } from "./words.js";
  * A `quorate.admin.v1.Program`.
  * @typedef {object} Program
  * @property {string} id
+ * @property {number} version
  * @property {string} time_zone
  * @property {string} unit
  * @property {number} [decimals]

@@ -2,13 +2,14 @@
 
 import { call, overview } from "./calls.js";
 import { ask } from "./change.js";
-import { Editor, Remarks } from "./editor.js";
+import { Editor, Remarks, reveal } from "./editor.js";
+import { EffectTable, effectLines } from "./effect.js";
 import { Examples, tryOn } from "./examples.js";
-import { download, newestOnly, problemOf } from "./fields.js";
+import { download, Field, newestOnly, problemOf } from "./fields.js";
 import { html, number, textOf, Wide } from "./format.js";
 import { signal } from "./libraries.js";
 import { Differences, PendingChanges } from "./pending.js";
-import { chosen, loadPrograms, ProgramField, ProgramProblem, programOf } from "./programs.js";
+import { chosen, loadPrograms, localNow, ProgramField, ProgramProblem, programOf } from "./programs.js";
 import { words } from "./words.js";
 
 /**
@@ -18,7 +19,11 @@ import { words } from "./words.js";
 
 /**
  * A program for `PutProgram`, and how it differs from the cluster's.
- * @typedef {{ program: import("./programs.js").Program, differences: string[] }} Version
+ * @typedef {object} Version
+ * @property {import("./programs.js").Program} program
+ * @property {string[]} differences
+ * @property {import("./effect.js").Effect} effect
+ * @property {boolean} must_be_immediate it changes a rule or a holiday that has begun, so the cluster takes it only at once
  */
 
 /**
@@ -29,6 +34,8 @@ import { words } from "./words.js";
  * @property {number} version of the cluster's program, with which it was compared; 0: there is none
  * @property {Version | null} wanted null: the text has an error
  * @property {Version | null} shadow the cluster's program with the text's new rules in shadow; null: it has none
+ * @property {string | null} edited_in_force the id of the rule in force, if the text changes what it says
+ * @property {number | null} line_in_force where the rule in force begins in the text, or else the first rule
  */
 
 /**
@@ -54,11 +61,28 @@ const checked = signal(null);
 const problem = signal("");
 /** @type {Signal<boolean>} */
 const isImmediate = signal(false);
+/**
+ * The local time from which an edit of the rule in force is to hold; empty: the next midnight.
+ * @type {Signal<string>}
+ */
+const laterStart = signal("");
+/** @type {Signal<string>} */
+const laterProblem = signal("");
+/**
+ * What to say about a text that goes back to the previous version, as long as it is not edited.
+ * @type {Signal<{ text: string, notes: string[] } | null>}
+ */
+const wayBack = signal(null);
 /** @type {Signal<{ counts: Counts | null, problem: string }>} */
 const shadow = signal({ counts: null, problem: "" });
 
+/** Whether the whole text was replaced since the last check. */
+let isNewText = false;
+
 const showChecked = newestOnly((/** @type {Checked | null} */ answer, failure) => {
   [checked.value, problem.value] = [answer, failure];
+  if (isNewText && answer?.line_in_force) reveal(answer.line_in_force);
+  isNewText = false;
   tryOn(answer?.wanted ? { text: answer.text, program: answer.wanted.program } : null);
 });
 
@@ -77,8 +101,14 @@ function edit(edited) {
   checkTimer = window.setTimeout(check, CHECK_DELAY);
 }
 
+/** @param {string} whole */
+function replace(whole) {
+  [isNewText, isImmediate.value] = [true, false];
+  edit(whole);
+}
+
 const showText = newestOnly((/** @type {string | null} */ loaded, failure) => {
-  [text.value, problem.value] = [loaded ?? "", failure];
+  [text.value, problem.value, isNewText] = [loaded ?? "", failure, true];
   if (!failure) check();
 });
 
@@ -122,9 +152,39 @@ async function openFile({ currentTarget: input }) {
   if (!bytes || (drafts.has(chosen.value) && !window.confirm(words.editor.revertQuestion))) return;
   try {
     // The console reads the same encodings as `quorate admin program`.
-    edit(await call("decode-program", Array.from(new Uint8Array(bytes))));
+    replace(await call("decode-program", Array.from(new Uint8Array(bytes))));
   } catch (error) {
     problem.value = problemOf(error);
+  }
+}
+
+/** Puts the previous version into the editor. It is applied or proposed like any other text. */
+async function goBack() {
+  if (drafts.has(chosen.value) && !window.confirm(words.editor.revertQuestion)) return;
+  const program = chosen.value;
+  try {
+    const { text: previous, version, warning } = await call("previous-program", program);
+    if (program !== chosen.value) return;
+    wayBack.value = { text: previous, notes: [words.editor.isPrevious(version), ...(warning ? [warning.message] : [])] };
+    replace(previous);
+  } catch (error) {
+    problem.value = problemOf(error);
+  }
+}
+
+/**
+ * Makes a new rule of the edits to the rule in force.
+ * @param {string} from a local time
+ */
+async function postpone(from) {
+  const edited = text.value;
+  if (/(^|\s)#/.test(edited) && !window.confirm(words.editor.commentsQuestion)) return;
+  try {
+    const postponed = await call("postpone-edit", { text: edited, from });
+    if (edited === text.value) replace(postponed);
+    laterStart.value = laterProblem.value = "";
+  } catch (error) {
+    laterProblem.value = problemOf(error);
   }
 }
 
@@ -134,13 +194,13 @@ async function openFile({ currentTarget: input }) {
  * @param {Checked} basis
  * @param {Version} version
  */
-function put(title, basis, { program, differences }) {
+function put(title, basis, { program, differences, effect }) {
   const [immediate, source] = [isImmediate.value, chosen.value];
   const warnings = basis.warnings.map(({ message }) => `${words.warning}: ${message}`);
   ask({
     title: `${title}: ${program.id}`,
     name: program.id,
-    plan: () => [...differences, ...warnings, ...(immediate ? [words.immediate] : [])],
+    plan: () => [...effectLines(effect), ...differences, ...warnings, ...(immediate ? [words.immediate] : [])],
     method: "PutProgram",
     request: () => ({ program, expected_version: basis.version, immediate }),
     done({ version, awaits_approval: change }) {
@@ -157,6 +217,35 @@ function put(title, basis, { program, differences }) {
   });
 }
 
+/** @param {import("./programs.js").Program} program */
+function nextMidnight(program) {
+  const date = new Date(localNow(program).slice(0, 10));
+  date.setUTCDate(date.getUTCDate() + 1);
+  return date.toISOString().slice(0, 16);
+}
+
+/**
+ * Says why the text cannot be applied as it is, and offers a later start.
+ * @param {{ basis: Checked, wanted: Version }} props
+ */
+function Begun({ basis, wanted }) {
+  const { refused: isRefused, lines } = wanted.effect;
+  if (!basis.edited_in_force) {
+    const why = lines.length > 0 ? words.editor.hasBegun : words.editor.hasEnded(basis.line_in_force);
+    return wanted.must_be_immediate && !isRefused && html`<p class="notice">${why}</p>`;
+  }
+  const from = laterStart.value || nextMidnight(wanted.program);
+  /** @param {string} value */
+  const set = (value) => {
+    laterStart.value = value;
+  };
+  return html`<p class="notice">${words.editor[isRefused ? "onlyLater" : "isInForce"](basis.edited_in_force)}</p>
+    <div class="fields"><${Field} label=${words.editor.laterStart(wanted.program.time_zone)} input=${{ type: "datetime-local" }}
+        value=${from} set=${set} />
+      <button disabled=${basis.text !== text.value} onClick=${() => postpone(from)}>${words.editor.postpone}</button></div>
+    <p role="alert" dir="auto">${laterProblem.value}</p>`;
+}
+
 /** @param {{ basis: Checked, wanted: Version }} props */
 function Actions({ basis, wanted }) {
   const isCurrent = basis.text === text.value;
@@ -165,11 +254,13 @@ function Actions({ basis, wanted }) {
   const toggle = ({ currentTarget }) => {
     isImmediate.value = currentTarget.checked;
   };
-  return html`<label class="check"><input type="checkbox" checked=${isImmediate.value} onChange=${toggle} />${words.editor.atOnce}</label>
+  const isRefused = wanted.effect.refused || (wanted.must_be_immediate && !isImmediate.value);
+  return html`<${Begun} basis=${basis} wanted=${wanted} />
+    <label class="check"><input type="checkbox" checked=${isImmediate.value} onChange=${toggle} />${words.editor.atOnce}</label>
     <div class="buttons">
       <button disabled=${!isCurrent || !basis.shadow}
         onClick=${() => basis.shadow && put(words.editor.shadow, basis, basis.shadow)}>${words.editor.shadow}</button>
-      <button class="make" disabled=${!isCurrent} onClick=${() => put(apply, basis, wanted)}>${apply}</button></div>
+      <button class="make" disabled=${!isCurrent || isRefused} onClick=${() => put(apply, basis, wanted)}>${apply}</button></div>
     ${!basis.shadow && basis.version > 0 && html`<p>${words.editor.needsNewRule}</p>`}`;
 }
 
@@ -180,6 +271,8 @@ function Effects() {
   return html`<section aria-labelledby="effects"><h2 id="effects">${words.editor.effects}</h2>
     <div id="remarks" aria-live="polite">${basis && html`<${Remarks} error=${basis.error} warnings=${basis.warnings} />`}
       ${wanted && !changes && html`<p>${words.editor.unchanged}</p>`}</div>
+    ${wayBack.value?.text === text.value && wayBack.value.notes.map((note) => html`<p class="notice" dir="auto">${note}</p>`)}
+    ${changes && html`<${EffectTable} effect=${wanted.effect} />`}
     ${changes && html`<${Wide} of="effects"><${Differences} lines=${wanted.differences} /><//>`}
     ${changes && overview.value.allows_changes && html`<${Actions} basis=${basis} wanted=${wanted} />`}
   </section>`;
@@ -217,7 +310,8 @@ export function Rules() {
       <div class="fields"><${ProgramField} changed=${open} />
         <label class="file">${words.editor.open}<input class="unseen" type="file" accept=".yaml,.yml" onChange=${openFile} /></label>
         <button onClick=${save}>${words.editor.save}</button>
-        <button disabled=${!drafts.has(chosen.value)} onClick=${revert}>${words.editor.revert}</button></div>
+        <button disabled=${!drafts.has(chosen.value)} onClick=${revert}>${words.editor.revert}</button>
+        <button disabled=${(programOf()?.version ?? 0) < 2} onClick=${goBack}>${words.editor.previous}</button></div>
       <${ProgramProblem} /><p role="alert" dir="auto">${problem.value}</p>
       <${Editor} text=${text.value} error=${basis?.error ?? null} warnings=${basis?.warnings ?? []} set=${edit} />
     </section>

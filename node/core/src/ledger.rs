@@ -38,6 +38,7 @@ mod flags;
 mod fleet;
 mod history;
 mod import;
+mod inquiry;
 mod judge;
 mod kept_slip;
 mod listing;
@@ -78,6 +79,7 @@ pub use erasure::Erasure;
 pub use explain::{Explanation, Situation, explain};
 pub use facts::{ClockCorrection, RestoredBackup, ShardFacts, Watermark};
 pub use import::citizen_rows;
+pub use inquiry::{Finding, Inquiry, Question};
 pub use kept_slip::UnconfirmedSlip;
 pub use outside::{Outside, UnsoldRequest};
 pub use record::{

@@ -33,6 +33,7 @@ use crate::{
 };
 
 pub use bootstrap::first_hosts;
+pub use programs::must_be_immediate;
 pub use repair::repaired_view;
 
 /// The cluster view; `None` before the cluster has been formed.

@@ -4,6 +4,7 @@ mod apply;
 mod approval;
 mod counts;
 mod default;
+mod effect;
 mod explain;
 mod remove;
 mod warnings;
@@ -30,9 +31,18 @@ use quorate_shell::{
         output::{self, Output, Style, counted},
     },
 };
-use serde_json::json;
 
-use self::{apply::Put, warnings::Warnings};
+use self::{
+    apply::{Put, Stop},
+    warnings::Warnings,
+};
+
+/// What to do after `apply --not-now` has stopped.
+const NOT_NOW: &str = "move the change into a rule with a later `from`, or run `quorate admin program apply` without that option";
+
+/// What to do after `revert` has stopped.
+const REVERT_NOW: &str =
+    "to go back at once, shard by shard, run `quorate admin program revert --now`";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {
@@ -46,6 +56,9 @@ pub(crate) enum ProgramCommand {
         /// Change decisions at once, shard by shard
         #[arg(long)]
         now: bool,
+        /// Change nothing if any decision would change at once, also through a new product, class or option
+        #[arg(long, conflicts_with = "now")]
+        not_now: bool,
     },
     /// List the programs of the cluster
     List,
@@ -63,7 +76,7 @@ pub(crate) enum ProgramCommand {
         #[arg(long)]
         yaml: bool,
     },
-    /// Show what applying a file would change
+    /// Show what applying a file would change, who would gain or lose what, and from when
     Diff(FileArgs),
     /// Explain the decision on a sale
     #[command(after_help = EXIT_CODES_HELP)]
@@ -84,7 +97,16 @@ pub(crate) enum ProgramCommand {
         now: bool,
     },
     /// Withdraw the newest active rule at once: the one before it is in force again
-    Rollback(NamedArgs),
+    Rollback {
+        /// The program's id
+        program: ProgramId,
+        /// Show the effect, and change nothing
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Undo the last change of a program: a new version decides as the previous one did
+    #[command(after_help = EXIT_CODES_HELP)]
+    Revert(RevertArgs),
     /// Remove a program that ended at least 35 days ago, and erase everything that was recorded under it, for good
     #[command(after_help = EXIT_CODES_HELP)]
     Remove(remove::RemoveArgs),
@@ -113,6 +135,21 @@ pub(crate) struct NamedArgs {
     program: ProgramId,
 }
 
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct RevertArgs {
+    /// The program's id
+    program: ProgramId,
+    /// The version to go back to [default: the previous one]
+    #[arg(long, value_name = "VERSION")]
+    to: Option<u64>,
+    /// Change decisions at once, shard by shard
+    #[arg(long)]
+    now: bool,
+    /// Show the effect, and change nothing
+    #[arg(long)]
+    dry_run: bool,
+}
+
 /// Calls `context` only if the command needs a cluster.
 pub(crate) async fn run(
     command: ProgramCommand,
@@ -121,7 +158,10 @@ pub(crate) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         ProgramCommand::Validate(args) => validate(&args.file, output),
-        ProgramCommand::Apply { file, now } => apply_file(&file, now, &context()?).await,
+        ProgramCommand::Apply { file, now, not_now } => {
+            let stop = not_now.then_some(Stop::IfAtOnce(NOT_NOW));
+            apply_file(&file, now, stop, &context()?).await
+        }
         ProgramCommand::List => list(&context()?).await,
         ProgramCommand::Default { program: None } => default::show(&context()?).await,
         ProgramCommand::Default { program: Some(id) } => default::set(id, &context()?).await,
@@ -143,7 +183,10 @@ pub(crate) async fn run(
             at,
             now,
         } => activate(program, rule, at, now, &context()?).await,
-        ProgramCommand::Rollback(args) => rollback(args.program, &context()?).await,
+        ProgramCommand::Rollback { program, dry_run } => {
+            rollback(program, dry_run, &context()?).await
+        }
+        ProgramCommand::Revert(args) => revert(args, &context()?).await,
         ProgramCommand::Remove(args) => remove::run(&args, &context()?).await,
         ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
         ProgramCommand::Changes => approval::list(&context()?).await,
@@ -191,12 +234,18 @@ async fn successor(path: &Path, context: &CliContext) -> Result<(ProgramInFile, 
     Ok((file, stored))
 }
 
-async fn apply_file(path: &Path, immediate: bool, context: &CliContext) -> Result<Exit, Failure> {
+async fn apply_file(
+    path: &Path,
+    immediate: bool,
+    stop: Option<Stop>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
     let (file, stored) = successor(path, context).await?;
     let put = Put {
         program: file.program(),
         expected_version: 0,
         immediate,
+        stop,
     };
     put.apply(&stored, file.warnings(), context).await
 }
@@ -242,12 +291,38 @@ async fn activate(
     put.apply(&stored, warnings, context).await
 }
 
-async fn rollback(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
+async fn rollback(id: ProgramId, dry_run: bool, context: &CliContext) -> Result<Exit, Failure> {
     let stored = Stored::read(context).await?;
     let current = stored.get(id)?;
     let changed = change::rolled_back(current)?;
-    let put = Put::replacing(current, &changed, true);
+    let mut pairs = current.rules().iter().zip(changed.rules());
+    if let Some((rule, _)) = pairs.find(|(was, is)| was != is) {
+        context.output.print_progress(&format!(
+            "this withdraws the whole rule {}; `quorate admin program revert {id}` undoes the last change instead",
+            rule.id
+        ));
+    }
+    let put = Put {
+        stop: dry_run.then_some(Stop::Always),
+        ..Put::replacing(current, &changed, true)
+    };
     put.apply(&stored, Vec::new(), context).await
+}
+
+async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (stored, operator) = (Stored::read(context).await?, context.operator()?);
+    let current = stored.get(args.program)?;
+    let earlier = stored::earlier(current, args.to, &operator, context.time_limit).await?;
+    let (changed, warning) = change::reverted(current, &earlier, now_ms(context))?;
+    let (from, to) = (current.version(), earlier.version());
+    let heading = format!("from version {from} back to the rules of version {to}");
+    context.output.print_progress(&heading);
+    let unless_now = (!args.now).then_some(Stop::IfAtOnce(REVERT_NOW));
+    let put = Put {
+        stop: args.dry_run.then_some(Stop::Always).or(unless_now),
+        ..Put::replacing(current, &changed, args.now)
+    };
+    put.apply(&stored, Vec::from_iter(warning), context).await
 }
 
 async fn list(context: &CliContext) -> Result<Exit, Failure> {
@@ -300,34 +375,8 @@ fn show_file(program: &Program, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-/// A file without `erase_after_days` keeps the period that the cluster has.
-fn with_period_of(current: &Program, wanted: &Program) -> Option<Program> {
-    let mut draft = wanted.to_draft();
-    draft.erase_after_days = draft.erase_after_days.or(current.erase_after_days());
-    Program::new(draft).ok()
-}
-
 async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let (file, stored) = successor(file, context).await?;
-    let warnings = Warnings::show(file.warnings(), context.output);
-    let mut wanted = file.program().clone();
-    let current = stored.find(wanted.id());
-    if let Some(current) = current {
-        wanted = wanted.without_rules_dropped_from(current, now_ms(context));
-        wanted = with_period_of(current, &wanted).unwrap_or(wanted);
-    }
-    let lines = text::differences(current, &wanted);
-    let result = warnings.added_to(json!({ "program": wanted.id().to_string(), "changes": lines }));
-    context.output.print(&result, |painter| {
-        if lines.is_empty() {
-            return format!("{}: nothing would change", wanted.id());
-        }
-        let painted = lines.iter().map(|line| match line.chars().next() {
-            Some('+') => painter.paint(Style::Good, line),
-            Some('-') => painter.paint(Style::Bad, line),
-            _ => painter.paint(Style::Warning, line),
-        });
-        painted.collect::<Vec<_>>().join("\n")
-    })?;
-    Ok(Exit::Ok)
+    let current = stored.find(file.program().id());
+    effect::Preview::new(current, file.program(), context).print(file.warnings(), context.output)
 }

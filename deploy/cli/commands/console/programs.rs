@@ -3,12 +3,21 @@
 use std::path::Path;
 
 use quorate_client::AdminClient;
-use quorate_policy::{ProgramInFile, change, stored::Stored, text, yaml};
+use quorate_core::{limits::PROGRAM_LEAD_MS, system::must_be_immediate};
+use quorate_policy::{
+    Effect, ProgramInFile, change,
+    stored::{self, Stored},
+    text, yaml,
+};
 use quorate_proto::{
-    admin::{self, ListProgramsRequest, ListProgramsResponse},
+    admin::{self, ListChangesRequest, ListProgramsRequest, ListProgramsResponse},
     program::Program,
 };
-use quorate_shell::{config_file, exit::Failure, ui::json};
+use quorate_shell::{
+    config_file,
+    exit::Failure,
+    ui::{json, moment::Moment},
+};
 use serde_json::{Value, json};
 
 use super::Desk;
@@ -62,6 +71,49 @@ impl Desk {
         let abandoned_ms = stored.sales_abandoned_before_ms;
         Ok(check(text, &stored.programs, abandoned_ms, self.now_ms()))
     }
+
+    /// The `text` of the request, with its edit of the rule in force as a new rule. That begins at the local time `from`.
+    pub(super) async fn postpone_edit(&self, request: &Value) -> Result<Value, Failure> {
+        let (stored, now_ms) = (Stored::of(self.listed().await?)?, self.now_ms());
+        let text = request["text"].as_str().unwrap_or_default();
+        let file = read(text, &stored.programs, now_ms)?;
+        let current = stored.get(file.program().id())?;
+        let from = Moment::parse(request["from"].as_str().unwrap_or_default());
+        let from = from.map_err(Failure::usage)?.instant(current.zone());
+        let from_ms = from.map_err(Failure::usage)?.as_millisecond();
+        if from_ms < now_ms + PROGRAM_LEAD_MS {
+            return Err(Failure::usage(
+                "choose a later time: that one has passed, or is about to",
+            ));
+        }
+        let postponed = change::postponed(current, file.program(), now_ms, from_ms)?;
+        Ok(yaml::write(&postponed).into())
+    }
+
+    /// The text that takes back the last change of a program. `request`: its id.
+    pub(super) async fn previous_program(&self, request: &Value) -> Result<Value, Failure> {
+        let current = self.program(request.as_str().unwrap_or_default()).await?;
+        let earlier = stored::earlier(&current, None, &self.operator, self.context.time_limit);
+        let earlier = earlier.await?;
+        let (reverted, warning) = change::reverted(&current, &earlier, self.now_ms())?;
+        Ok(
+            json!({ "text": yaml::write(&reverted), "version": earlier.version(), "warning": warning }),
+        )
+    }
+
+    /// Of the pending change with the request's `number`; null if it is no version of a program. It is too slow for each overview.
+    pub(super) async fn effect_of_change(&self, request: &Value) -> Result<Value, Failure> {
+        let (method, time_limit) = (AdminClient::list_changes, self.context.time_limit);
+        let listed = self
+            .operator
+            .call(ListChangesRequest {}, method, time_limit);
+        let (listed, stored) = (listed.await?, Stored::of(self.listed().await?)?);
+        let mut changes = listed.changes.iter();
+        let change = changes.find(|it| Some(it.number) == request["number"].as_u64());
+        let wanted = change.and_then(stored::proposed);
+        let effect = wanted.map(|it| Effect::of(stored.find(it.id()), &it, self.now_ms()));
+        Ok(effect.map(|it| it.to_json()).into())
+    }
 }
 
 /// The text of a file in any encoding that program files may have. `request`: its bytes.
@@ -94,13 +146,18 @@ fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64)
         json!({
             "program": json::value(&admin::Program::from(program)),
             "differences": text::differences(current, program),
+            "effect": Effect::of(current, program, now_ms).to_json(),
+            "must_be_immediate": current.is_some_and(|it| must_be_immediate(it, program, now_ms)),
         })
     };
+    let edited = current.and_then(|it| change::edited_in_force(it, &wanted, now_ms));
     json!({
         "error": null,
         "warnings": file.warnings(),
         "version": current.map_or(0, Program::version),
         "wanted": version(&wanted),
+        "edited_in_force": edited.map(|rule| rule.id.to_string()),
+        "line_in_force": file.line_of_rule(wanted.rule_at(now_ms).map(|rule| rule.id)),
         "shadow": shadow.as_ref().map(version),
     })
 }

@@ -37,7 +37,7 @@ pub fn sentence(program: &Program, limit: &Limit) -> String {
 }
 
 /// The unit of an amount: that of its products if they share one and have no weights, or else the program's.
-fn unit<'p>(program: &'p Program, limit: &Limit) -> Option<&'p str> {
+pub(crate) fn unit<'p>(program: &'p Program, limit: &Limit) -> Option<&'p str> {
     let covered = program.product_ids().filter(|id| limit.covers(*id));
     let mut units = covered.map(|id| {
         let measure = program.measure(Some(id));
@@ -54,7 +54,7 @@ pub fn with_unit(number: impl std::fmt::Display, unit: Option<&str>) -> String {
     unit.map_or_else(|| number.to_string(), |unit| format!("{number} {unit}"))
 }
 
-fn period(period: Period) -> String {
+pub(crate) fn period(period: Period) -> String {
     match period {
         Period::DAY => "a day".to_owned(),
         Period::WEEK => "a calendar week".to_owned(),

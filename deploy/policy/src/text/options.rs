@@ -69,7 +69,7 @@ fn product(program: &Program, listed: Option<&Product>) -> String {
 }
 
 /// "2 to 3 letters, then 4 digits; or 5 to 7 digits; checked by luhn".
-fn scheme(scheme: &DefinedScheme) -> String {
+pub(crate) fn scheme(scheme: &DefinedScheme) -> String {
     let shapes: Vec<_> = scheme.shapes.iter().map(shape).collect();
     let checks = scheme.checks.iter().map(|check| match check {
         CheckDigit::Luhn => "; checked by luhn".to_owned(),

@@ -196,6 +196,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn get_program_version(
+        &self,
+        _: Request<admin::GetProgramVersionRequest>,
+    ) -> Result<Response<admin::GetProgramVersionResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_shadow_counts(
         &self,
         _: Request<admin::GetShadowCountsRequest>,

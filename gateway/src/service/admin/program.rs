@@ -168,6 +168,42 @@ pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
     }
 }
 
+/// One version of a program. A shard that was unreachable for a while may have missed it, so shards are asked until one has it.
+pub(super) async fn version(
+    shared: &Shared,
+    map: &ShardMap,
+    request: &admin::GetProgramVersionRequest,
+    deadline: Duration,
+) -> Result<admin::GetProgramVersionResponse, Status> {
+    let (present, version) = (parse::program(map, &request.program)?, request.version);
+    let response = |program: Option<&Program>| admin::GetProgramVersionResponse {
+        program: program.map(admin::Program::from),
+    };
+    if version == present.version() {
+        return Ok(response(Some(present)));
+    }
+    parse::require_version(map, ClusterVersion::SIXTH, "version")?;
+    let program = present.id();
+    let query = Query::ProgramVersion { program, version };
+    let shards: Vec<_> = map.shards().iter().map(|info| info.shard).collect();
+    let ask = |shard| {
+        let shards = &shared.shards;
+        shards.read::<Option<Program>>(shard, &query, deadline)
+    };
+    let mut answers = stream::iter(shards)
+        .map(ask)
+        .buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
+    let mut failure = None;
+    while let Some(answered) = answers.next().await {
+        match answered.map(|it| it.answer) {
+            Ok(Some(found)) => return Ok(response(Some(&found))),
+            Ok(None) => {}
+            Err(error) => failure = Some(errors::call(error, None, shared.env())),
+        }
+    }
+    failure.map_or_else(|| Ok(response(None)), Err)
+}
+
 /// Sums the counts of all shards. A shard that does not answer is missing from `shards_counted`.
 pub(super) async fn shadow_counts(
     shared: &Shared,

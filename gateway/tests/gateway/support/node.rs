@@ -239,6 +239,7 @@ fn answer_to(query: &Query) -> Answer {
         }
         Query::Daily { .. } => Answer::Daily(last_page(Vec::new())),
         Query::Shadow { .. } => Answer::Shadow(Vec::new()),
+        Query::ProgramVersion { .. } => Answer::ProgramVersion(None),
         Query::Stock { .. } => Answer::Stock(StockAnswer {
             site: None,
             now_ms: 0,

@@ -18,6 +18,7 @@ use super::{
     account::Account,
     check_counter::CheckCounter,
     decide::{self, Decision},
+    earlier,
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
     fleet, history, outside, pepper,
@@ -178,6 +179,9 @@ impl<'v> Answerer<'v> {
                 Answer::Daily(reports::daily(state, shard, program, dates, page)?)
             }
             Query::Shadow { program } => Answer::Shadow(reports::shadows(state, shard, program)?),
+            Query::ProgramVersion { program, version } => {
+                Answer::ProgramVersion(earlier::program_version(state, shard, program, *version)?)
+            }
             Query::Stock { site_code } => {
                 let site = check_site(&self.facts, site_code)?;
                 let site = sites::site_state(state, &site, now_ms)?;

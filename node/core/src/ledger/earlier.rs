@@ -8,7 +8,7 @@ use std::rc::Rc;
 use minicbor::{Decode, Encode};
 use quorate_proto::{
     encoding::added_list,
-    ids::ProgramId,
+    ids::{ProgramId, ShardId},
     program::Program,
     register::{Entitlement, RegisterRow},
 };
@@ -19,7 +19,7 @@ use super::{
     rows::{self, KnownProgram},
     step::Step,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader as _};
+use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 
 /// What a holder's row was before its last changes. Each value has the instant until which it held, Unix milliseconds, ascending.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -120,6 +120,30 @@ pub(super) fn note_program(step: &mut Step<'_, '_>, replaced: &Program) -> Resul
         rows::store(step.overlay, key, replaced);
     }
     Ok(())
+}
+
+/// The version of a program with this number, if the shard has it or has kept it.
+pub(super) fn program_version(
+    state: &dyn StateReader,
+    shard: ShardId,
+    id: &ProgramId,
+    version: u64,
+) -> Result<Option<Program>, CoreError> {
+    let present = rows::load_program(state, shard, id)?.map(|known| known.program);
+    if present.as_ref().is_none_or(|it| it.version() <= version) {
+        return Ok(present.filter(|it| it.version() == version));
+    }
+    let replaced_at = |ms| keys::earlier_program(shard, id, ms);
+    let mut unread = (replaced_at(0), replaced_at(i64::MAX));
+    // One at a time, because programs are large and the number of versions has no bound.
+    let decode = |key: &[u8], value: &[u8]| Ok(([key, &[0]].concat(), codec::decode(value)?));
+    while let Some((next, program)) = rows::read(state, &unread, 1, decode)?.pop() {
+        if Program::version(&program) == version {
+            return Ok(Some(program));
+        }
+        unread.0 = next;
+    }
+    Ok(None)
 }
 
 /// Erases the versions of a program that were replaced before this instant, Unix milliseconds.

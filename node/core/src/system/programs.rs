@@ -198,6 +198,16 @@ pub(super) fn update_zone_rules(
     is_changed.then_some(view)
 }
 
+/// Whether the cluster takes `newer` at this instant only as an immediate change, because it changes a rule or a holiday that has
+/// begun or is about to. `at_ms`: Unix milliseconds.
+#[must_use]
+pub fn must_be_immediate(current: &Program, newer: &Program, at_ms: i64) -> bool {
+    let ended_by_ms = at_ms.saturating_sub(limits::ENDED_RULE_KEPT_MS);
+    let current = current.without_ended_rules(newer, ended_by_ms);
+    let earliest_ms = at_ms.saturating_add(limits::PROGRAM_LEAD_MS);
+    check_lead(&current, newer, earliest_ms).is_err()
+}
+
 /// Refuses a change of decisions before `earliest_ms`, the first instant at which every shard certainly has it.
 fn check_lead(current: &Program, newer: &Program, earliest_ms: i64) -> Result<(), String> {
     let too_near = |what: String, from_ms: i64| {

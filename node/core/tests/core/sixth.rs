@@ -6,7 +6,7 @@ use quorate_proto::{
     command::{CommandBody, DeliverStock, PutDevice, ReviewLargeSale},
     fleet::{IssueCodes, SiteCodes, WantedTills},
     ids::ClusterVersion,
-    query::{Query, TimeRange},
+    query::{Answer, Query, TimeRange},
     set_aside::RecordName,
     stock::{AcceptStock, StockOffset},
 };
@@ -114,6 +114,10 @@ impl Story {
                 site_code: site_code(1),
                 device_id: device_id(),
             },
+            Query::ProgramVersion {
+                program: mask(),
+                version: 1,
+            },
         ];
         Self {
             commands,
@@ -122,6 +126,27 @@ impl Story {
             queries,
             shard,
         }
+    }
+}
+
+#[test]
+fn a_shard_answers_with_each_version_of_a_program_that_it_has_had() {
+    use_version(ClusterVersion::SIXTH);
+    let mut shard = Shard::extended();
+    for version in [2, 4, 5] {
+        shard.now_ms += 1;
+        let program = extended::program().with_version(version);
+        shard.apply(CommandBody::PutProgram(program));
+    }
+    for version in 0..7 {
+        let is_kept = [1, 2, 4, 5].contains(&version);
+        let expected = is_kept.then(|| extended::program().with_version(version));
+        let program = mask();
+        assert_eq!(
+            shard.answer(&Query::ProgramVersion { program, version }),
+            Answer::ProgramVersion(expected),
+            "version {version}"
+        );
     }
 }
 

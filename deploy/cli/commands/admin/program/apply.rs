@@ -15,7 +15,7 @@ use quorate_shell::{
     ui::{json, output::Style, progress},
 };
 
-use super::{approval::awaits, warnings::Warnings};
+use super::{approval::awaits, effect::Preview};
 
 /// How often the status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -26,6 +26,16 @@ pub(super) struct Put<'a> {
     /// The version that the change is based on; 0: any.
     pub(super) expected_version: u64,
     pub(super) immediate: bool,
+    /// `None`: it is put whatever its effect.
+    pub(super) stop: Option<Stop>,
+}
+
+/// When a command only shows the effect.
+#[derive(Clone, Copy)]
+pub(super) enum Stop {
+    Always,
+    /// It fails with this advice if anything would change at once.
+    IfAtOnce(&'static str),
 }
 
 impl<'a> Put<'a> {
@@ -35,18 +45,27 @@ impl<'a> Put<'a> {
             program,
             expected_version: current.version(),
             immediate,
+            stop: None,
         }
     }
 
-    /// Shows the warnings, and puts the program. `before`: the programs that the cluster has.
+    /// Shows the effect and the warnings, and puts the program. `before`: the programs that the cluster has.
     pub(super) async fn apply(
         self,
         before: &Stored,
         warnings: Vec<Warning>,
         context: &CliContext,
     ) -> Result<Exit, Failure> {
-        let mut warnings = Warnings::show(warnings, context.output);
         let (id, operator) = (self.program.id(), context.operator()?);
+        let preview = Preview::new(before.find(id), self.program, context);
+        if let Some(Stop::Always) = self.stop {
+            return preview.print(warnings, context.output);
+        }
+        let mut warnings = preview.announce(warnings, context.output);
+        if let Some(Stop::IfAtOnce(advice)) = self.stop.filter(|_| preview.is_at_once) {
+            let what = format!("program {id} is left as it was, because it would change at once");
+            return Err(Failure::usage(what).next(advice));
+        }
         let request = PutProgramRequest {
             program: Some(self.program.into()),
             expected_version: self.expected_version,
@@ -55,7 +74,7 @@ impl<'a> Put<'a> {
         let put = operator.change(request, AdminClient::put_program, context.time_limit);
         let put = put.await?;
         if put.awaits_approval != 0 {
-            let result = warnings.added_to(json::value(&put));
+            let result = warnings.added_to(preview.added_to(json::value(&put)));
             context.output.print(&result, |painter| {
                 painter.paint(Style::Warning, &awaits(put.awaits_approval))
             })?;
@@ -73,7 +92,7 @@ impl<'a> Put<'a> {
                 warnings.add(taken_over(id, former));
             }
         }
-        let mut result = warnings.added_to(json::value(&status));
+        let mut result = warnings.added_to(preview.added_to(json::value(&status)));
         result["unchanged"] = put.unchanged.into();
         result["default_program"] = default.map(|id| id.to_string()).into();
         context.output.print(&result, |painter| {

@@ -13,8 +13,10 @@ use quorate_proto::{
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::output::Style,
+    ui::{json, output::Style},
 };
+
+use super::effect::Preview;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ChangeArgs {
@@ -37,10 +39,17 @@ pub(super) async fn list(context: &CliContext) -> Result<Exit, Failure> {
     let answer = context.admin(ListChangesRequest {}, method).await?;
     let stored = Stored::read(context).await?;
     let mut texts = Vec::new();
-    for change in &answer.changes {
-        texts.push(description(change, &stored)?);
+    let mut result = json::value(&answer);
+    for (index, change) in answer.changes.iter().enumerate() {
+        let mut text = description(change, &stored)?;
+        if let Some(Preview { effect, .. }) = Preview::of_pending(change, &stored, context) {
+            result["changes"][index]["effect"] = effect.to_json();
+            text += &format!("\n\n{}", effect.table());
+            text.extend(effect.warning().map(|it| format!("\nwarning: {it}")));
+        }
+        texts.push(text);
     }
-    context.output.print_message(&answer, |painter| {
+    context.output.print(&result, |painter| {
         let rule = match answer.approval_required {
             true => "a second operator must approve changes of programs",
             false => "one operator may change programs",
@@ -85,11 +94,14 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
 
 pub(super) async fn approve(args: ChangeArgs, context: &CliContext) -> Result<Exit, Failure> {
     let ChangeArgs { number } = args;
+    let shown = super::effect::announce_pending(number, context).await?;
     let request = ApproveChangeRequest { number };
     let answer = context.change(request, AdminClient::approve_change).await?;
-    context.output.print_message(&answer, |painter| {
-        painter.paint(Style::Good, &format!("change {number} is made"))
-    })?;
+    context
+        .output
+        .print(&shown(json::value(&answer)), |painter| {
+            painter.paint(Style::Good, &format!("change {number} is made"))
+        })?;
     Ok(Exit::Ok)
 }
 

@@ -1,0 +1,121 @@
+//! Shows what a version of a program would change: in its text, and for holders.
+
+use quorate_client::AdminClient;
+use quorate_core::system::must_be_immediate;
+use quorate_policy::{
+    Effect, Warning,
+    stored::{self, Stored},
+    text,
+};
+use quorate_proto::{
+    admin::{ListChangesRequest, PendingChange},
+    ids::ProgramId,
+    program::Program,
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::output::{Output, Style},
+};
+use serde_json::{Value, json};
+
+use super::{now_ms, warnings::Warnings};
+
+/// A change that has not been made yet.
+pub(super) struct Preview {
+    program: ProgramId,
+    differences: Vec<String>,
+    pub(super) effect: Effect,
+    /// It changes a decision at once, or a rule or holiday that has begun.
+    pub(super) is_at_once: bool,
+}
+
+impl Preview {
+    /// `current` is `None` for a new program.
+    pub(super) fn new(current: Option<&Program>, wanted: &Program, context: &CliContext) -> Self {
+        let (mut wanted, now_ms) = (wanted.clone(), now_ms(context));
+        if let Some(current) = current {
+            wanted = wanted.without_rules_dropped_from(current, now_ms);
+            wanted = with_period_of(current, &wanted).unwrap_or(wanted);
+        }
+        let effect = Effect::of(current, &wanted, now_ms);
+        Self {
+            program: wanted.id(),
+            differences: text::differences(current, &wanted),
+            is_at_once: effect.changes_at_once()
+                || current.is_some_and(|it| must_be_immediate(it, &wanted, now_ms)),
+            effect,
+        }
+    }
+
+    /// `None`: the change is not a version of a program that this build can read.
+    pub(super) fn of_pending(
+        change: &PendingChange,
+        stored: &Stored,
+        context: &CliContext,
+    ) -> Option<Self> {
+        let wanted = stored::proposed(change)?;
+        Some(Self::new(stored.find(wanted.id()), &wanted, context))
+    }
+
+    /// Shows the effect and the warnings before the change is made. They go to stderr, so that stdout has only the result.
+    pub(super) fn announce(&self, warnings: Vec<Warning>, output: Output) -> Warnings {
+        if !self.differences.is_empty() {
+            output.print_progress(&self.effect.table());
+        }
+        self.warn(warnings, output)
+    }
+
+    /// Prints it as the result of a command that changes nothing.
+    pub(super) fn print(&self, warnings: Vec<Warning>, output: Output) -> Result<Exit, Failure> {
+        let result = self.added_to(json!({ "program": self.program.to_string() }));
+        output.print(&self.warn(warnings, output).added_to(result), |painter| {
+            if self.differences.is_empty() {
+                return format!("{}: nothing would change", self.program);
+            }
+            let lines = self.differences.iter();
+            let painted = lines.map(|line| match line.chars().next() {
+                Some('+') => painter.paint(Style::Good, line),
+                Some('-') => painter.paint(Style::Bad, line),
+                _ => painter.paint(Style::Warning, line),
+            });
+            let painted = painted.collect::<Vec<_>>().join("\n");
+            format!("{painted}\n\n{}", self.effect.table())
+        })?;
+        Ok(Exit::Ok)
+    }
+
+    /// The JSON object with the further fields `changes` and `effect`.
+    pub(super) fn added_to(&self, mut result: Value) -> Value {
+        result["changes"] = json!(self.differences);
+        result["effect"] = self.effect.to_json();
+        result
+    }
+
+    fn warn(&self, warnings: Vec<Warning>, output: Output) -> Warnings {
+        Warnings::show(warnings.into_iter().chain(self.effect.warning()), output)
+    }
+}
+
+/// Shows the effect of a change that is about to be approved. Returns a function that adds it to the command's JSON.
+pub(super) async fn announce_pending(
+    number: u64,
+    context: &CliContext,
+) -> Result<impl FnOnce(Value) -> Value, Failure> {
+    let listed = context.admin(ListChangesRequest {}, AdminClient::list_changes);
+    let (listed, stored) = (listed.await?, Stored::read(context).await?);
+    let change = listed.changes.iter().find(|it| it.number == number);
+    let preview = change.and_then(|it| Preview::of_pending(it, &stored, context));
+    let shown = preview.map(|it| (it.announce(Vec::new(), context.output), it));
+    Ok(move |result| match shown {
+        Some((warnings, preview)) => warnings.added_to(preview.added_to(result)),
+        None => result,
+    })
+}
+
+/// A file without `erase_after_days` keeps the period that the cluster has.
+fn with_period_of(current: &Program, wanted: &Program) -> Option<Program> {
+    let mut draft = wanted.to_draft();
+    draft.erase_after_days = draft.erase_after_days.or(current.erase_after_days());
+    Program::new(draft).ok()
+}

@@ -12,6 +12,7 @@ use crate::{
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
+    program::Program,
     register::{
         HolderAnswer,
         import::{ImportRows, Imports, ListImports, RowEffects},
@@ -206,14 +207,24 @@ pub enum Query {
     /// How far are this shard's sites equipped? From cluster version 6 on. → [`Answer::Fleet`]
     #[n(20)]
     Fleet(#[n(0)] PageRequest),
-    /// What would these rows do to the register? From cluster version 6 on. → [`Answer::RowEffects`]
+    /// What did this version of a program say? From cluster version 6 on. → [`Answer::ProgramVersion`]
     #[n(21)]
+    ProgramVersion {
+        /// Of which program.
+        #[n(0)]
+        program: ProgramId,
+        /// The present version, or an earlier one.
+        #[n(1)]
+        version: u64,
+    },
+    /// What would these rows do to the register? From cluster version 6 on. → [`Answer::RowEffects`]
+    #[n(22)]
     PlanRows(#[n(0)] ImportRows),
     /// Which rows of this page of a register would the job change? From cluster version 6 on. → [`Answer::Scanned`]
-    #[n(22)]
+    #[n(23)]
     ScanRegister(#[n(0)] Scan),
     /// Which files were imported, and what does the cluster demand of imports? From cluster version 6 on. → [`Answer::Imports`]
-    #[n(23)]
+    #[n(24)]
     Imports(#[n(0)] ListImports),
 }
 
@@ -313,14 +324,17 @@ pub enum Answer {
     /// In the order of the ring.
     #[n(19)]
     Fleet(#[n(0)] Page<SiteFleet>),
-    /// In the order of the rows.
+    /// `None`: this shard has never had that version, or has erased it.
     #[n(20)]
+    ProgramVersion(#[n(0)] Option<Program>),
+    /// In the order of the rows.
+    #[n(21)]
     RowEffects(#[n(0)] RowEffects),
     /// The counts of one page.
-    #[n(21)]
+    #[n(22)]
     Scanned(#[n(0)] Scanned),
     /// The guards, and imports.
-    #[n(22)]
+    #[n(23)]
     Imports(#[n(0)] Imports),
 }
 
@@ -376,6 +390,7 @@ variants!(Answer {
     Device(DeviceAnswer),
     Daily(Page<(DayKey, DayCounts)>),
     Shadow(Vec<ShadowRow>),
+    ProgramVersion(Option<Program>),
     Stock(StockAnswer),
     SiteSales(Page<ListedSale>),
     OverQuota(Page<(Option<SiteProfile>, ListedSale)>),

@@ -40,6 +40,7 @@ mod fleet;
 mod history;
 mod import;
 mod imports;
+mod inquiry;
 mod judge;
 mod kept_slip;
 mod listing;
@@ -80,6 +81,7 @@ pub use erasure::Erasure;
 pub use explain::{Explanation, Situation, explain};
 pub use facts::{ClockCorrection, RestoredBackup, ShardFacts, Watermark};
 pub use import::citizen_rows;
+pub use inquiry::{Finding, Inquiry, Question};
 pub use kept_slip::UnconfirmedSlip;
 pub use outside::{Outside, UnsoldRequest};
 pub use record::{

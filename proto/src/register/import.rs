@@ -350,6 +350,33 @@ impl Import {
             _ => return Ok(()),
         })
     }
+
+    /// Refuses an undo for which the rows no longer remember enough. `others` has the imports that have followed it.
+    ///
+    /// # Errors
+    /// Says why, as a sentence.
+    pub fn check_undo(&self, others: &[Self], now_ms: i64) -> Result<(), String> {
+        let (number, days) = (self.number, limits::IMPORT_UNDO_DAYS);
+        // An older file cannot have written the rows of this one.
+        let has_overwritten = |it: &&Self| {
+            it.number > number
+                && it.state != State::AwaitsApproval
+                && it.file.dated_ms >= self.file.dated_ms
+        };
+        Err(match (self.state, others.iter().find(has_overwritten)) {
+            (State::Undoing(_) | State::Undone, _) => return Ok(()),
+            (State::AwaitsApproval, _) => {
+                format!("import {number} was never approved, and has changed nothing")
+            }
+            (_, Some(Self { number: later, .. })) => format!(
+                "import {later} has followed import {number}, and rows remember only their last import: import a correct file instead"
+            ),
+            _ if now_ms - self.begun_ms > days * limits::DAY_MS => {
+                format!("an import can be undone for {days} days: import a correct file instead")
+            }
+            _ => return Ok(()),
+        })
+    }
 }
 
 impl File {

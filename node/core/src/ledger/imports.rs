@@ -8,7 +8,6 @@ use data_encoding::HEXLOWER;
 use quorate_proto::{
     audit::{OperatorAction, POSITION},
     ids::ProgramId,
-    limits::{DAY_MS, IMPORT_UNDO_DAYS},
     outcome::{CommandError, CommandErrorKind, Outcome},
     register::import::{
         self, AdvanceImport, Cursor, File, Guards, Import, Imports, ListImports, RowCounts,
@@ -49,7 +48,12 @@ pub(super) fn advance(
         let mut import = stored.ok_or_else(missing)?;
         let before = import.state;
         if command.step == import::Step::Undo {
-            check_undo(state, program, &import, now_ms)?;
+            let later = (
+                keys::import(program, u32::MAX),
+                keys::import(program, number),
+            );
+            let later = rows::read(state, &later, usize::MAX, |_, it| codec::decode(it))?;
+            import.check_undo(&later, now_ms).map_err(refused)?;
             undo(&mut import, &command.operator, is_approved_alone);
         } else {
             proceed(&mut import, command, now_ms).map_err(refused)?;
@@ -260,47 +264,6 @@ fn scanned(import: &mut Import, next: Option<Cursor>, rows: u64, superseded: u64
         }
         _ => {}
     }
-}
-
-/// Refuses an undo for which the rows no longer remember enough.
-fn check_undo(
-    state: &dyn StateReader,
-    program: &ProgramId,
-    import: &Import,
-    now_ms: i64,
-) -> Result<(), Undecided> {
-    let number = import.number;
-    let why = match import.state {
-        State::Undoing(_) | State::Undone => return Ok(()),
-        State::AwaitsApproval => {
-            format!("import {number} was never approved, and has changed nothing")
-        }
-        _ if now_ms - import.begun_ms > IMPORT_UNDO_DAYS * DAY_MS => {
-            format!(
-                "an import can be undone for {IMPORT_UNDO_DAYS} days: import a correct file instead"
-            )
-        }
-        _ => {
-            let later = (
-                keys::import(program, u32::MAX),
-                keys::import(program, number),
-            );
-            let later: Vec<Import> =
-                rows::read(state, &later, usize::MAX, |_, it| codec::decode(it))?;
-            // An older file cannot have written the rows of this one.
-            let has_overwritten = |it: &&Import| {
-                it.state != State::AwaitsApproval && it.file.dated_ms >= import.file.dated_ms
-            };
-            let Some(later) = later.iter().find(has_overwritten) else {
-                return Ok(());
-            };
-            format!(
-                "import {} has followed import {number}, and rows remember only their last import: import a correct file instead",
-                later.number
-            )
-        }
-    };
-    Err(refused(why).into())
 }
 
 /// Undoing it once more walks the register again, for rows that were still on their way.

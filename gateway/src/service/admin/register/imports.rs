@@ -122,6 +122,20 @@ pub(super) async fn guards(shared: &Shared, admitted: &Admitted) -> Result<Guard
     Ok(read(shared, query, admitted).await?.guards)
 }
 
+/// The last imports of a program, as many as one answer has.
+pub(super) async fn newest(
+    shared: &Shared,
+    program: ProgramId,
+    admitted: &Admitted,
+) -> Result<Vec<Import>, Status> {
+    let query = ListImports {
+        program: Some(program),
+        through: u32::MAX,
+        rows_max: PAGE_ROWS_MAX,
+    };
+    Ok(read(shared, query, admitted).await?.imports)
+}
+
 pub(super) async fn find(
     shared: &Shared,
     program: ProgramId,

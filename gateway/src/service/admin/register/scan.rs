@@ -47,7 +47,13 @@ pub(in crate::service::admin) async fn count(
             Job::EndLacking(Stamp::planned(dated_ms))
         }
         Some(Only::LackingIn(number)) => Job::EndLacking(find(*number).await?.stamp()),
-        Some(Only::UndoneWith(number)) => Job::Undo(find(*number).await?.stamp()),
+        Some(Only::UndoneWith(number)) => {
+            let import = find(*number).await?;
+            let others = imports::newest(shared, program.id(), admitted).await?;
+            let allowed = import.check_undo(&others, shared.env().unix_ms());
+            allowed.map_err(|why| errors::invalid("undone_with", why))?;
+            Job::Undo(import.stamp())
+        }
     };
     let scan = Scan {
         program: program.id(),

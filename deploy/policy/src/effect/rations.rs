@@ -55,6 +55,9 @@ struct Axes {
     products: Vec<ProductId>,
 }
 
+/// Some cohorts, by the indexes of a product and a class.
+type Cells = BTreeMap<(usize, usize), Set>;
+
 /// The rations before and after.
 type Pair<'p> = [Ration<'p>; 2];
 
@@ -85,9 +88,7 @@ pub(super) fn changes(
     }
     // A new product has a line of its own, which says what it shares. That is no change of the others.
     let known = axes.products_where(|id| was.is_none_or(|it| it.program().has_product(id)));
-    // The cohorts of each product and class, by their change.
-    let mut changed: BTreeMap<Pair<'_>, (Direction, BTreeMap<(usize, usize), Set>)> =
-        BTreeMap::new();
+    let mut changed: BTreeMap<Pair<'_>, (Direction, Cells)> = BTreeMap::new();
     for (pair, classes) in &groups {
         for product in 0..axes.products.len() {
             let pair = pair.each_ref().map(|ration| ration.of(product));
@@ -113,7 +114,7 @@ pub(super) fn changes(
 }
 
 /// Joins the cohorts of each product and class into few blocks of classes, cohorts and products.
-fn blocks(cells: &BTreeMap<(usize, usize), Set>) -> impl Iterator<Item = [Set; 3]> + use<> {
+fn blocks(cells: &Cells) -> impl Iterator<Item = [Set; 3]> + use<> {
     let mut classes: BTreeMap<(usize, Set), Set> = BTreeMap::new();
     for ((product, class), cohorts) in cells {
         *classes.entry((*product, *cohorts)).or_default() |= 1 << class;
@@ -180,7 +181,7 @@ impl Axes {
     fn products_where(&self, is_wanted: impl Fn(ProductId) -> bool) -> Set {
         let products = self.products.iter().enumerate();
         let wanted = products.filter(|(_, id)| is_wanted(**id));
-        wanted.fold(0, |set, (index, _)| set | 1 << index)
+        wanted.fold(0, |set, (index, _)| set | (1 << index))
     }
 
     fn change(&self, sets: [Set; 3], pair: &Pair<'_>, direction: Direction) -> Change {

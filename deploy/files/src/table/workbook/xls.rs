@@ -47,8 +47,11 @@ impl Book {
             return Err(TableError::TooLarge(XLS_BYTES_MAX));
         }
         let mut file = CompoundFile::open(input).map_err(unreadable)?;
-        // Older versions call it `Book`, and an `.xlsx` file with a password has neither.
-        let stream = file.open_stream("Workbook").map_err(unreadable)?;
+        // Some programs use the name of Excel 95. An `.xlsx` file with a password has neither.
+        let stream = file
+            .open_stream("Workbook")
+            .or_else(|_| file.open_stream("Book"));
+        let stream = stream.map_err(unreadable)?;
         let stream = first_bytes(stream, XLS_BYTES_MAX).map_err(unreadable)?;
         Self::of(stream)
     }

@@ -45,9 +45,10 @@ fn stream_of(file: &[u8]) -> Vec<u8> {
         .to_vec()
 }
 
+/// The stream has the rarer of its two names: the samples have the other.
 fn file_of(stream: &[u8]) -> Vec<u8> {
     let mut file = CompoundFile::create(Cursor::new(Vec::new())).unwrap();
-    file.create_stream("Workbook")
+    file.create_stream("BOOK")
         .unwrap()
         .write_all(stream)
         .unwrap();

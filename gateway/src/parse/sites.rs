@@ -108,7 +108,7 @@ pub(crate) mod tests {
             (|site| site.name.clear(), "name"),
             (|site| site.name = "line\nbreak".to_owned(), "name"),
             (|site| site.address = "x".repeat(513), "address"),
-            (|site| site.region = "x".repeat(65), "region"),
+            (|site| site.region = "x".repeat(129), "region"),
             (|site| site.latitude = None, "latitude"),
             (|site| site.latitude = Some(90.1), "latitude"),
             (|site| site.longitude = Some(f64::NAN), "longitude"),

@@ -1,7 +1,7 @@
 """Runs tables that LibreOffice saves in ten locales through every reader of a demo, and compares them with the clean tables.
 
-The program is in Peru and has no other language, so that it says nothing about most of the files. A refusal must name an option, which
-is then answered as the author of the file would. All holders and shops are invented.
+The program is in Peru and has no other language, so that it says nothing about most of the files. A refusal must name an
+option, which is then answered as the author of the file would. All holders and shops are invented.
 
 Usage: python3 tests/tables/locales.py PROGRAM [--port-base PORT] [--locales de-DE,th-TH] [--forms CSV,xlsx]
 """
@@ -9,7 +9,6 @@ Usage: python3 tests/tables/locales.py PROGRAM [--port-base PORT] [--locales de-
 import argparse
 import contextlib
 import csv
-import functools
 import json
 import re
 import subprocess
@@ -40,7 +39,9 @@ rules:
 """
 POLLS, POLL_SECONDS = 1200, 0.1
 QUESTIONS_MAX = 10
-OUTCOMES = ["read", "with options", "save as UTF-8", "refused", "misread"]
+# Lost in saving: the code page lacks the locale's digits or mark, and the refusal says so. Other Hijri day: LibreOffice computes
+# that calendar in its own way, and a note warns of it. Header to rename: landmarks have no option that maps a column.
+OUTCOMES = ["read", "with options", "lost in saving", "other Hijri day", "header to rename", "refused", "misread"]
 
 
 class RefusedError(Exception):
@@ -77,6 +78,7 @@ class Demo:
 
     def __init__(self, program: Path, work: Path, port: int) -> None:
         self.program, self.work, self.port = program, work, port
+        self.last_output = ""
 
     def reader(self, table: str) -> Callable[[Path, list[str]], object]:
         reader: Callable[[Path, list[str]], object] = getattr(self, f"read_{table.split()[-1]}")
@@ -85,6 +87,7 @@ class Demo:
     def run(self, *words: str | Path) -> Any:
         command = [self.program, "--context", self.work / "demo/context.toml", "--timeout", "60s", "--log", "error", "-o", "json"]
         done = subprocess.run([*command, *words], capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+        self.last_output = done.stdout
         if done.returncode == 0:
             return json.loads(done.stdout)
         answer = json.loads(done.stdout or done.stderr)
@@ -121,12 +124,16 @@ class Demo:
         return self.withdraw_all()
 
     def withdraw_all(self) -> list[int]:
-        return [self.run("admin", "device", "withdraw", "--site", it, "--reason", "a test")["withdrawn"] for it in ["3001", "3002"]]
+        return [
+            self.run("admin", "device", "withdraw", "--site", it, "--reason", "a test")["withdrawn"] for it in ["3001", "3002"]
+        ]
 
-    def read_landmarks(self, path: Path, _options: list[str]) -> object:
+    def read_landmarks(self, path: Path, options: list[str]) -> object:
         """Starts a second gateway, and searches for the place of the clean table."""
         text = (self.work / "demo/gateway-1/gateway.toml").read_text()
         text = re.sub(r"\[tills\][^\[]*", "", text).replace("../landmarks.csv", str(path))
+        for option in options:
+            text = text.replace("[public]", f'[public]\nlandmarks_encoding = "{option.removeprefix("--encoding=")}"')
         for port in [self.port, self.port + 50]:
             text = text.replace(f':{port}"', f':{port + 1}"')
         config, log = self.work / "demo/gateway-1/second.toml", self.work / "second.log"
@@ -155,28 +162,31 @@ def started(command: list[str | Path], log: Path) -> Iterator[subprocess.Popen[b
 
 def answers(refusal: str, locale: Locale, form: Form) -> list[str]:
     """The options that a refusal names, with their true values."""
-    calendar = "gregorian" if form.is_plain else locale.calendar
-    known = [f"--decimal-mark {locale.mark}", f"--date-order {locale.order}", f"--calendar {calendar}"]
+    known = [f"--decimal-mark {locale.mark}", f"--date-order {locale.order}", f"--calendar {locale.calendar}"]
     options = [option.replace(" ", "=") for option in known if option in refusal]
-    if "--encoding" in refusal and form.is_plain:
+    if ("--encoding" in refusal or "landmarks_encoding" in refusal) and form.is_plain:
         options.append(f"--encoding={locale.encoding}")
     return options + [f"--column={name}={locale.header(name)}" for name in COLUMNS.split() if f'--column "{name}=' in refusal]
 
 
-def attempt(read: Callable[[list[str]], object], expected: object, locale: Locale, form: Form) -> tuple[str, str]:
+def attempt(demo: Demo, name: str, path: Path, expected: object, locale: Locale, form: Form) -> tuple[str, str]:
     """One of OUTCOMES, and what was needed or seen."""
     options: list[str] = []
     for _ in range(QUESTIONS_MAX):
         try:
-            seen = read(options)
+            seen = demo.reader(name)(path, options)
         except RefusedError as refusal:
             new = [option for option in answers(str(refusal), locale, form) if option not in options]
             if not new:
-                return "save as UTF-8" if "`CSV UTF-8`" in str(refusal) and form.is_plain else "refused", str(refusal)
+                if name == "landmarks" and "names the columns" in str(refusal):
+                    return "header to rename", str(refusal)
+                is_lost = "lost letters" in str(refusal) and b"?" in path.read_bytes()
+                return "lost in saving" if is_lost else "refused", str(refusal)
             options += new
             continue
         if seen != expected:
-            return "misread", f"{seen} in place of {expected}, with {options}"
+            is_hijri = "Umm al-Qura" in demo.last_output
+            return "other Hijri day" if is_hijri else "misread", f"{seen} in place of {expected}, with {options}"
         return "with options" if options else "read", " ".join(sorted({option.split("=")[0] for option in options}))
     return "refused", f"the questions do not end: {options}"
 
@@ -194,13 +204,12 @@ def try_locale(demo: Demo, locale: Locale, forms: list[Form]) -> Counter[str]:
     outcomes: Counter[str] = Counter()
     for form in forms:
         for name, path in save(tables(locale), locale, form, demo.work).items():
-            reader = demo.reader(name)
-            outcome, detail = attempt(functools.partial(reader, path), expected[name], locale, form)
+            outcome, detail = attempt(demo, name, path, expected[name], locale, form)
             outcomes[outcome] += 1
             if outcome != "read":
                 print(f"{locale.tag}, {form.name}, {name}: {outcome}: {' '.join(detail.split())[:400]}", flush=True)
             if outcome in OUTCOMES[2:]:
-                reader(clean[name], [])
+                demo.reader(name)(clean[name], [])
     return outcomes
 
 

@@ -11,7 +11,15 @@ Cell = str | int | Decimal | date | time
 Table = list[list[Cell]]
 
 # LibreOffice's numbers for character sets.
-CHARSETS = {"windows-1252": 1, "windows-874": 32, "windows-1251": 34, "windows-1256": 38, "cp949": 62, "utf-8": 76, "utf-16": 65535}
+CHARSETS = {
+    "windows-1252": 1,
+    "windows-874": 32,
+    "windows-1251": 34,
+    "windows-1256": 38,
+    "cp949": 62,
+    "utf-8": 76,
+    "utf-16": 65535,
+}
 COLUMNS = "id class members until date time product quantity code name addr latitude longitude type tills till remark"
 
 
@@ -24,7 +32,7 @@ class Locale:
     # What a user there answers when asked.
     mark: str
     order: str
-    # That of dates with years of four digits.
+    # That of its dates in CSV.
     calendar: str
     # Separated by commas, for each of COLUMNS. Empty: the English ones.
     headers: str
@@ -44,12 +52,12 @@ LOCALES = [
            "Cédula,Categoría,Miembros,Vencimiento,Fecha,Hora,Producto,Cantidad,Código,Nombre,Dirección,Latitud,Longitud,Tipo,Cajas,"
            "Caja,Observación", "Estación Peña Jardín Río"),
     Locale("fr-FR", "windows-1252", ";", "comma", "dmy", "gregorian",
-           "Identifiant,Catégorie,Membres,Date de fin,Date,Heure,Produit,Quantité,Code,Nom,Adresse,Latitude,Longitude,Type,Caisses,"
-           "Caisse,Remarque", "Marché Forêt Église Rivière"),
+           "Identifiant,Catégorie,Membres,Date de fin,Date,Heure,Produit,Quantité,Code,Nom,Adresse,Latitude,Longitude,Type,"
+           "Caisses,Caisse,Remarque", "Marché Forêt Église Rivière"),
     Locale("en-US", "windows-1252", ",", "point", "mdy", "gregorian", "", "Café North Market Bridge"),
     Locale("ar-SA", "windows-1256", ";", "point", "dmy", "hijri",
-           "رقم الهوية,الفئة,عدد الأفراد,تاريخ الانتهاء,التاريخ,الوقت,المنتج,الكمية,الرمز,الاسم,العنوان,خط العرض,خط الطول,النوع,tills,"
-           "till,ملاحظة", "صيدلية النور السوق شارع"),
+           "رقم الهوية,الفئة,عدد الأفراد,تاريخ الانتهاء,التاريخ,الوقت,المنتج,الكمية,الرمز,الاسم,العنوان,خط العرض,"
+           "خط الطول,النوع,tills,till,ملاحظة", "صيدلية النور السوق شارع"),
     Locale("fa-IR", "windows-1256", ";", "point", "ymd", "gregorian", "", "داروخانه بازار پل گلستان"),
     Locale("th-TH", "windows-874", ",", "point", "dmy", "buddhist",
            "เลขบัตร,กลุ่ม,members,วันหมดอายุ,วันที่,เวลา,สินค้า,จำนวน,รหัส,ชื่อ,ที่อยู่,ละติจูด,ลองจิจูด,ประเภท,tills,till,หมายเหตุ",
@@ -58,10 +66,12 @@ LOCALES = [
            "पहचान संख्या,श्रेणी,सदस्य,समाप्ति तिथि,दिनांक,समय,उत्पाद,मात्रा,कोड,नाम,पता,अक्षांश,देशांतर,प्रकार,tills,till,टिप्पणी",
            "दुकान बाजार सड़क पुल"),
     Locale("ru-RU", "windows-1251", ";", "comma", "dmy", "gregorian",
-           "Номер,Класс,members,Действует до,Дата,Время,Товар,Количество,Код,Название,Адрес,Широта,Долгота,Тип,tills,till,Примечание",
+           "Номер,Класс,members,Действует до,Дата,Время,Товар,Количество,Код,Название,Адрес,Широта,Долгота,"
+           "Тип,tills,till,Примечание",
            "Аптека Рынок Улица Мост"),
     Locale("ko-KR", "cp949", ",", "point", "ymd", "gregorian",
-           "차량번호,분류,가구원수,만료일,날짜,시각,품목,수량,코드,이름,주소,위도,경도,유형,계산대수,계산대,비고", "약국 시장 중앙 다리"),
+           "차량번호,분류,가구원수,만료일,날짜,시각,품목,수량,코드,이름,주소,위도,경도,유형,계산대수,계산대,비고",
+           "약국 시장 중앙 다리"),
 ]
 # fmt: on
 
@@ -74,7 +84,13 @@ class Form:
     is_plain: bool = False
 
 
-FORMS = [Form("CSV", "csv", is_plain=True), Form("CSV UTF-8", "csv"), Form("xlsx", "xlsx"), Form("ods", "ods"), Form("xls", "xls")]
+FORMS = [
+    Form("CSV", "csv", is_plain=True),
+    Form("CSV UTF-8", "csv"),
+    Form("xlsx", "xlsx"),
+    Form("ods", "ods"),
+    Form("xls", "xls"),
+]
 
 NAMESPACES = {"office": "office", "table": "table", "text": "text", "style": "style", "number": "datastyle"}
 
@@ -93,7 +109,9 @@ def save(tables: dict[str, Table], locale: Locale, form: Form, work: Path) -> di
     )
     target = form.extension
     if target == "csv":
-        target += f":Text - txt - csv (StarCalc):{ord(locale.separator)},34,{CHARSETS[locale.encoding if form.is_plain else 'utf-8']}"
+        target += (
+            f":Text - txt - csv (StarCalc):{ord(locale.separator)},34,{CHARSETS[locale.encoding if form.is_plain else 'utf-8']}"
+        )
     command = ["soffice", f"-env:UserInstallation={(work / 'profile').as_uri()}", "--headless", "--convert-to", target]
     subprocess.run([*command, *(f"{name}.fods" for name in tables)], cwd=folder, check=True, capture_output=True, timeout=300)
     return {name: folder / f"{name}.{form.extension}" for name in tables}

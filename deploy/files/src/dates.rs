@@ -19,8 +19,9 @@ const TIME: &str = "a time is written as 09:05 or 09:05:30";
 
 /// The names of the halves of a day, and whether it is the afternoon.
 #[rustfmt::skip]
-const HALVES: [(&str, bool); 22] = [
+const HALVES: [(&str, bool); 25] = [
     ("am", false), ("pm", true), ("a.m.", false), ("p.m.", true), ("a. m.", false), ("p. m.", true),
+    ("صبح", false), ("قبل\u{200c}ازظهر", false), ("بعدازظهر", true),
     ("오전", false), ("오후", true), ("上午", false), ("下午", true), ("ص", false), ("م", true), ("ق.ظ", false), ("ب.ظ", true),
     ("पूर्वाह्न", false), ("अपराह्न", true), ("முற்பகல்", false), ("பிற்பகல்", true), ("පෙ.ව.", false), ("ප.ව.", true),
     ("pg", false), ("ptg", true),
@@ -234,6 +235,7 @@ mod tests {
             ("21 h 10", 21, 10, 0),
             ("9:10 Uhr", 9, 10, 0),
             ("09:10 ص", 9, 10, 0),
+            ("3:05 بعدازظهر", 15, 5, 0),
             ("\u{200f}٠٩:١٠ م", 21, 10, 0),
             ("๐๙:๑๐ น.", 9, 10, 0),
             ("下午 03:05", 15, 5, 0),

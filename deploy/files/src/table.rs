@@ -33,6 +33,7 @@ pub use options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, Tex
 pub(crate) use row::{Fault, Row, plain};
 pub(crate) use setting::Setting;
 pub use source::Source;
+pub(crate) use text::NOT_TEXT;
 
 use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, UNPACKED_BYTES_MAX};
 

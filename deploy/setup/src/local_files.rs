@@ -194,6 +194,7 @@ pub fn gateway(
             connections_max: None,
             levels_only: false,
             landmarks: None,
+            landmarks_encoding: None,
             map: None,
         }),
         proxies: None,

@@ -16,6 +16,8 @@ pub(super) enum Kind {
     Count,
     /// A number that may have decimals and a unit.
     Amount,
+    /// A latitude or a longitude. It has no thousands, so its mark says one thing only.
+    Degrees,
     /// One of the program's classes, products or grounds.
     Choice,
 }
@@ -236,6 +238,7 @@ static ENTRIES: &[Entry] = &[
     },
     Entry {
         name: "latitude",
+        kind: Kind::Degrees,
         translations: &[
             ("es", "latitud"), ("de", "breitengrad|breite"), ("ar", "خط العرض"), ("hi", "अक्षांश"), ("ms", "latitud"), ("si", "අක්ෂාංශය"),
             ("ta", "அட்சரேகை"), ("zh", "緯度"),
@@ -244,6 +247,7 @@ static ENTRIES: &[Entry] = &[
     },
     Entry {
         name: "longitude",
+        kind: Kind::Degrees,
         translations: &[
             ("es", "longitud"), ("de", "längengrad|länge"), ("ar", "خط الطول"), ("hi", "देशांतर"), ("ms", "longitud"), ("si", "දේශාංශය"),
             ("ta", "தீர்க்கரேகை"), ("zh", "經度"),

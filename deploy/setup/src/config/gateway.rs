@@ -127,6 +127,9 @@ pub struct PublicFile {
     /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks: Option<PathBuf>,
+    /// The encoding of that file if it is not Unicode, such as `windows-1252`. Default: it is inferred, if the file has much text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub landmarks_encoding: Option<String>,
     /// The tiles of the large map. Default: a sketch of the streets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map: Option<MapFile>,
@@ -279,19 +282,23 @@ impl Loaded<GatewayFile> {
             config.connections_max = connections_max;
         }
         if let Some(path) = &file.landmarks {
-            config.landmarks = self.landmarks(&self.resolve(path))?;
+            config.landmarks =
+                self.landmarks(&self.resolve(path), file.landmarks_encoding.as_deref())?;
         }
         config.levels_only = file.levels_only;
         config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
         Ok(config)
     }
 
-    fn landmarks(&self, path: &Path) -> Result<Vec<Landmark>, ConfigError> {
+    fn landmarks(&self, path: &Path, encoding: Option<&str>) -> Result<Vec<Landmark>, ConfigError> {
+        let encoding = encoding.map(str::parse).transpose();
+        let encoding =
+            encoding.map_err(|why| self.invalid(format!("public.landmarks_encoding {why}")))?;
         let unusable = |error: &dyn Display| {
             self.invalid(format!("public.landmarks: {}: {error}", path.display()))
         };
         let source = Source::file(path).map_err(|error| unusable(&error))?;
-        let file = landmarks::read(source).map_err(|error| unusable(&error))?;
+        let file = landmarks::read(source.code_page(encoding)).map_err(|error| unusable(&error))?;
         quorate_shell::sites_file::log_dialect(path, &file.dialect);
         quorate_shell::sites_file::log_notes(path, &file.notes);
         Ok(file.landmarks)

@@ -21,6 +21,9 @@ use crate::{
     },
 };
 
+const HIJRI_DIFFERS: &str = "Hijri dates are converted by the Umm al-Qura tables, from which a spreadsheet program may differ by a day \
+    or two: if it has computed them, save the file as .xlsx";
+
 /// What the rows of a file show. Several sheets can be added: they share one dialect.
 pub(in crate::table) struct Survey<'a> {
     names: &'a Names<'a>,
@@ -173,6 +176,9 @@ impl<'a> Survey<'a> {
             return Err(question::refusal(&questions, self.names.options.is_some()));
         }
         self.days.note(findings);
+        if calendar == Some(Calendar::Hijri) && !self.days.is_empty() {
+            findings.note(|| HIJRI_DIFFERS.to_owned());
+        }
         if let Some(note) = self.text.as_ref().and_then(TextForm::note) {
             findings.note(|| note);
         }

@@ -349,6 +349,12 @@ fn another_calendar_is_taken_where_it_is_used_and_asked_for_elsewhere() {
 }
 
 #[test]
+fn digits_that_a_code_page_has_lost_are_named() {
+    assert_has(&last_days(LIMA, "until", &["??/?/?"], ""), "lost letters");
+    assert_has(&quantities(LIMA, ";", &["0?75"], ""), "lost letters");
+}
+
+#[test]
 fn all_rows_show_the_decimal_mark() {
     for (separator, cells, expected) in [
         (",", &["12,345", "0,750"][..], "12.345 | 0.75"),

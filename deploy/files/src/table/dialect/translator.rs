@@ -8,6 +8,8 @@ use crate::{
     table::{Calendar, DateOrder, DecimalMark, Fault, glossary::Kind, text::NOT_TEXT},
 };
 
+const LOST: &str =
+    "has question marks, which may stand for lost letters: save the original as `CSV UTF-8`";
 const OTHER_CALENDAR: &str = "the year seems to be of another calendar";
 
 /// Applies a dialect.
@@ -37,6 +39,11 @@ impl Translator {
             }
             let text = match column.kind {
                 Kind::Text | Kind::Choice => None,
+                // A code page has no Persian digits and no Arabic decimal mark.
+                _ if cell.len() > 1 && cell.contains('?') => {
+                    return Err(Fault::new(column.name, LOST));
+                }
+                Kind::Degrees => None,
                 Kind::Count | Kind::Amount => self.number(cell, column.unit.as_deref()),
                 // A time may have its date before it.
                 Kind::Time => self.day(cell, column.kind).unwrap_or_default(),

@@ -147,7 +147,7 @@ impl Suspect {
                     ),
                 }
             }
-            Kind::Text => Fit::Matters,
+            Kind::Text | Kind::Degrees => Fit::Matters,
         }
     }
 

@@ -26,10 +26,9 @@ impl Unnamed {
         let first = context.first_product();
         let is_other = |name: &str| find(name, context).is_some_and(|it| it != first);
         let names_other = if cell.is_empty() {
-            let sheet = row.sheets().find(row.line).map(|(sheet, _)| sheet);
-            // A number in another column is no product, even if a product's id is one.
-            let mut unread = row.unread().filter(|it| it.contains(char::is_alphabetic));
-            sheet.is_some_and(is_other) || unread.any(is_other)
+            row.sheets()
+                .find(row.line)
+                .is_some_and(|(sheet, _)| is_other(sheet))
         } else {
             find(cell, context) != Some(first)
         };
@@ -220,11 +219,6 @@ mod tests {
             );
             assert!(list.lines.iter().all(|it| it.former_ids.is_empty()));
         }
-    }
-
-    #[test]
-    fn a_product_in_a_column_that_is_not_read_counts_as_named() {
-        assert_eq!(seen(&list("what", &["rice", "Azúcar"], None)), "2 3");
     }
 
     #[test]

@@ -107,14 +107,6 @@ impl<'a> Row<'a> {
         self.header.places[column].is_some()
     }
 
-    /// The cells of the columns that are not read.
-    pub(crate) fn unread(&self) -> impl Iterator<Item = &'a str> {
-        let (cells, header) = (self.cells.iter().enumerate(), self.header);
-        cells
-            .filter(move |(at, _)| !header.is_used(*at))
-            .map(|(_, cell)| &**cell)
-    }
-
     /// Whether the row has fewer cells than the header.
     pub(crate) fn is_short(&self) -> bool {
         self.cells.len() < self.header.width()

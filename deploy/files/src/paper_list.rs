@@ -156,7 +156,7 @@ pub struct Line {
 
 impl ListContext<'_> {
     /// The product that earlier releases give the lines that name none.
-    fn default_product(&self) -> ProductId {
+    pub(crate) fn default_product(&self) -> ProductId {
         self.product.unwrap_or_else(|| self.first_product())
     }
 

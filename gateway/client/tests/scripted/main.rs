@@ -474,6 +474,34 @@ async fn the_import_of_a_register_continues_where_its_stream_broke_and_stops_at_
 }
 
 #[tokio::test]
+async fn a_batch_of_a_numbered_import_keeps_its_index_in_another_stream() {
+    use quorate_proto::admin::{FileRow, ImportRowsRequest};
+
+    let testbed = Testbed::new();
+    let script = vec![Act::Grant, Act::Refuse(ErrorReason::ShardUnavailable)];
+    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
+    let batch = |line| {
+        vec![FileRow {
+            line,
+            ..FileRow::default()
+        }]
+    };
+    let (sender, batches) = tokio::sync::mpsc::channel(3);
+    for line in 3..=5 {
+        sender.send(batch(line)).await.unwrap();
+    }
+    drop(sender);
+    let start = ImportRowsRequest {
+        rows: batch(2),
+        ..ImportRowsRequest::default()
+    };
+    let operator = testbed.operator(&[address]);
+    let imported = operator.import_rows(start, batches, TIME_LIMIT, drop);
+    imported.await.unwrap();
+    assert_eq!(gateway.seen(), ["0:2", "1:3", "1:3", "2:4", "3:5"]);
+}
+
+#[tokio::test]
 async fn a_restore_sends_every_step_and_stops_at_a_refusal() {
     const STEPS: usize = 100;
     let testbed = Testbed::new();

@@ -589,6 +589,86 @@ impl Admin for Gateway {
         Ok(Response::new(Box::pin(until_error(answers))))
     }
 
+    async fn correct_register_row(
+        &self,
+        _: Request<admin::CorrectRegisterRowRequest>,
+    ) -> Result<Response<admin::CorrectRegisterRowResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_hold(
+        &self,
+        _: Request<admin::SetHoldRequest>,
+    ) -> Result<Response<admin::SetHoldResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn begin_import(
+        &self,
+        _: Request<admin::BeginImportRequest>,
+    ) -> Result<Response<admin::BeginImportResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn end_lacking(
+        &self,
+        _: Request<admin::EndLackingRequest>,
+    ) -> Result<Response<admin::EndLackingResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn undo_import(
+        &self,
+        _: Request<admin::UndoImportRequest>,
+    ) -> Result<Response<admin::UndoImportResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn list_imports(
+        &self,
+        _: Request<admin::ListImportsRequest>,
+    ) -> Result<Response<admin::ListImportsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn count_register(
+        &self,
+        _: Request<admin::CountRegisterRequest>,
+    ) -> Result<Response<admin::CountRegisterResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_import_guards(
+        &self,
+        _: Request<admin::SetImportGuardsRequest>,
+    ) -> Result<Response<admin::SetImportGuardsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ImportRowsStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ImportRowsResponse, Status>> + Send>>;
+
+    /// Requests with rows are recorded by their batch and their first line.
+    async fn import_rows(
+        &self,
+        request: Request<Streaming<admin::ImportRowsRequest>>,
+    ) -> Result<Response<Self::ImportRowsStream>, Status> {
+        let gateway = self.clone();
+        let answers = request.into_inner().then(move |request| {
+            let gateway = gateway.clone();
+            async move {
+                let request = request?;
+                if let Some(first) = request.rows.first() {
+                    gateway
+                        .act(format!("{}:{}", request.batch, first.line), None)
+                        .await?;
+                }
+                Ok(admin::ImportRowsResponse::default())
+            }
+        });
+        Ok(Response::new(Box::pin(until_error(answers))))
+    }
+
     type RunVerificationStream =
         Pin<Box<dyn Stream<Item = Result<admin::RunVerificationResponse, Status>> + Send>>;
 

@@ -158,6 +158,7 @@ fn sales(
             card_keys: &[],
         }),
         product: None,
+        unnamed_product: None,
         scheme: "PERMIT",
         zone,
         now_ms: NOW_MS,

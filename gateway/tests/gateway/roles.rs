@@ -81,10 +81,11 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 13] = [
+const FOR_ALL_OPERATORS: [&str; 14] = [
     "GetActivity",
     "GetAdmission",
     "GetPeppers",
+    "GetProgramVersion",
     "GetStatus",
     "GetUpgrade",
     "ListChanges",

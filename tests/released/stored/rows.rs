@@ -50,7 +50,7 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
     ensure_kinds!(state, present: [
         Applied, LastSplit, Facts, Program, ClusterView, Watermark, DayCounts, ShadowCounts, Retired, Citizen, OlderSale, Site,
         Stock, StockJournal, SiteSale, OverQuotaSale, Sessions, RevokedKey, Outbox, UnconfirmedSlip, AuditEntry,
-    ], absent: [EarlierProgram, UnsoldRequest, CountedLine, SetAside]);
+    ], absent: [EarlierProgram, UnsoldRequest, CountedLine, SetAside, ImportGuards, Import]);
     let log = kinds(&disk.log, |key| Some(raft::parse(key)?.1))?;
     // `Installing` exists only while a snapshot replaces the state.
     ensure_kinds!(log, present: [

@@ -22,7 +22,7 @@ pub(crate) struct GuardsArgs {
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     mass_change: Option<u32>,
 
-    /// Whether an import that changes stored rows needs --dated
+    /// Whether an import that changes stored rows must be told the date of its file
     #[arg(long, value_name = "SWITCH")]
     require_date: Option<Switch>,
 }
@@ -68,7 +68,7 @@ fn render(guards: &ImportGuards) -> String {
         percent => format!("stops any file beyond {percent} % of the holders"),
     };
     let date = if guards.date_required {
-        "--dated is needed to change stored rows"
+        "must be given with `quorate admin register import --dated` to change stored rows"
     } else {
         "that of the file system will do"
     };

@@ -85,7 +85,8 @@ class Demo:
         return reader
 
     def run(self, *words: str | Path) -> Any:
-        command = [self.program, "--context", self.work / "demo/context.toml", "--timeout", "60s", "--log", "error", "-o", "json"]
+        context = str(self.work / "demo/context.toml")
+        command = [str(self.program), "--context", context, "--timeout", "60s", "--log", "error", "-o", "json"]
         done = subprocess.run([*command, *words], capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
         self.last_output = done.stdout
         if done.returncode == 0:

@@ -29,6 +29,9 @@ const EXTENSIONS: [&str; 15] = [
     "conf", "",
 ];
 
+/// Why the reader of tables may name flags that some of its callers lack.
+const TABLE_OPTIONS: &str = "only a table that was opened with these options gets this advice";
+
 /// Advice that looks wrong and is right: the file, a part of the finding, and why.
 const EXCEPTIONS: &[(&str, &str, &str)] = &[
     (
@@ -77,6 +80,36 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "deploy/cli/counter/goods.rs",
         "--program is missing in `terminal slips`",
         "it calls another `find`",
+    ),
+    (
+        "deploy/files/src/table/dialect/days.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/numbers.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/survey.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/unknown_columns.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/header.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/names.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
     ),
     (
         "deploy/shell/src/exit.rs",

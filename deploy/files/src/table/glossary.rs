@@ -111,7 +111,7 @@ static ENTRIES: &[Entry] = &[
         ..TEXT
     },
     Entry {
-        name: "from",
+        name: "first_day",
         kind: Kind::FirstDay,
         translations: &[
             ("es", "desde|válido desde"), ("de", "gültig ab"), ("fr", "valable du"), ("ar", "تاريخ البدء"), ("hi", "आरंभ तिथि"),

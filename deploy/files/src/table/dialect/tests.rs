@@ -535,6 +535,19 @@ fn headers_are_read_and_explained_in_the_language_of_the_place() {
 }
 
 #[test]
+fn a_command_without_the_options_is_not_told_to_add_one() {
+    for text in [
+        "code,counters\nA1,3\n",
+        "code,tills\nA1,2.000\n",
+        "shop\nA1\n",
+        "코드,site_code\nA1,A2\n",
+    ] {
+        let refusal = tills::read_orders(text.as_bytes()).unwrap_err().to_string();
+        assert!(!refusal.contains("--"), "{refusal}");
+    }
+}
+
+#[test]
 fn an_option_that_fits_nothing_is_refused() {
     for (given, cause) in [
         (

@@ -196,7 +196,11 @@ pub fn read<'a>(
     let (mut entries, mut unnamed) = (Vec::new(), products::Unnamed::default());
     let source = source.into().within(crate::settings::of_list(context));
     let mut findings = table::read(source, layout, |row| {
-        let product = if has_choice { row.text(PRODUCT) } else { "" };
+        let product = if has_choice {
+            products::name_in(row, context)
+        } else {
+            ""
+        };
         unnamed.look_at(row, product, context);
         entries.push(entry(row, product, context)?);
         Ok(())

@@ -263,7 +263,9 @@ fn find_headers(
             }
             (Some(header), Some(_)) => found.push((index, header?)),
             (None, Some(name)) if rows > 0 => {
-                findings.note(|| format!("the sheet {} is not read", findings::quoted(name)));
+                let hidden = if view.is_hidden { "hidden " } else { "" };
+                findings
+                    .note(|| format!("the {hidden}sheet {} is not read", findings::quoted(name)));
             }
             (None, _) => {}
         }

@@ -307,6 +307,9 @@ pub struct Imports {
     /// Newest first.
     #[n(1)]
     pub imports: Vec<Import>,
+    /// The shard's time, Unix milliseconds. Imports are timed by it, and not by a gateway's clock.
+    #[n(2)]
+    pub now_ms: i64,
 }
 
 impl Stamp {

@@ -163,19 +163,25 @@ impl RowEffect {
     pub fn kind(&self, today: Date) -> EffectKind {
         let (before, after, other) = (self.before, self.after(), ClassId::other());
         let loses_today = before.class_on(today) != other && after.class_on(today) == other;
-        let had_days = before.last_day() >= today;
-        let starts_later = after.from > before.from.max(Some(today));
+        let has_ended = loses_today || before.last_day() >= today && after.last_day() < today;
+        // Only the program knows which of two classes gets more. Keeping today's class for longer is no loss.
+        let loses_on = |day: Date| {
+            let (had, has) = (before.class_on(day), after.class_on(day));
+            had != other && has != had && (has == other || has != after.class_on(today))
+        };
+        let changes =
+            [before, after].map(|row| [row.from, row.until.and_then(|it| it.tomorrow().ok())]);
+        let mut later_days = changes
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter(|day| *day > today);
         match self.change {
             RowChange::Added => EffectKind::Added,
             RowChange::Unchanged => EffectKind::Unchanged,
             RowChange::Outdated => EffectKind::Outdated,
-            RowChange::Replaced if loses_today || had_days && after.last_day() < today => {
-                EffectKind::Ended
-            }
-            RowChange::Replaced
-                if after.members < before.members
-                    || had_days && (after.last_day() < before.last_day() || starts_later) =>
-            {
+            RowChange::Replaced if has_ended => EffectKind::Ended,
+            RowChange::Replaced if after.members < before.members || later_days.any(loses_on) => {
                 EffectKind::Reduced
             }
             RowChange::Replaced => EffectKind::Changed,
@@ -216,7 +222,7 @@ mod tests {
 
     use super::*;
 
-    /// From a text such as `van 2 5 20`: the class, the members, and the first and last day in May; 0 for none.
+    /// From a text such as `van 2 5 20`: the class, the members, and the first and last day in May, 0 for none; then perhaps the next class.
     fn row(text: &str) -> Entitlement {
         let words: Vec<_> = text.split(' ').collect();
         let day = |word: &str| (word != "0").then(|| date(2026, 5, word.parse().unwrap()));
@@ -225,7 +231,7 @@ mod tests {
             members: words[1].parse().unwrap(),
             from: day(words[2]),
             until: day(words[3]),
-            then: None,
+            then: words.get(4).map(|it| it.parse().unwrap()),
         }
     }
 
@@ -254,6 +260,9 @@ mod tests {
             ("van 1 0 0", "van 1 0 10", EffectKind::Reduced),
             ("van 1 15 0", "van 1 16 0", EffectKind::Reduced),
             ("van 3 0 0", "van 2 0 0", EffectKind::Reduced),
+            ("van 1 0 0", "van 1 0 10 car", EffectKind::Reduced),
+            ("van 1 0 20 bus", "van 1 0 20 car", EffectKind::Reduced),
+            ("van 1 0 20 car", "van 1 0 25 car", EffectKind::Changed),
             ("van 1 0 20", "van 2 3 25", EffectKind::Changed),
             ("van 1 0 5", "van 1 0 4", EffectKind::Changed),
             ("van 1 0 0", "car 1 0 0", EffectKind::Changed),

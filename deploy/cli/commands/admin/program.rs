@@ -42,7 +42,7 @@ const NOT_NOW: &str = "move the change into a rule with a later `from`, or run `
 
 /// What to do after `revert` has stopped.
 const REVERT_NOW: &str =
-    "to go back at once, shard by shard, run `quorate admin program revert --now`";
+    "to go back at once, shard by shard, run `quorate admin program revert PROGRAM --now`";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {

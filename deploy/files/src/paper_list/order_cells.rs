@@ -55,6 +55,15 @@ impl Extended<'_> {
         match decimals.parse(&text.replacen(',', ".", 1)) {
             Ok(0) => Err("must be above 0".to_owned()),
             Ok(steps) => Ok(decimals.amount(steps)),
+            Err(_)
+                if !unit.is_empty()
+                    && text.starts_with(char::is_numeric)
+                    && text.ends_with(char::is_alphabetic) =>
+            {
+                Err(format!(
+                    "must be a number in {unit}, the unit of this product"
+                ))
+            }
             Err(error) => Err(error.to_string()),
         }
     }

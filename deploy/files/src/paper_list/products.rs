@@ -23,15 +23,7 @@ impl Unnamed {
         if self.other_at.is_some() || !is_left_open(context) {
             return;
         }
-        let first = context.first_product();
-        let is_other = |name: &str| find(name, context).is_some_and(|it| it != first);
-        let names_other = if cell.is_empty() {
-            row.sheets()
-                .find(row.line)
-                .is_some_and(|(sheet, _)| is_other(sheet))
-        } else {
-            find(cell, context) != Some(first)
-        };
+        let names_other = !cell.is_empty() && find(cell, context) != Some(context.first_product());
         self.other_at = names_other.then_some(row.line);
     }
 
@@ -48,7 +40,7 @@ impl Unnamed {
         let first = context.first_product();
         let Some(other_at) = self.other_at else {
             return findings.note(|| {
-                format!("lines without a product are read as {first}, the program's first: --default-product names another")
+                format!("lines without a product are read as {first}, the program's first: --default-product names another, but lines that are recorded already must be undone first")
             });
         };
         let other_at = findings.sheets.line(other_at);
@@ -59,6 +51,15 @@ impl Unnamed {
             findings.add_bad(entry.line, Fault::new(LAYOUT.columns[PRODUCT].name(), why));
         }
         findings.bad_lines.sort_by_key(|it| it.line);
+    }
+}
+
+/// The name of a row's product: that in its cell, or else that of its sheet if all sheets are read and a product has that name.
+pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
+    let sheet = row.sheets().find(row.line).map(|(sheet, _)| sheet);
+    match row.text(PRODUCT) {
+        "" => sheet.filter(|it| find(it, context).is_some()).unwrap_or(""),
+        cell => cell,
     }
 }
 
@@ -222,14 +223,14 @@ mod tests {
     }
 
     #[test]
-    fn the_lines_of_a_sheet_with_the_name_of_a_product_are_not_for_the_first() {
+    fn the_lines_of_a_sheet_with_the_name_of_a_product_are_for_that_product() {
         let sheet: &[&[&str]] = &[
             &["date", "time", "id", "quantity"],
             &["2020-03-11", "09:00", "850303-1970011", "1"],
         ];
         let book = xlsx(&[("Sugar", sheet)]);
         let source = Source::from(&book[..]).all_sheets(&[""; 0]);
-        assert_eq!(seen(&read_source(source, None)), "10000002");
+        assert_eq!(seen(&read_source(source, Some("rice"))), "sugar");
     }
 
     #[test]

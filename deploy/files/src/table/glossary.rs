@@ -39,10 +39,11 @@ pub(super) const OTHER_DATES: &str = "birth born dob nacimiento geburt naissance
     registered issued exported";
 
 /// Words for units, and the units as programs write them.
-pub(super) const UNITS: [(&str, &str); 3] = [
+pub(super) const UNITS: [(&str, &str); 4] = [
     ("l", "litre|litres|liter|liters|litro|litros|ltr|lt"),
     ("kg", "kilo|kilos|kgs|kilogram|kilograms|kilogramos"),
     ("g", "gram|grams|gramos|gramm"),
+    ("ml", "millilitre|millilitres|milliliter|mililitros"),
 ];
 
 impl Kind {
@@ -129,7 +130,7 @@ static ENTRIES: &[Entry] = &[
             ("zh", "到期日"), ("ko", "만료일"),
         ],
         hints: "expir exp until till thru through to end ends enddate validto validity lastday deadline venc vence vencim caduc vigencia \
-            hasta fin bis ende ablauf validade tamat luput 만료 종료 유효 到期 انتهاء انقضا समाप्ति วันหมดอายุ окончан действ",
+            hasta fin baja bis ende enddatum ablauf validade tamat luput 만료 종료 유효 到期 انتهاء نهاية انقضا समाप्ति วันหมดอายุ окончан действ",
         needs_hint: false,
     },
     Entry {

@@ -178,7 +178,13 @@ impl<'a> Search<'a> {
             }
             places.push(cells.first().copied());
         }
-        let unit = |place: &Option<usize>| self.names.unit(names::remark(&titles[(*place)?])?);
+        let unit = |place: &Option<usize>| {
+            let remark = names::remark(&titles[(*place)?])?;
+            // A header that the user has mapped may name a unit that no product has.
+            self.names
+                .unit(remark)
+                .or_else(|| names::usual_unit(remark))
+        };
         let used = places.iter().enumerate().filter_map(|(column, place)| {
             let headers = self.names.headers(column).chain([&*titles[(*place)?]]);
             Some(((*place)?, headers.map(str::to_owned).collect()))

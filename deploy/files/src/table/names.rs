@@ -137,10 +137,8 @@ impl<'a> Names<'a> {
 
     /// The unit of a product that a [`folded`] word names.
     pub(super) fn unit(&self, word: &str) -> Option<&'a str> {
-        let usual = UNITS
-            .iter()
-            .find(|(_, words)| words.split('|').any(|it| it == word));
-        let is_it = |name: &str| name == word || usual.is_some_and(|(unit, _)| *unit == name);
+        let usual = usual_unit(word);
+        let is_it = |name: &str| name == word || usual == Some(name);
         let found = self.setting.units.iter().find(|(name, _)| is_it(name));
         found.map(|(_, unit)| &**unit)
     }
@@ -187,6 +185,13 @@ pub(super) fn folded(name: &str) -> String {
         .filter(|it| !is_filler(*it))
         .map(bare)
         .collect()
+}
+
+/// The unit that a [`folded`] word stands for, whether or not a product has it.
+pub(super) fn usual_unit(word: &str) -> Option<&'static str> {
+    let names_it =
+        |(unit, words): &&(&str, &str)| *unit == word || words.split('|').any(|it| it == word);
+    UNITS.iter().find(names_it).map(|(unit, _)| *unit)
 }
 
 /// What stands in brackets in a [`folded`] title.

@@ -41,7 +41,7 @@ pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
 }
 
 /// Rows of cells. A cell is text, unless it begins with `number `, `date `, `time `, `formula ` (one without a result), `padded ` (a
-/// number that is shown with six digits) or `merged ` (text in this and the next two rows).
+/// number that is shown with six digits), `grams ` (one that is shown with ` g`) or `merged ` (text in this and the next two rows).
 pub(crate) type Sheet<'a> = &'a [&'a [&'a str]];
 
 fn archive(parts: &[(String, String)]) -> Vec<u8> {
@@ -80,6 +80,7 @@ pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
         Some(("number", value)) => format!("<c><v>{value}</v></c>"),
         Some(("date", days)) => format!("<c s='1'><v>{days}</v></c>"),
         Some(("padded", value)) => format!("<c s='2'><v>{value}</v></c>"),
+        Some(("grams", value)) => format!("<c s='3'><v>{value}</v></c>"),
         Some(("formula", formula)) => format!("<c><f>{formula}</f><v/></c>"),
         _ => format!(
             "<c t='inlineStr'><is><t>{}</t></is></c>",
@@ -103,8 +104,8 @@ pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
         ));
     }
     let root = link(0, "officeDocument", "xl/workbook.xml");
-    let styles = "<styleSheet><numFmts><numFmt numFmtId='164' formatCode='000000'/></numFmts>\
-        <cellXfs><xf numFmtId='0'/><xf numFmtId='22'/><xf numFmtId='164'/></cellXfs></styleSheet>";
+    let styles = "<styleSheet><numFmts><numFmt numFmtId='164' formatCode='000000'/><numFmt numFmtId='165' formatCode='0&quot; g&quot;'/></numFmts>\
+        <cellXfs><xf numFmtId='0'/><xf numFmtId='22'/><xf numFmtId='164'/><xf numFmtId='165'/></cellXfs></styleSheet>";
     let others = [
         (
             "_rels/.rels",
@@ -133,6 +134,9 @@ pub(crate) fn ods(sheet: Sheet<'_>, repeats: u32) -> Vec<u8> {
         }
         Some(("padded", value)) => format!(
             "<table:table-cell office:value='{value}'><text:p>{value:0>6}</text:p></table:table-cell>"
+        ),
+        Some(("grams", value)) => format!(
+            "<table:table-cell office:value='{value}'><text:p>{value} g</text:p></table:table-cell>"
         ),
         Some(("formula", formula)) => format!("<table:table-cell table:formula='of:={formula}'/>"),
         Some(("merged", text)) => format!(

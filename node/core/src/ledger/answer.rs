@@ -164,7 +164,9 @@ impl<'v> Answerer<'v> {
                 Answer::KeyHolders(fleet::key_holders(state, &self.facts, public_key, page)?)
             }
             Query::Fleet(page) => Answer::Fleet(fleet::list(state, &self.facts, page)?),
-            Query::Imports(list) => Answer::Imports(imports::list(state, &self.facts, list)?),
+            Query::Imports(list) => {
+                Answer::Imports(imports::list(state, &self.facts, list, now_ms)?)
+            }
             Query::PlanRows(rows) => {
                 let known = self.program(&rows.program)?;
                 let register = Register::at(&self.facts, &known, now_ms)?;

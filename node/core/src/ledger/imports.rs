@@ -100,12 +100,14 @@ pub(super) fn list(
     state: &dyn StateReader,
     facts: &ShardFacts,
     query: &ListImports,
+    now_ms: i64,
 ) -> Result<Imports, Undecided> {
     check_owner(facts, POSITION)?;
     let of = |program| newest(state, &program, query.through, query.rows_max as usize);
     Ok(Imports {
         guards: guards(state)?,
         imports: query.program.map(of).transpose()?.unwrap_or_default(),
+        now_ms,
     })
 }
 

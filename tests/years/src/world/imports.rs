@@ -155,7 +155,10 @@ impl World {
                 holder.row_dated_ms = stamp.dated_ms;
                 holder.rows.push(RowChange {
                     dated_ms: stamp.dated_ms,
-                    entitlement: Entitlement::NONE,
+                    entitlement: Entitlement {
+                        members: if members_count { 1 } else { row.members },
+                        ..Entitlement::NONE
+                    },
                 });
                 self.happen("holders that a complete file lacks");
                 self.note(|| format!("holder {index} of program {program}"));

@@ -145,6 +145,10 @@ pub(super) async fn undo(args: UndoArgs, context: &CliContext) -> Result<Exit, F
         };
         let import = until_scanned(step, context).await?;
         undo.awaits_approval = import.state() != ImportState::Undone;
+        if !undo.awaits_approval {
+            // With what an earlier run has restored.
+            undo.restored = undo.restored.max(import.restored);
+        }
         undo.import = json::value(&import);
     }
     context
@@ -202,7 +206,8 @@ impl Undo {
             .restored_by_class
             .rows()
             .map(|(class, holders)| [class, thousands(holders)]);
-        let classes = (self.restored > 0).then(|| table(["class today", "holders"], &[1], classes));
+        let classes = (self.restored_by_class.holders() > 0)
+            .then(|| table(["class today", "holders"], &[1], classes));
         let superseded = (self.superseded > 0).then(|| {
             let rows = counted_as(self.superseded, "row keeps", "rows keep");
             format!("note: {rows} a later correction")

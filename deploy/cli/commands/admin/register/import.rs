@@ -307,7 +307,7 @@ impl Run<'_> {
         let (rows, dated) = (counted(self.done.rows(), "row"), &self.importer.dated);
         let (what, next) = match (self.report.number, self.done.last_line) {
             (Some(number), _) => (
-                format!("import {number} stopped after {rows}"),
+                format!("import {number} stopped, and some or all of its rows may be in place"),
                 format!(
                     "{}; `quorate admin register undo {number}` takes it back",
                     cause

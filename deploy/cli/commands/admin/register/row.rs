@@ -91,7 +91,10 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
         None => "note: the holder had no row before; if they should have had one, check the ID"
             .to_owned(),
     };
-    let row = row.unwrap_or_default();
+    let (row, today) = (
+        row.unwrap_or_default(),
+        time::format(read_at, program.zone(), "%Y-%m-%d"),
+    );
     let request = CorrectRegisterRowRequest {
         citizen: Some(id.to_message()),
         program: program.id().to_string(),
@@ -104,15 +107,30 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
         return Err(changed_meanwhile());
     }
     let answer = SetRegisterRowResponse { row: corrected.row };
+    let idle = answer.row.as_ref().and_then(|row| why_idle(row, &today));
     context.output.print_message(&answer, |painter| {
         let headline = format!("the row is in the register of {}", program.id());
         let row = facts(describe(answer.row.as_ref(), &program));
+        let idle = idle.map(|why| format!("\n{}", painter.paint(Style::Warning, why)));
         format!(
-            "{}\n{row}\n\n{before}",
-            painter.paint(Style::Good, &headline)
+            "{}\n{row}{}\n\n{before}",
+            painter.paint(Style::Good, &headline),
+            idle.unwrap_or_default()
         )
     })?;
     Ok(Exit::Ok)
+}
+
+/// A note if the holder does not have the row's class today. Dates in this form sort as texts.
+fn why_idle(row: &RegisterRow, today: &str) -> Option<&'static str> {
+    let until = row.entitlement.as_ref().map_or("", |it| &it.until);
+    if row.is_held {
+        Some("note: the holder is on hold, and gets nothing until they are released")
+    } else if !until.is_empty() && until < today {
+        Some("note: the last day of this class is past; --until or --no-end renews it")
+    } else {
+        (*row.first_day > *today).then_some("note: the first day of this class is still to come")
+    }
 }
 
 /// Makes a correction. A cluster before version 6 gets it as a call that has no order.

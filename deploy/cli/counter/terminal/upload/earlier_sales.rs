@@ -208,7 +208,7 @@ impl<'a> EarlierSales<'a> {
             }
             Some((id, former)) if former.voided_at.is_none() => {
                 return Found::Other(format!(
-                    "an earlier release has recorded this line without reading its product or ground (request {id}). To record \
+                    "this line is recorded without its product or ground, as an earlier release would read it (request {id}). To record \
                      it with them, {HOW_TO_UNDO}. If it is another sale, give it another time"
                 ));
             }

@@ -423,6 +423,14 @@ fn a_unit_in_the_header_must_be_that_of_the_product() {
         &said(Reader::List, LIMA, text, ""),
         "diesel 5 | bad: line 3, quantity",
     );
+    let (text, mapped) = (
+        text.replace("(L)", "(g)"),
+        "'columns': {'quantity': 'quantity (g)'}",
+    );
+    assert_has(
+        &said(Reader::List, LIMA, &text, mapped),
+        "bad: line 2, quantity",
+    );
 }
 
 #[test]

@@ -1,6 +1,9 @@
-//! The number formats of `.xlsx` files that show a whole number as a code, such as `000000\-0000000` and `"P-"0000`.
+//! The number formats of `.xlsx` files that show a whole number as a code, such as `000000\-0000000` and `"P-"0000`, or that
+//! show a small unit, such as `0" g"`.
 
 use std::cmp::Ordering;
+
+use super::value;
 
 /// Longest format that Excel accepts, characters.
 const FORMAT_CHARACTERS_MAX: usize = 255;
@@ -14,6 +17,8 @@ struct Section {
     condition: Option<(Vec<Ordering>, f64)>,
     /// The text before the first digit.
     prefix: String,
+    /// The text after it.
+    suffix: String,
     /// The places from the first `0` on.
     digits_min: usize,
     has_digits: bool,
@@ -22,7 +27,7 @@ struct Section {
 }
 
 impl DigitFormat {
-    /// `None`: it adds nothing before any number.
+    /// `None`: it adds nothing before any number, and no small unit after it.
     pub(super) fn parse(format: &str) -> Option<Self> {
         let (mut sections, mut section) = (Vec::new(), Section::default());
         let mut letters = format.chars().take(FORMAT_CHARACTERS_MAX);
@@ -47,7 +52,13 @@ impl DigitFormat {
         }
         sections.push(section);
         let adds = |it: &Section| !it.is_other && (it.digits_min > 1 || !it.prefix.is_empty());
-        sections.iter().any(adds).then_some(Self(sections))
+        let has_unit = value::small_unit(&sections[0].suffix).is_some();
+        (has_unit || sections.iter().any(adds)).then_some(Self(sections))
+    }
+
+    /// See [`value::in_small_unit`].
+    pub(super) fn in_small_unit(&self, value: f64) -> Option<String> {
+        value::in_small_unit(value, &self.0.first()?.suffix)
     }
 
     /// How it shows a number above 0, without the text after the first digit.
@@ -63,7 +74,9 @@ impl DigitFormat {
 
 impl Section {
     fn add_text(&mut self, text: &str) {
-        if !self.has_digits {
+        if self.has_digits {
+            self.suffix += text;
+        } else {
             self.prefix += text;
         }
     }
@@ -100,6 +113,14 @@ mod tests {
         ] {
             assert_eq!(shown(format, value).as_deref(), Some(text), "{format}");
         }
+    }
+
+    #[test]
+    fn only_a_small_unit_stays_with_its_quantity() {
+        let read = |format| DigitFormat::parse(format)?.in_small_unit(2.5);
+        assert_eq!(read("0\" g\"").as_deref(), Some("2.5 g"));
+        assert_eq!(read("#,##0.0\\ \"mL\";@").as_deref(), Some("2.5 ml"));
+        assert_eq!(["0\" kg\"", "0\"매\"", "00"].map(read), [None, None, None]);
     }
 
     #[test]

@@ -75,7 +75,12 @@ impl Grid for Book<'_> {
         for (Dimensions { start, end }, text) in &look.texts {
             let is_wanted = |column: &u32| {
                 let holds = header.and_then(|it| it.holds(*column as usize));
-                holds.is_some_and(|it| it == Holds::Text || text == UNCOMPUTED)
+                let is_for = if value::small_unit(text).is_some() {
+                    Holds::Quantity
+                } else {
+                    Holds::Text
+                };
+                holds.is_some_and(|it| it == is_for || text == UNCOMPUTED)
             };
             for column in (start.1..=end.1).filter(is_wanted) {
                 for row in start.0.max(top)..=end.0 {
@@ -162,7 +167,9 @@ impl OpenCell {
     }
 
     fn end(self) -> Option<(Dimensions, String)> {
-        let code = self.number.and_then(|it| value::code(it, &self.shown));
+        let code = self.number.and_then(|it| {
+            value::code(it, &self.shown).or_else(|| value::in_small_unit(it, &self.shown))
+        });
         let text = code.or_else(|| self.is_uncomputed.then(|| UNCOMPUTED.to_owned()));
         Some((self.place, text?))
     }

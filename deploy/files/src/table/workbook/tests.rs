@@ -50,6 +50,14 @@ fn a_number_keeps_the_zeros_of_its_format() {
 }
 
 #[test]
+fn a_quantity_keeps_a_small_unit_of_its_format() {
+    assert_read(
+        &[&["id", "quantity"], &["grams 7", "grams 25"]],
+        &["7||25 g"],
+    );
+}
+
+#[test]
 fn a_cell_without_its_value_is_refused_where_it_is_used() {
     assert_read(
         &[

@@ -48,6 +48,22 @@ pub(super) fn code(value: f64, shown: &str) -> Option<String> {
     ((is_name || is_padded) && is_same && is_whole).then(|| format!("{prefix}{digits}"))
 }
 
+/// A quantity with the unit that its format shows after it, if that is a thousandth of a usual one: 25 g must not become 25 kg.
+pub(super) fn in_small_unit(value: f64, shown: &str) -> Option<String> {
+    small_unit(shown).map(|unit| format!("{} {unit}", number(value)))
+}
+
+/// The unit at the end of a text, if it is one of those.
+pub(super) fn small_unit(shown: &str) -> Option<&'static str> {
+    let word = shown
+        .trim_end()
+        .rsplit(|it: char| !it.is_alphabetic())
+        .next()?;
+    ["g", "ml"]
+        .into_iter()
+        .find(|unit| word.eq_ignore_ascii_case(unit))
+}
+
 /// With 15 digits, so that `4.35-0.15` is 4.2. A sixteenth digit that is not 0 comes from a program that rounds nothing.
 fn number(value: f64) -> String {
     if value.abs() >= ROUNDED_FROM {

@@ -72,18 +72,24 @@ impl Book {
             Value::Shared(index) => cell(self.globals.strings.get(index)?),
             Value::Own(index) => cell(content.strings.get(index)?),
             Value::Number(number) => {
-                let (data, code) = match self.globals.format(found.style)? {
+                let (data, shown) = match self.globals.format(found.style)? {
                     Format::Date => {
                         let days = ExcelDateTime::new(number, ExcelDateTimeType::DateTime, is_1904);
                         (Data::DateTime(days), None)
                     }
                     Format::Digits(format) if holds == Some(Holds::Text) => {
-                        (Data::Float(number), format.show(number))
+                        let shown = format.show(number);
+                        (
+                            Data::Float(number),
+                            shown.and_then(|it| value::code(number, &it)),
+                        )
+                    }
+                    Format::Digits(format) if holds == Some(Holds::Quantity) => {
+                        (Data::Float(number), format.in_small_unit(number))
                     }
                     _ => (Data::Float(number), None),
                 };
-                let code = code.and_then(|shown| value::code(number, &shown));
-                code.unwrap_or_else(|| value::typed(&data, is_1904))
+                shown.unwrap_or_else(|| value::typed(&data, is_1904))
             }
             Value::Bool(value) => value::typed(&Data::Bool(value), is_1904),
             Value::Failed => value::FAILED.to_owned(),

@@ -42,13 +42,18 @@ impl Grid for Xlsx<Input<'_>> {
             .iter()
             .map(|style| DigitFormat::parse(&style.number_format.as_ref()?.format_code));
         let formats: Vec<_> = formats.collect();
-        let is_text = |column| header.and_then(|it| it.holds(column as usize)) == Some(Holds::Text);
+        let holds = |column, what| header.and_then(|it| it.holds(column as usize)) == Some(what);
         while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(unreadable)? {
             let (position, value) = (cell.get_position(), Data::from(cell.get_value().clone()));
             let shown = match (&value, formats.get(style)) {
-                (Data::Float(number), Some(Some(format))) if is_text(position.1) => format
-                    .show(*number)
-                    .and_then(|it| value::code(*number, &it)),
+                (Data::Float(number), Some(Some(format))) if holds(position.1, Holds::Text) => {
+                    format
+                        .show(*number)
+                        .and_then(|it| value::code(*number, &it))
+                }
+                (Data::Float(number), Some(Some(format))) if holds(position.1, Holds::Quantity) => {
+                    format.in_small_unit(*number)
+                }
                 _ => uncomputed
                     .next_if_eq(&position)
                     .map(|_| UNCOMPUTED.to_owned()),

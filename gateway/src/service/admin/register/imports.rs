@@ -67,7 +67,9 @@ pub(in crate::service::admin) async fn list(
         through: or_all(request.through, u32::MAX),
         rows_max: or_all(request.limit, PAGE_ROWS_MAX),
     };
-    let Imports { guards, imports } = read(shared, query, admitted).await?;
+    let Imports {
+        guards, imports, ..
+    } = read(shared, query, admitted).await?;
     let imports = imports
         .iter()
         .filter_map(|it| Some(to_message(it, program?)));
@@ -113,13 +115,14 @@ pub(in crate::service::admin) async fn set_guards(
     Ok(guards_to_message(set.await?.answer))
 }
 
-pub(super) async fn guards(shared: &Shared, admitted: &Admitted) -> Result<Guards, Status> {
+/// Only the guards and the time.
+pub(super) async fn state(shared: &Shared, admitted: &Admitted) -> Result<Imports, Status> {
     let query = ListImports {
         program: None,
         through: 0,
         rows_max: 1,
     };
-    Ok(read(shared, query, admitted).await?.guards)
+    read(shared, query, admitted).await
 }
 
 /// The last imports of a program, as many as one answer has.
@@ -127,13 +130,13 @@ pub(super) async fn newest(
     shared: &Shared,
     program: ProgramId,
     admitted: &Admitted,
-) -> Result<Vec<Import>, Status> {
+) -> Result<Imports, Status> {
     let query = ListImports {
         program: Some(program),
         through: u32::MAX,
         rows_max: PAGE_ROWS_MAX,
     };
-    Ok(read(shared, query, admitted).await?.imports)
+    read(shared, query, admitted).await
 }
 
 pub(super) async fn find(

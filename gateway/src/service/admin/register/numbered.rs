@@ -39,6 +39,8 @@ struct Stream {
     shared: Arc<Shared>,
     program: ProgramId,
     purpose: Purpose,
+    /// The ledger's time when it was opened, Unix milliseconds. A plan has one day for all its rows.
+    opened_ms: i64,
     admitted: Admitted,
 }
 
@@ -76,6 +78,7 @@ pub(in crate::service::admin) async fn import(
     };
     let stream = Stream {
         program: program.id(),
+        opened_ms: imports::state(&shared, &admitted).await?.now_ms,
         shared,
         purpose,
         admitted,
@@ -134,7 +137,7 @@ impl Stream {
             rows,
             mut refused,
         } = checked.await?;
-        let now_ms = shared.env().unix_ms();
+        let now_ms = self.opened_ms;
         let (job, is_counted) = match &self.purpose {
             Purpose::Plan(stamp) => (Job::Plan(*stamp), false),
             Purpose::Write(import, digests) => {

@@ -50,7 +50,7 @@ pub(in crate::service::admin) async fn count(
         Some(Only::UndoneWith(number)) => {
             let import = find(*number).await?;
             let others = imports::newest(shared, program.id(), admitted).await?;
-            let allowed = import.check_undo(&others, shared.env().unix_ms());
+            let allowed = import.check_undo(&others.imports, others.now_ms);
             allowed.map_err(|why| errors::invalid("undone_with", why))?;
             Job::Undo(import.stamp())
         }
@@ -118,7 +118,8 @@ async fn work(
     };
     let (cursor, job) = match (step, import.state) {
         (Step::EndLacking, State::Ending(cursor)) => {
-            let open = import.check_open(map.view().history(), shared.env().unix_ms());
+            let now_ms = imports::state(shared, &admitted).await?.now_ms;
+            let open = import.check_open(map.view().history(), now_ms);
             open.map_err(|why| errors::invalid("number", why))?;
             (cursor, Job::EndLacking(import.stamp()))
         }

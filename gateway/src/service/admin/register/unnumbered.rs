@@ -50,7 +50,12 @@ pub(in crate::service::admin) async fn import(
     let map = shared.shard_map(admitted.deadline).await?;
     let program = super::program(&map, &first.program)?;
     let has_guards = map.view().cluster_version >= ClusterVersion::SIXTH;
-    if has_guards && !first.dry_run && imports::guards(&shared, &admitted).await?.approval_required
+    if has_guards
+        && !first.dry_run
+        && imports::state(&shared, &admitted)
+            .await?
+            .guards
+            .approval_required
     {
         let why = "a second operator must approve imports: use `quorate admin register import` of this release, or BeginImport";
         return Err(errors::invalid("program", why));

@@ -132,9 +132,15 @@ impl Register<'_> {
                 Found::DoneBefore(prior.values)
             }
             None if self.is_endable(record, stamp) => {
+                // The size of the household stays for a help desk that gives the class back, unless it would give a ration.
+                let omitted = if self.counts_members_of_others {
+                    0
+                } else {
+                    Statement::MEMBERS
+                };
                 let none = Statement {
                     values: Entitlement::default(),
-                    omitted: 0,
+                    omitted,
                 };
                 Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, true);
                 mark::set(record, stamp, LACKING, prior);

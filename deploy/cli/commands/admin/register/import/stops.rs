@@ -62,7 +62,7 @@ impl Stops {
         match self.percent() {
             Some(percent) if affected > FEW_HOLDERS && affected * 100 > holders * percent => {
                 let what = format!(
-                    "the file would end, reduce or reclassify {} of {}, which is more than {percent} %",
+                    "the file would end, reduce or reclassify {} of {} whose rations it can change, which is more than {percent} %",
                     thousands(affected),
                     counted(holders, "holder")
                 );

@@ -103,6 +103,10 @@ const CLEAN: Style = Style {
 };
 
 #[test]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the variable is for this test only"
+)]
 fn a_table_in_any_dialect_is_read_like_the_clean_one_or_asked_about() {
     let seeds = std::env::var("TABLE_SEEDS").unwrap_or_else(|_| SEEDS.to_owned());
     let (first, end) = seeds.split_once("..").unwrap();

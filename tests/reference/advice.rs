@@ -102,6 +102,11 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         TABLE_OPTIONS,
     ),
     (
+        "deploy/files/src/table.rs",
+        "--skip-sheet is missing in ",
+        "only a run over all sheets gets this advice",
+    ),
+    (
         "deploy/files/src/table/header.rs",
         " is missing in ",
         TABLE_OPTIONS,

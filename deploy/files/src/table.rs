@@ -68,7 +68,7 @@ pub enum TableError {
     NoSheet(String),
     /// Each of these sheets has the columns.
     #[error(
-        "the sheets {0} all have the columns: if the command has these options, read them all with --all-sheets or choose one with --sheet; or save each as a file of its own"
+        "the sheets {0} all have the columns: read them all with --all-sheets if the command has it, choose one with --sheet if the command has it, or save each as a file of its own"
     )]
     SeveralSheets(String),
     /// In a run over all sheets, this one has content but cannot be read.

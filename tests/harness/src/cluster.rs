@@ -426,7 +426,8 @@ impl Cluster {
         fs::write(self.path(&format!("{name}.key")), &material.key_pem)?;
         fs::write(self.path(&format!("{name}-ca.pem")), &material.ca_pem)?;
         let (path, gateways) = (self.path(&format!("{name}.toml")), self.gateway_addresses());
-        let operator = format!("[operator]\ncert = \"{name}.pem\"\nkey = \"{name}.key\"");
+        let operator =
+            format!("time_zone = \"UTC\"\n[operator]\ncert = \"{name}.pem\"\nkey = \"{name}.key\"");
         fs::write(
             &path,
             format!("gateways = {gateways:?}\nca = \"{name}-ca.pem\"\n{operator}\n"),

@@ -204,7 +204,7 @@ mod tests {
             ("CAB-1234;credit;1.250;", "quantity", "thousands"),
             ("CAB-1234;credit;0.125;", "quantity", "2 decimals"),
             ("CAB-1234;petrol;0.0;", "quantity", "above 0"),
-            ("CAB-1234;petrol;5 gal;", "quantity", "12.5"),
+            ("CAB-1234;petrol;5 gal;", "quantity", "in L"),
             ("CAB-1234;petrol;2000000;", "quantity", "1,000,000"),
             ("CAB-1234;petrol;1;hurry", "exception", "ambulance"),
         ] {

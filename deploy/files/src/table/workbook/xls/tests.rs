@@ -131,7 +131,7 @@ fn strings_continue_across_records_and_a_hidden_sheet_is_not_read() {
         format!("é1|||{}", "r".repeat(8300)),
         format!("é2|||{}x", "가".repeat(4200)),
         "the sheet `Junín` is not read".to_owned(),
-        "the sheet `old` is not read".to_owned(),
+        "the hidden sheet `old` is not read".to_owned(),
     ];
     assert_eq!(lines, expected);
 }

@@ -214,6 +214,20 @@ fn an_undo_restores_values_and_dates_and_keeps_later_corrections() {
 }
 
 #[test]
+fn an_undo_under_two_peppers_hides_no_row_that_has_yet_to_move() {
+    let mut shard = Shard::extended();
+    let stamp = shard
+        .import_file(file(MONDAY_MS, 1, false), &[(2, 1, "small")])
+        .stamp();
+    shard.replace_pepper();
+    shard.apply_about(1, rice(1, 1).sale(1));
+    shard.walk(Job::Undo(stamp));
+    let (counted, _) = shard.walk(Job::Count);
+    // Holder 7 has not moved.
+    assert_eq!((counted.holders(), counted.frozen - counted.copied), (0, 1));
+}
+
+#[test]
 fn a_late_attempt_never_overwrites_a_newer_row() {
     use RowChange::{Added, Outdated, Replaced, Unchanged};
     let mut shard = Shard::extended();

@@ -229,7 +229,9 @@ impl Run<'_> {
             .write_unnumbered(self.args.dry_run, &mut self.done)
             .await?;
         let done = std::mem::take(&mut self.done);
-        self.note(&done)
+        self.note(&done)?;
+        self.report.note_earlier_version();
+        Ok(())
     }
 
     /// Takes the date from an earlier import of the same bytes, and from a proposal also whether the file is complete.

@@ -112,7 +112,7 @@ pub(super) fn set(record: &mut CitizenRecord, stamp: Stamp, line: u64, prior: Pr
 }
 
 /// Gives the row what it had before the import whose mark it has. Blocks and holds stay. So does the mark, for late attempts.
-pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp) {
+pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) {
     let (prior, written) = (prior(record, stamp), row_of(record));
     let row = RegisterRow {
         entitlement: prior.values,
@@ -122,8 +122,8 @@ pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp) {
     if row.entitlement != written.entitlement {
         earlier::note_undo(record, &row.entitlement);
     }
-    // A copied row is counted, even if it is empty.
-    let is_needed = row != RegisterRow::default() || record.copied_serial.is_some();
+    // The rows under both peppers are counted to show that all were copied, so an empty one must stay meanwhile.
+    let is_needed = row != RegisterRow::default() || has_two_peppers;
     record.row = is_needed.then(|| Box::new(row));
     record.was_cut = prior.was_cut;
     if let Some(mark) = &mut record.import {

@@ -3,7 +3,7 @@
 //! Rows under the previous pepper are changed too, because their holders bring them along when they return.
 
 use quorate_proto::{
-    ids::{PepperEpoch, RingPosition},
+    ids::RingPosition,
     outcome::Outcome,
     register::{
         Entitlement,
@@ -121,7 +121,7 @@ impl Register<'_> {
             Job::Count if row.dated_ms.is_some() || row.is_held() => Found::Row(row.entitlement),
             Job::Count => Found::Nothing,
             Job::EndLacking(stamp) => self.end(record, stamp),
-            Job::Undo(stamp) => undo(record, stamp),
+            Job::Undo(stamp) => undo(record, stamp, pepper::frozen_epoch(self.facts).is_some()),
         }
     }
 
@@ -151,13 +151,13 @@ impl Register<'_> {
     }
 
     fn tally(&self, scanned: &mut Scanned, key: &[u8], record: &CitizenRecord, found: &Found) {
-        let frozen: Option<PepperEpoch> = pepper::frozen_epoch(self.facts);
+        let frozen = pepper::frozen_epoch(self.facts);
         let before = match found {
             Found::Row(before) | Found::DoneBefore(before) => Some(before),
             _ => None,
         };
         if frozen.is_some() && keys::epoch_of_citizen_key(key) == frozen {
-            scanned.frozen += u64::from(record.row.is_some() || before.is_some());
+            scanned.frozen += u64::from(record.row.is_some());
             scanned.frozen_found += u64::from(before.is_some());
             return;
         }
@@ -177,13 +177,13 @@ impl Register<'_> {
     }
 }
 
-fn undo(record: &mut CitizenRecord, stamp: Stamp) -> Found {
+fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) -> Found {
     let Some(own) = mark::own(record, stamp) else {
         return Found::Nothing;
     };
     let (fate, has_changed, written) = (own.fate, own.has_changed(), row_of(record).entitlement);
     if fate.is_none() {
-        mark::undo(record, stamp);
+        mark::undo(record, stamp, has_two_peppers);
     }
     match (fate, has_changed) {
         (None, true) => Found::Row(written),

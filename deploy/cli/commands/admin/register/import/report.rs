@@ -129,6 +129,12 @@ impl Report {
         }
     }
 
+    pub(super) fn note_earlier_version(&mut self) {
+        let note = "until nodes and gateways have cluster version 6, an import shows no effect and cannot be undone, and a missing column \
+                    erases what is stored";
+        self.notes.push(note.to_owned());
+    }
+
     /// The effect, for the time before anything is written. If no report will follow, it also has the rows that are left out.
     pub(super) fn render_plan(&self, is_last_word: bool) -> String {
         let headline = format!(

@@ -40,8 +40,8 @@ rules:
 POLLS, POLL_SECONDS = 1200, 0.1
 QUESTIONS_MAX = 10
 # Lost in saving: the code page lacks the locale's digits or mark, and the refusal says so. Other Hijri day: LibreOffice computes
-# that calendar in its own way, and a note warns of it. Header to rename: landmarks have no option that maps a column.
-OUTCOMES = ["read", "with options", "lost in saving", "other Hijri day", "header to rename", "refused", "misread"]
+# that calendar in its own way, and a note warns of it.
+OUTCOMES = ["read", "with options", "lost in saving", "other Hijri day", "refused", "misread"]
 
 
 class RefusedError(Exception):
@@ -133,8 +133,10 @@ class Demo:
         """Starts a second gateway, and searches for the place of the clean table."""
         text = (self.work / "demo/gateway-1/gateway.toml").read_text()
         text = re.sub(r"\[tills\][^\[]*", "", text).replace("../landmarks.csv", str(path))
+        text += "\n[public.landmarks_dialect]\n"
         for option in options:
-            text = text.replace("[public]", f'[public]\nlandmarks_encoding = "{option.removeprefix("--encoding=")}"')
+            key, value = option.removeprefix("--").replace("column=", "columns.").split("=", 1)
+            text += f'{key.replace("-", "_")} = "{value}"\n'
         for port in [self.port, self.port + 50]:
             text = text.replace(f':{port}"', f':{port + 1}"')
         config, log = self.work / "demo/gateway-1/second.toml", self.work / "second.log"
@@ -165,7 +167,7 @@ def answers(refusal: str, locale: Locale, form: Form) -> list[str]:
     """The options that a refusal names, with their true values."""
     known = [f"--decimal-mark {locale.mark}", f"--date-order {locale.order}", f"--calendar {locale.calendar}"]
     options = [option.replace(" ", "=") for option in known if option in refusal]
-    if ("--encoding" in refusal or "landmarks_encoding" in refusal) and form.is_plain:
+    if "--encoding" in refusal and form.is_plain:
         options.append(f"--encoding={locale.encoding}")
     return options + [f"--column={name}={locale.header(name)}" for name in COLUMNS.split() if f'--column "{name}=' in refusal]
 
@@ -179,8 +181,6 @@ def attempt(demo: Demo, name: str, path: Path, expected: object, locale: Locale,
         except RefusedError as refusal:
             new = [option for option in answers(str(refusal), locale, form) if option not in options]
             if not new:
-                if name == "landmarks" and "names the columns" in str(refusal):
-                    return "header to rename", str(refusal)
                 is_lost = "lost letters" in str(refusal) and b"?" in path.read_bytes()
                 return "lost in saving" if is_lost else "refused", str(refusal)
             options += new

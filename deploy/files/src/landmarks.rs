@@ -53,7 +53,7 @@ pub enum LandmarksError {
 /// See [`LandmarksError`].
 pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<LandmarksFile, LandmarksError> {
     let (mut landmarks, mut without_place) = (Vec::new(), Vec::new());
-    let mut findings = table::read(source.into(), &LAYOUT, |row| {
+    let findings = table::read(source.into(), &LAYOUT, |row| {
         let name = row.text(NAME).split_whitespace().collect::<Vec<_>>();
         let place = coordinates::read(row, PLACE).and_then(|place| match place {
             _ if name.is_empty() => Err(row.fault(NAME, "is empty")),
@@ -70,13 +70,6 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<LandmarksFile, Landmark
         landmarks.push(Landmark { name, coordinates });
         Ok(())
     })?;
-    for bad in findings
-        .bad_lines
-        .iter_mut()
-        .filter(|it| it.message == table::NOT_TEXT)
-    {
-        bad.message += ", or name its encoding in public.landmarks_encoding";
-    }
     let mut bad_lines = findings.bad_lines.iter();
     let is_fatal = |line| landmarks.is_empty() || without_place.binary_search(line).is_ok();
     if let Some(bad) = bad_lines.find(|bad| is_fatal(&bad.line)) {
@@ -125,9 +118,15 @@ mod tests {
     #[test]
     fn a_few_words_in_a_code_page_need_its_name() {
         let bytes = &b"name,latitude,longitude\nPe\xf1a,-12.1,-77.1\n"[..];
-        let error = read(bytes).unwrap_err().to_string();
-        assert!(error.contains("public.landmarks_encoding"), "{error}");
-        let file = read(Source::from(bytes).code_page("cp1252".parse().ok())).unwrap();
+        let read_as = |encoding| {
+            read(Source::from(bytes).options(crate::TableOptions {
+                encoding,
+                ..Default::default()
+            }))
+        };
+        let error = read_as(None).unwrap_err().to_string();
+        assert!(error.contains("--encoding"), "{error}");
+        let file = read_as("cp1252".parse().ok()).unwrap();
         assert_eq!(file.landmarks[0].name, "Peña");
     }
 

@@ -36,7 +36,6 @@ pub(crate) use setting::Setting;
 use sheets::Choice;
 pub use sheets::Sheets;
 pub use source::Source;
-pub(crate) use text::NOT_TEXT;
 
 use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, SHEET_LINES_MAX, UNPACKED_BYTES_MAX};
 

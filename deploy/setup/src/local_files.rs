@@ -194,7 +194,7 @@ pub fn gateway(
             connections_max: None,
             levels_only: false,
             landmarks: None,
-            landmarks_encoding: None,
+            landmarks_dialect: None,
             map: None,
         }),
         proxies: None,

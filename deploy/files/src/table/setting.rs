@@ -21,8 +21,6 @@ pub(crate) struct Setting {
     languages: Vec<String>,
     /// Those of the time zone, and then those of the languages.
     customs: Vec<&'static Customs>,
-    /// The encoding that a configuration file names.
-    pub(super) code_page: Option<super::TextEncoding>,
     pub(super) today: Option<Date>,
     pub(super) choices: Vec<Choice>,
     /// The [`folded`] names of the units of the products, each with its unit.

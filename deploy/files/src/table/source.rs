@@ -82,13 +82,6 @@ impl<'a> Source<'a> {
         self.within(Setting::new(zone, std::iter::empty()))
     }
 
-    /// Names the encoding of a text that is not Unicode, where there are no other options.
-    #[must_use]
-    pub fn code_page(mut self, encoding: Option<super::TextEncoding>) -> Self {
-        self.setting.code_page = encoding;
-        self
-    }
-
     pub(crate) fn within(self, setting: Setting) -> Self {
         Self { setting, ..self }
     }

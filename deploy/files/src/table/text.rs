@@ -23,7 +23,7 @@ const SEPARATORS: [char; 4] = [',', '\t', ';', '|'];
 
 pub(super) const OPEN_QUOTE: &str = "a quotation mark is not closed: remove it";
 pub(super) const TOO_LONG: &str = "the line is too long";
-pub(crate) const NOT_TEXT: &str =
+pub(super) const NOT_TEXT: &str =
     "it holds letters that cannot be read: save the file as `CSV UTF-8`";
 
 /// A table that was saved as text.
@@ -57,10 +57,7 @@ impl<'a> Text<'a> {
             rival: None,
         };
         let given = names.options.and_then(|it| it.encoding);
-        match (
-            encoding::sample(&mut input)?,
-            given.or(names.setting.code_page),
-        ) {
+        match (encoding::sample(&mut input)?, given) {
             // A saved option must not outlive a change of the export.
             (Sample::Unicode(encoding), _) | (_, Some(TextEncoding(encoding))) => {
                 form.encoding = encoding

@@ -127,9 +127,9 @@ pub struct PublicFile {
     /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks: Option<PathBuf>,
-    /// The encoding of that file if it is not Unicode, such as `windows-1252`. Default: it is inferred, if the file has much text.
+    /// How that file is written, with the keys of a saved dialect, such as `encoding` and `columns`. Default: it is inferred.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub landmarks_encoding: Option<String>,
+    pub landmarks_dialect: Option<toml::Table>,
     /// The tiles of the large map. Default: a sketch of the streets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map: Option<MapFile>,
@@ -282,23 +282,29 @@ impl Loaded<GatewayFile> {
             config.connections_max = connections_max;
         }
         if let Some(path) = &file.landmarks {
-            config.landmarks =
-                self.landmarks(&self.resolve(path), file.landmarks_encoding.as_deref())?;
+            let dialect = file.landmarks_dialect.clone().unwrap_or_default();
+            config.landmarks = self.landmarks(&self.resolve(path), dialect)?;
         }
         config.levels_only = file.levels_only;
         config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
         Ok(config)
     }
 
-    fn landmarks(&self, path: &Path, encoding: Option<&str>) -> Result<Vec<Landmark>, ConfigError> {
-        let encoding = encoding.map(str::parse).transpose();
-        let encoding =
-            encoding.map_err(|why| self.invalid(format!("public.landmarks_encoding {why}")))?;
+    fn landmarks(&self, path: &Path, dialect: toml::Table) -> Result<Vec<Landmark>, ConfigError> {
+        let options = dialect.try_into().map_err(|error: toml::de::Error| {
+            self.invalid(format!("public.landmarks_dialect: {}", error.message()))
+        })?;
         let unusable = |error: &dyn Display| {
             self.invalid(format!("public.landmarks: {}: {error}", path.display()))
         };
         let source = Source::file(path).map_err(|error| unusable(&error))?;
-        let file = landmarks::read(source.code_page(encoding)).map_err(|error| unusable(&error))?;
+        let file = landmarks::read(source.options(options)).map_err(|error| {
+            let advice = "a gateway takes such options as keys of [public.landmarks_dialect]";
+            match error.to_string() {
+                error if error.contains(" --") => unusable(&format!("{error}; {advice}")),
+                error => unusable(&error),
+            }
+        })?;
         quorate_shell::sites_file::log_dialect(path, &file.dialect);
         quorate_shell::sites_file::log_notes(path, &file.notes);
         Ok(file.landmarks)

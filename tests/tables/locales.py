@@ -149,6 +149,8 @@ class Demo:
                     raise RefusedError(log.read_text())
                 with contextlib.suppress(OSError), urllib.request.urlopen(url, timeout=30) as answer:
                     found = json.load(answer)
+                    if "left out" in log.read_text():
+                        raise RefusedError(log.read_text())
                     return found.get("place"), [(it["code"], it.get("distance_m")) for it in found["sites"]]
                 sleep(POLL_SECONDS)
         raise TimeoutError(log.read_text())

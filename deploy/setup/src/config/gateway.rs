@@ -290,7 +290,12 @@ impl Loaded<GatewayFile> {
         Ok(config)
     }
 
-    fn landmarks(&self, path: &Path, dialect: toml::Table) -> Result<Vec<Landmark>, ConfigError> {
+    pub(super) fn landmarks(
+        &self,
+        path: &Path,
+        dialect: toml::Table,
+    ) -> Result<Vec<Landmark>, ConfigError> {
+        let is_inferred = dialect.is_empty();
         let options = dialect.try_into().map_err(|error: toml::de::Error| {
             self.invalid(format!("public.landmarks_dialect: {}", error.message()))
         })?;
@@ -298,12 +303,16 @@ impl Loaded<GatewayFile> {
             self.invalid(format!("public.landmarks: {}: {error}", path.display()))
         };
         let source = Source::file(path).map_err(|error| unusable(&error))?;
-        let file = landmarks::read(source.options(options)).map_err(|error| {
-            let advice = "a gateway takes such options as keys of [public.landmarks_dialect]";
-            match error.to_string() {
-                error if error.contains(" --") => unusable(&format!("{error}; {advice}")),
-                error => unusable(&error),
+        let file = landmarks::read(source.clone().options(options)).or_else(|error| {
+            let mut refusal = error.to_string();
+            if refusal.contains(" --") {
+                refusal += "; a gateway takes such options as keys of [public.landmarks_dialect]";
             }
+            // Without options, rows with unclear letters are left out. They must not keep a gateway from starting.
+            let rest = is_inferred.then(|| landmarks::read(source).ok()).flatten();
+            let mut file = rest.ok_or_else(|| unusable(&refusal))?;
+            file.notes.push(refusal);
+            Ok::<_, ConfigError>(file)
         })?;
         quorate_shell::sites_file::log_dialect(path, &file.dialect);
         quorate_shell::sites_file::log_notes(path, &file.notes);

@@ -108,6 +108,32 @@ fn secrets_that_are_missing_or_named_twice_are_refused() {
 }
 
 #[test]
+fn landmarks_take_a_dialect_and_unclear_letters_stop_no_gateway() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("public-gateway.toml");
+    std::fs::write(&path, include_str!("../../../config/public-gateway.toml")).unwrap();
+    let gateway = super::load::<GatewayFile>(&path).unwrap();
+    let names = |header: &str, dialect: &str| {
+        let rows = b",lat,lon\nLima,-12.0,-77.0\nPe\xf1a,-12.1,-77.1\n";
+        let path = dir.path().join("places.csv");
+        std::fs::write(&path, [header.as_bytes(), rows].concat()).unwrap();
+        let places = gateway.landmarks(&path, dialect.parse().unwrap());
+        let places = places.map_err(|error| error.to_string())?;
+        Ok::<Vec<_>, String>(places.into_iter().map(|it| it.name).collect())
+    };
+    assert_eq!(names("name", "").unwrap(), ["Lima"]);
+    let refusal = names("paradero", "").unwrap_err();
+    assert!(refusal.contains("[public.landmarks_dialect]"), "{refusal}");
+    let dialect = "encoding = 'cp1252'\ncolumns.name = 'paradero'";
+    assert_eq!(names("paradero", dialect).unwrap(), ["Lima", "Peña"]);
+    assert!(
+        names("name", "encodng = 'x'")
+            .unwrap_err()
+            .contains("encodng")
+    );
+}
+
+#[test]
 fn the_sample_files_are_valid() {
     fn sample<T: DeserializeOwned>(name: &str, text: &str) -> Loaded<T> {
         let path = PathBuf::from(name);

@@ -196,6 +196,7 @@ async fn main() -> Result<()> {
             .sell_during(run(&cluster, &command, expected))
             .await?;
         let (time, command_peak_bytes) = done?;
+        println!("  {time:.0?}");
         steps.push(Step {
             name,
             seconds: time.as_secs_f64(),

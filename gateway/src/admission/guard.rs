@@ -307,6 +307,7 @@ fn takes_a_stream(path: &str) -> bool {
         "/UploadSlips",
         "/ImportSites",
         "/ImportRegister",
+        "/ImportRows",
         "/RestoreBackup",
         "/RunVerification",
         "/ServerReflectionInfo",
@@ -441,6 +442,20 @@ mod tests {
         let response = guard.call(request).now_or_never().unwrap().unwrap();
         let status = Status::from_header_map(response.headers()).unwrap();
         (reason_of(&status), status.code(), calls.load(Relaxed))
+    }
+
+    #[test]
+    fn every_stream_of_an_operator_may_take_its_time() {
+        let admin = include_str!("../../../proto/quorate/admin/v1/admin.proto");
+        let rpcs = admin
+            .lines()
+            .filter_map(|it| it.trim().strip_prefix("rpc "));
+        let rpcs: Vec<_> = rpcs.filter_map(|it| it.split_once('(')).collect();
+        assert!(!rpcs.is_empty());
+        for (name, request) in rpcs {
+            let is_stream = request.starts_with("stream ");
+            assert_eq!(takes_a_stream(&format!("/{name}")), is_stream, "{name}");
+        }
     }
 
     #[test]

@@ -75,6 +75,7 @@ const LAYOUT: Layout = Layout {
             &["품목", "제품", "상품", "품명", "제품명", "상품명"],
         ),
         Column::optional(&["exception"], &["exception_ground"]),
+        Column::optional(&["unit"], &["uom", "단위", "unidad", "einheit", "unité"]),
     ],
     bytes_max: LIST_BYTES_MAX,
     rows_max: PAPER_LINES_MAX,
@@ -86,6 +87,7 @@ const QUANTITY: usize = 3;
 const PROXY: usize = 4;
 const PRODUCT: usize = 5;
 const EXCEPTION: usize = 6;
+const UNIT: usize = 7;
 
 /// For a program that takes no lines.
 const LAYOUT_OF_PRODUCTS: Layout = Layout {
@@ -244,6 +246,9 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
         let exact = extended
             .quantity(row.text(QUANTITY), product)
             .map_err(|fault| row.fault(QUANTITY, fault))?;
+        extended
+            .check_unit(row.text(UNIT), product)
+            .map_err(|fault| row.fault(UNIT, fault))?;
         let exception = extended
             .exception(row.text(EXCEPTION), context)
             .map_err(|fault| row.fault(EXCEPTION, fault))?;

@@ -41,6 +41,9 @@ const UNTIL: usize = 3;
 const THEN: usize = 4;
 const FIRST_DAY: usize = 5;
 
+/// Databases write days such as 1900-01-01 for no day, and `31/12/99` for never.
+const PLAUSIBLE_DAY_MIN: &str = "2000-01-01";
+
 const CUT_OFF: &str = "the file ends before the last cell of this row: was it cut off?";
 
 /// What every row shares.
@@ -86,6 +89,13 @@ pub fn read<'a>(
             citizen: Some(citizen),
             values: Some(values(row, &classes, program)?),
         };
+        let until = read.values.as_ref().and_then(|it| it.until.as_deref());
+        if until.is_some_and(|it| !it.is_empty() && it < PLAUSIBLE_DAY_MIN) {
+            row.note(
+                UNTIL,
+                "this last day is before 2000, and may stand for none",
+            );
+        }
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
         }
@@ -104,6 +114,7 @@ pub fn read<'a>(
             }
         }
     }
+    findings.repeats = conflicts.repeats;
     for note in [ids.doubt(), conflicts.note(&findings.sheets)]
         .into_iter()
         .flatten()

@@ -309,8 +309,24 @@ fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, F
             column,
             "question marks stand for lost letters: save the original as `CSV UTF-8`",
         );
+    } else if has_sign_in_word(words) {
+        row.note(
+            column,
+            "a sign within a word may be a letter of another encoding: save the original as `CSV UTF-8`",
+        );
     }
     text::required_line(words, bytes_max).map_err(|fault| row.fault(column, fault.to_string()))
+}
+
+/// What the letters of DOS become under a code page of Windows, and those that a code page lacks.
+fn has_sign_in_word(words: &str) -> bool {
+    let mut triples = words
+        .chars()
+        .zip(words.chars().skip(1))
+        .zip(words.chars().skip(2));
+    triples.any(|((before, sign), after)| {
+        "?¡¢£¤¥‚".contains(sign) && before.is_alphabetic() && after.is_alphabetic()
+    })
 }
 
 /// The names of the programs come before the Korean meanings of the numbers.
@@ -529,6 +545,12 @@ mod tests {
             (&*site.address, site.latitude),
             ("서울특별시 중구", Some(37.5))
         );
+    }
+
+    #[test]
+    fn letters_of_another_encoding_are_told_from_signs() {
+        assert!(has_sign_in_word("Jes£s Mar¡a") && has_sign_in_word("Gda?sk"));
+        assert!(!has_sign_in_word("¡Hola! £1 Shop, why not?"));
     }
 
     #[test]

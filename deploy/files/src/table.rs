@@ -30,6 +30,7 @@ pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
 use names::Names;
+pub(crate) use names::{folded, usual_unit};
 pub use options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, TextEncoding};
 pub(crate) use row::{Fault, Row, plain};
 pub(crate) use setting::Setting;
@@ -167,7 +168,10 @@ pub(crate) fn read_while(
 ) -> Result<Findings, TableError> {
     let choice = std::mem::take(&mut source.sheets);
     let (setting, options) = (source.setting.clone(), source.options.clone());
-    let names = Names::new(layout.columns, &setting, options.as_ref())?;
+    let mut names = Names::new(layout.columns, &setting, options.as_ref())?;
+    if choice.is_all() {
+        names.keep_usual_headers();
+    }
     let mut grid = source.open(layout.bytes_max, &names)?;
     let mut findings = Findings::default();
     let headers = find_headers(&mut *grid, &choice, &names, &mut findings)?;
@@ -179,6 +183,7 @@ pub(crate) fn read_while(
     let (mut rows, mut taken) = (0, 0);
     let views = grid.views();
     for (view, header) in headers {
+        findings.sheet.clone_from(&views[view].sheet);
         let sheet = views[view].sheet.as_deref().filter(|_| choice.is_all());
         if let Some(name) = sheet {
             findings.begin_sheet(view, name);
@@ -262,6 +267,9 @@ fn find_headers(
             }
             (Some(header), Some(_)) => found.push((index, header?)),
             (None, Some(name)) if rows > 0 => {
+                if choice.wants(view) {
+                    findings.missed_sheet = Some(findings::quoted(name));
+                }
                 let hidden = if view.is_hidden { "hidden " } else { "" };
                 findings
                     .note(|| format!("the {hidden}sheet {} is not read", findings::quoted(name)));

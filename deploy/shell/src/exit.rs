@@ -124,6 +124,10 @@ impl Failure {
     fn rejected(rejection: &Rejection) -> Self {
         let next = if rejection.message == IdentityError::ForeignCluster.to_string() {
             Some(OTHER_CLUSTER)
+        } else if rejection.message == UNKNOWN_CALL {
+            Some(
+                "the gateway does not know this call: upgrade the cluster, or use the command of its release",
+            )
         } else {
             advice(rejection.reason)
         };
@@ -156,6 +160,9 @@ impl Failure {
         Self::unexpected(error.to_string()).next("use a client of the gateways' version")
     }
 }
+
+/// How tonic describes the code UNIMPLEMENTED.
+const UNKNOWN_CALL: &str = "Operation is not implemented or not supported";
 
 const OTHER_CLUSTER: &str =
     "use a context of this cluster: `quorate pki issue operator` in its directory writes one";

@@ -141,8 +141,10 @@ fn a_complete_file_ends_those_it_lacks_but_stops_if_it_is_damaged() {
                 .stopped(&with_bad_row, &complete)?
                 .contains("left out")
         );
-        // No plan can tell this from a whole file.
+        // The plan can only doubt that this is a whole file.
         let twice = format!("{half}{}", half.split_once('\n').context("no rows")?.1);
+        let plan = registrar.import_with(0, &twice, &format!("{complete} --dry-run"))?;
+        assert_eq!(plan["perhaps_lacking"], 50);
         assert!(
             registrar
                 .stopped(&twice, &complete)?

@@ -8,7 +8,10 @@ use quorate_proto::{
 };
 
 use super::ListContext;
-use crate::{counts, ids, table::plain};
+use crate::{
+    counts, ids,
+    table::{folded, plain, usual_unit},
+};
 
 /// A program that takes lines, as a login describes it.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +71,20 @@ impl Extended<'_> {
         }
     }
 
+    /// Refuses a measure that is not that of the product. Any other word may be the name of a department.
+    pub(super) fn check_unit(self, cell: &str, product: ProductId) -> Result<(), String> {
+        let mut products = self.program.products.iter();
+        let product = products.find(|it| it.id == product.as_str());
+        let unit = product.map_or("", |it| &it.unit);
+        let measure = |word| usual_unit(&folded(word));
+        match (measure(cell), measure(unit)) {
+            (Some(given), Some(own)) if given != own => {
+                Err(format!("must be {unit}, the unit of this product"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(super) fn exception(
         self,
         cell: &str,
@@ -123,7 +140,7 @@ mod tests {
 
     use super::{super::PaperList, *};
 
-    /// Lines of the form `id;product;quantity;exception`.
+    /// Lines of the form `id;product;quantity;exception;unit`.
     fn read(lines: &[&str]) -> PaperList {
         let products = [("petrol", "L", 3), ("credit", "USD", 2)];
         let products = products.map(|(id, unit, decimals)| ProductSummary {
@@ -165,7 +182,7 @@ mod tests {
             .iter()
             .map(|line| format!("2020-03-11;09:05;{line}\n"))
             .collect();
-        let text = format!("date;time;id;product;quantity;exception\n{lines}");
+        let text = format!("date;time;id;product;quantity;exception;unit\n{lines}");
         super::super::read(text.as_bytes(), &context).unwrap()
     }
 
@@ -178,6 +195,7 @@ mod tests {
         for same in [
             "cab 1234;;12,5;",
             "CAB/1234;Petrol;12.500 L;",
+            "CAB-1234;petrol;12.5;;Litres",
             "C.A.B.1234;petrol;１２.５０l;",
         ] {
             assert_eq!(only(same).sale.request_id, first.sale.request_id, "{same}");
@@ -205,6 +223,7 @@ mod tests {
             ("CAB-1234;credit;0.125;", "quantity", "2 decimals"),
             ("CAB-1234;petrol;0.0;", "quantity", "above 0"),
             ("CAB-1234;petrol;5 gal;", "quantity", "in L"),
+            ("CAB-1234;petrol;5;;ml", "unit", "must be L"),
             ("CAB-1234;petrol;2000000;", "quantity", "1,000,000"),
             ("CAB-1234;petrol;1;hurry", "exception", "ambulance"),
         ] {

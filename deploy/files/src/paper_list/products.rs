@@ -7,24 +7,42 @@ use quorate_proto::ids::ProductId;
 use super::{Entry, LAYOUT, ListContext, PRODUCT};
 use crate::{
     named,
-    table::{Fault, Findings, Row, plain},
+    table::{Fault, Findings, Row, folded, plain},
 };
 
 /// Decides about the lines that name no product, once all lines are known.
 #[derive(Default)]
 pub(super) struct Unnamed {
-    /// The first line that names something other than the first product.
-    other_at: Option<u64>,
+    /// The first reason to doubt that they are for the first product.
+    doubt: Option<String>,
+    /// The sheet whose name and headers were looked at last. A text has one, without a name.
+    sheet: Option<String>,
 }
 
 impl Unnamed {
-    /// `cell` is that of the row's product. Rows that turn out to be bad count as well.
-    pub(super) fn look_at(&mut self, row: &Row<'_>, cell: &str, context: &ListContext) {
-        if self.other_at.is_some() || !is_left_open(context) {
+    /// `name` is that of the row's product. Rows that turn out to be bad count as well, and so do titles.
+    pub(super) fn look_at(&mut self, row: &Row<'_>, name: &str, context: &ListContext) {
+        if self.doubt.is_some() || !is_left_open(context) {
             return;
         }
-        let names_other = !cell.is_empty() && find(cell, context) != Some(context.first_product());
-        self.other_at = names_other.then_some(row.line);
+        let (first, sheet) = (context.first_product(), row.sheet().unwrap_or(""));
+        let mut headings: Vec<_> = row.as_title().iter().map(String::as_str).collect();
+        if self.sheet.as_deref() != Some(sheet) {
+            self.sheet = Some(sheet.to_owned());
+            headings.extend(row.unread_headers().chain([sheet]));
+        }
+        let mut mentioned = headings.iter().flat_map(|it| mentioned_in(it, context));
+        self.doubt = if !name.is_empty() && !row.has(PRODUCT) {
+            Some("another sheet has the name of its product".to_owned())
+        } else if !name.is_empty() && find(name, context) != Some(first) {
+            Some(format!(
+                "{} is not for {first}",
+                row.sheets().line(row.line)
+            ))
+        } else {
+            let other = mentioned.find(|it| *it != first.as_str());
+            other.map(|it| format!("a sheet, a title or a header names {it}"))
+        };
     }
 
     /// Makes those lines bad ones, or notes what they are read as.
@@ -38,15 +56,14 @@ impl Unnamed {
             return;
         }
         let first = context.first_product();
-        let Some(other_at) = self.other_at else {
+        let Some(doubt) = self.doubt else {
             return findings.note(|| {
                 format!("lines without a product are read as {first}, the program's first: --default-product names another, but lines that are recorded already must be undone first")
             });
         };
-        let other_at = findings.sheets.line(other_at);
         for entry in entries.extract_if(.., |it| !it.names_product) {
             let why = format!(
-                "is missing, and {other_at} is not for {first}: name it in every line, also below a merged cell, or give --default-product"
+                "is missing, and {doubt}: name it in every line, also below a merged cell, or give --default-product"
             );
             findings.add_bad(entry.line, Fault::new(LAYOUT.columns[PRODUCT].name(), why));
         }
@@ -54,13 +71,10 @@ impl Unnamed {
     }
 }
 
-/// The name of a row's product: that in its cell, or else that of its sheet if all sheets are read and a product has that name.
+/// The name of a row's product: that in its cell. Without such a column, that of its sheet, if a product has that name.
 pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
-    let sheet = row.sheets().find(row.line).map(|(sheet, _)| sheet);
-    match row.text(PRODUCT) {
-        "" => sheet.filter(|it| find(it, context).is_some()).unwrap_or(""),
-        cell => cell,
-    }
+    let is_product = |sheet: &&str| !row.has(PRODUCT) && find(sheet, context).is_some();
+    row.sheet().filter(is_product).unwrap_or(row.text(PRODUCT))
 }
 
 /// The product that a cell names, or that an empty one stands for.
@@ -93,14 +107,45 @@ fn find(cell: &str, context: &ListContext) -> Option<ProductId> {
     let by_id = products.clone().find(|product| product.id == wanted);
     let mut by_name = products.clone().filter(|it| fold(&it.name) == wanted);
     let found = by_id.or_else(|| by_name.next().filter(|_| by_name.next().is_none()));
-    let found = found.map(|product| &*product.id).or_else(|| {
-        let translated = context.languages().iter().flat_map(|it| &it.products);
-        named::id(
-            cell,
-            products.map(|it| (&it.id, &it.name)).chain(translated),
-        )
-    });
+    let found = found.map(|product| &*product.id);
+    let found = found
+        .or_else(|| named::id(cell, names(context)))
+        .or_else(|| {
+            let bare = folded(cell);
+            let mut ids =
+                names(context).filter(|(_, name)| !bare.is_empty() && folded(name) == bare);
+            let (first, _) = ids.next()?;
+            ids.all(|(other, _)| other == first).then_some(&**first)
+        });
     found?.parse().ok()
+}
+
+/// The products whose names are words of a text, perhaps in the plural.
+fn mentioned_in<'c>(text: &str, context: &'c ListContext) -> Vec<&'c str> {
+    let words = |text: &str| {
+        let words = text.split(|it: char| it.is_whitespace() || it.is_ascii_punctuation());
+        words
+            .filter(|it| !it.is_empty())
+            .map(folded)
+            .collect::<Vec<_>>()
+            .join(" ")
+    };
+    let text = format!(" {} ", words(text));
+    let is_mentioned = |name: String| {
+        let mut forms = ["", "s", "es"].iter().map(|end| format!(" {name}{end} "));
+        !name.is_empty() && forms.any(|it| text.contains(&it))
+    };
+    let ids = context.products.iter().map(|it| (&it.id, &it.id));
+    let found = ids
+        .chain(names(context))
+        .filter(|(_, name)| is_mentioned(words(name)));
+    found.map(|(id, _)| &**id).collect()
+}
+
+/// The id of each product with each of its names.
+fn names<'c>(context: &'c ListContext) -> impl Iterator<Item = (&'c String, &'c String)> {
+    let own = context.products.iter().map(|it| (&it.id, &it.name));
+    own.chain(context.languages().iter().flat_map(|it| &it.products))
 }
 
 #[cfg(test)]
@@ -223,14 +268,21 @@ mod tests {
     }
 
     #[test]
-    fn the_lines_of_a_sheet_with_the_name_of_a_product_are_for_that_product() {
-        let sheet: &[&[&str]] = &[
-            &["date", "time", "id", "quantity"],
-            &["2020-03-11", "09:00", "850303-1970011", "1"],
-        ];
-        let book = xlsx(&[("Sugar", sheet)]);
-        let source = Source::from(&book[..]).all_sheets(&[""; 0]);
-        assert_eq!(seen(&read_source(source, Some("rice"))), "sugar");
+    fn a_sheet_gives_its_product_and_any_other_hint_of_one_stops_the_lines() {
+        const HEADER: &[&str] = &["date", "time", "id", "quantity"];
+        const SALE: &[&str] = &["2020-03-11", "09:00", "850303-1970011", "1"];
+        const LATER: &[&str] = &["2020-03-11", "09:05", "850303-1970011", "1"];
+        let alone = |name, sheet| seen(&read_source(xlsx(&[(name, sheet)])[..].into(), None));
+        assert_eq!(alone("AZUCAR", &[HEADER, SALE]), "sugar");
+        assert_eq!(alone("March", &[HEADER, SALE]), "rice");
+        assert_eq!(alone("Azúcares, marzo", &[HEADER, SALE]), "2");
+        assert_eq!(alone("March", &[&["Sales of sugar"], HEADER, SALE]), "3");
+        assert_eq!(seen(&list("Sugar (kg)", &["2"], None)), "2");
+
+        let book = xlsx(&[("Arroz", &[HEADER, SALE]), ("Noodles", &[HEADER, LATER])]);
+        let all = Source::from(&book[..]).all_sheets(&[""; 0]);
+        assert_eq!(seen(&read_source(all.clone(), None)), "rice 20000002");
+        assert_eq!(seen(&read_source(all, Some("sugar"))), "rice sugar");
     }
 
     #[test]

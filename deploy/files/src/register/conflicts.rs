@@ -1,4 +1,4 @@
-//! Rows that give one holder different values.
+//! Rows that repeat a holder.
 
 use std::{
     collections::HashMap,
@@ -20,7 +20,10 @@ pub(super) struct Conflicts {
     newer: HashMap<u64, Seen>,
     older: HashMap<u64, Seen>,
     listed: Vec<[u64; 2]>,
+    /// Rows that give their holder other values.
     count: usize,
+    /// Those, and the rows that give the same values again.
+    pub(super) repeats: u64,
 }
 
 struct Seen {
@@ -40,6 +43,7 @@ impl Conflicts {
         let (line, values) = (row.line, hasher.hash_one(&row.values));
         let earlier = self.newer.insert(holder, Seen { line, values });
         let earlier = earlier.as_ref().or_else(|| self.older.get(&holder));
+        self.repeats += u64::from(earlier.is_some());
         if let Some(earlier) = earlier.filter(|it| it.values != values) {
             self.count += 1;
             if self.listed.len() < CONFLICTS_LISTED_MAX {

@@ -164,12 +164,18 @@ fn what_a_spreadsheet_has_done_to_an_id_is_named() {
 fn two_rows_of_one_holder_are_noted_if_they_differ() {
     let rows = "AB-1,small,1,,\nAB-2,small,1,,\nab 1,large,1,,\nAB2,Small,1,,\n";
     let (rows, findings) = read_text(&["A{2}9"], &format!("{HEADER}{rows}"));
-    assert_eq!(rows.len(), 4);
+    assert_eq!((rows.len(), findings.repeats), (4, 2));
     let notes = findings.notes();
     assert!(
         notes.len() == 1 && notes[0].ends_with(": 2 and 4"),
         "{notes:?}"
     );
+}
+
+#[test]
+fn a_last_day_that_stands_for_none_is_noted() {
+    let (_, findings) = read_text(&["A{2}9"], &format!("{HEADER}AB1,small,1,1999-12-31,\n"));
+    assert!(findings.notes()[0].contains("may stand for none"));
 }
 
 #[test]

@@ -21,6 +21,12 @@ pub struct Findings {
     pub bad_count: usize,
     /// The line after which nothing was read, because there were only bad rows.
     pub gave_up_at: Option<u64>,
+    /// The quoted name of a visible sheet with content that is not read, although the user has not chosen another.
+    pub missed_sheet: Option<String>,
+    /// Of a register: the rows whose holder is known to have an earlier row.
+    pub repeats: u64,
+    /// The name of the sheet that is being read.
+    pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.
     pub(crate) open_line: Option<u64>,
     /// Gives the number of a line its sheet.

@@ -118,7 +118,7 @@ static ENTRIES: &[Entry] = &[
             ("es", "desde|válido desde"), ("de", "gültig ab"), ("fr", "valable du"), ("ar", "تاريخ البدء"), ("hi", "आरंभ तिथि"),
             ("ms", "tarikh mula"), ("si", "ආරම්භක දිනය"), ("ta", "தொடக்க தேதி"), ("zh", "生效日"), ("ko", "시작일"),
         ],
-        hints: "from start begin since effective inicio beginn debut 시작",
+        hints: "from start begin since effective wef inicio beginn debut 시작",
         ..TEXT
     },
     Entry {
@@ -129,7 +129,7 @@ static ENTRIES: &[Entry] = &[
             ("ar", "تاريخ الانتهاء"), ("hi", "समाप्ति तिथि"), ("ms", "tarikh tamat"), ("si", "අවසන් දිනය"), ("ta", "காலாவதி தேதி"),
             ("zh", "到期日"), ("ko", "만료일"),
         ],
-        hints: "expir exp until till thru through to end ends enddate validto validity lastday deadline venc vence vencim caduc vigencia \
+        hints: "expir exp until till upto thru through to end ends enddate validto validity lastday deadline venc vence vencim caduc vigencia \
             hasta fin baja bis ende enddatum ablauf validade tamat luput 만료 종료 유효 到期 انتهاء نهاية انقضا समाप्ति วันหมดอายุ окончан действ",
         needs_hint: false,
     },

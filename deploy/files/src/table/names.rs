@@ -68,14 +68,7 @@ impl<'a> Names<'a> {
             if let Some((_, header)) = given().find(|(name, _)| *name == column.name()) {
                 return vec![(folded(header), Likeness::Given)];
             }
-            let names = column.names.iter().map(|it| (*it, Likeness::Name));
-            let aliases = column.aliases.iter().map(|it| (*it, Likeness::Alias));
-            let translations = Entry::of(column.name())
-                .headers()
-                .map(|it| (it, Likeness::Translation));
-            let all = names.chain(aliases).chain(translations);
-            all.map(|(name, likeness)| (folded(name), likeness))
-                .collect()
+            usual_headers(column).collect()
         });
         Ok(Self {
             columns,
@@ -84,6 +77,16 @@ impl<'a> Names<'a> {
             known: known.collect(),
             taken,
         })
+    }
+
+    /// Lets a sheet that lacks a mapped header have a usual one instead.
+    pub(super) fn keep_usual_headers(&mut self) {
+        for (index, column) in self.columns.iter().enumerate() {
+            if self.given(index).is_some() {
+                let free = usual_headers(column).filter(|(name, _)| !self.taken.contains(name));
+                self.known[index].extend(free);
+            }
+        }
     }
 
     /// The header that the user has given a column.
@@ -163,8 +166,19 @@ impl<'a> Names<'a> {
     }
 }
 
+/// The [`folded`] headers that name a column without an option.
+fn usual_headers(column: &Column) -> impl Iterator<Item = (String, Likeness)> {
+    let names = column.names.iter().map(|it| (*it, Likeness::Name));
+    let aliases = column.aliases.iter().map(|it| (*it, Likeness::Alias));
+    let translations = Entry::of(column.name()).headers();
+    let all = names
+        .chain(aliases)
+        .chain(translations.map(|it| (it, Likeness::Translation)));
+    all.map(|(name, likeness)| (folded(name), likeness))
+}
+
 /// A name without what people write differently.
-pub(super) fn folded(name: &str) -> String {
+pub(crate) fn folded(name: &str) -> String {
     const ACCENTS: [(&str, char); 6] = [
         ("áàâä", 'a'),
         ("éèêë", 'e'),
@@ -188,7 +202,7 @@ pub(super) fn folded(name: &str) -> String {
 }
 
 /// The unit that a [`folded`] word stands for, whether or not a product has it.
-pub(super) fn usual_unit(word: &str) -> Option<&'static str> {
+pub(crate) fn usual_unit(word: &str) -> Option<&'static str> {
     let names_it =
         |(unit, words): &&(&str, &str)| *unit == word || words.split('|').any(|it| it == word);
     UNITS.iter().find(names_it).map(|(unit, _)| *unit)

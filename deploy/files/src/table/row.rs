@@ -128,6 +128,25 @@ impl<'a> Row<'a> {
         &self.findings.sheets
     }
 
+    /// The name of its sheet. `None`: the file is a text.
+    pub(crate) fn sheet(&self) -> Option<&str> {
+        self.findings.sheet.as_deref()
+    }
+
+    /// Its cells, if it stands above the header.
+    pub(crate) fn as_title(&self) -> &'a [String] {
+        let is_title = self.line < self.findings.sheets.number(self.header.line);
+        if is_title { self.cells } else { &[] }
+    }
+
+    /// The headers of the columns that are not read.
+    pub(crate) fn unread_headers(&self) -> impl Iterator<Item = &str> {
+        let cells = self.header.cells.iter().enumerate();
+        cells
+            .filter(|(index, _)| !self.header.is_used(*index))
+            .map(|(_, cell)| &**cell)
+    }
+
     pub(crate) fn fault(&self, column: usize, message: impl Into<Cow<'static, str>>) -> Fault {
         Fault::new(self.header.columns[column].name(), message)
     }

@@ -189,6 +189,36 @@ mod tests {
     }
 
     #[test]
+    fn a_sheet_that_nobody_has_left_out_is_missed() {
+        let book = xlsx(&[("Puno", &[&["aa"], &["3"]]), ("Cusco", CUSCO)]);
+        let missed = |sheet| {
+            let source = Source::from(&book[..]).sheet(sheet);
+            read(source, &LAYOUT, |_| Ok(())).unwrap().missed_sheet
+        };
+        assert_eq!(missed(None).as_deref(), Some("`Puno`"));
+        assert_eq!(missed(Some("Cusco")), None);
+    }
+
+    #[test]
+    fn one_sheet_may_have_a_mapped_header_and_another_the_usual_one() {
+        let book = xlsx(&[("Puno", &[&["aa"], &["3"]]), ("Cusco", CUSCO)]);
+        let options = crate::TableOptions {
+            columns: [("a".to_owned(), "aa".to_owned())].into(),
+            ..Default::default()
+        };
+        let source = Source::from(&book[..])
+            .all_sheets(&[""; 0])
+            .options(options);
+        let mut cells = String::new();
+        let take = |row: &mut crate::table::Row<'_>| {
+            cells += row.text(0);
+            Ok(())
+        };
+        read(source, &LAYOUT, take).unwrap();
+        assert_eq!(cells, "32");
+    }
+
+    #[test]
     fn the_limit_of_lines_is_for_all_sheets_together() {
         let book = xlsx(&[("1", LIMA), ("2", LIMA), ("3", LIMA)]);
         assert!(read_all(&book, &[]).unwrap_err().contains("more than 4"));

@@ -191,8 +191,11 @@ impl Counter<'_> {
     /// Such as "2.5 left of 15 kg (rice, wheat) a month".
     fn standing(self, standing: &Standing) -> String {
         let limit = standing.limit.clone().unwrap_or_default();
+        let mut products = self.program.products.iter();
+        let product = products.find(|it| limit.products.contains(&it.id) && !it.unit.is_empty());
+        let unit = product.map_or(&self.program.unit, |it| &it.unit);
         let allowed = match (limit.sales, &*standing.allowed) {
-            (0, amount) => with_unit(amount, &self.program.unit),
+            (0, amount) => with_unit(amount, unit),
             (_, "1") => "1 visit".to_owned(),
             (_, visits) => format!("{visits} visits"),
         };

@@ -187,7 +187,7 @@ impl Run<'_> {
                 .await?;
         }
         if stops.is_complete {
-            self.report.set_lacking(register.without(&plan));
+            self.report.plan_lacking(&register, &plan);
         }
         self.report.note_date(dated_by);
         let checked = stops.check(&plan, self.report.lacking, register.holders());

@@ -196,7 +196,7 @@ fn has_hint(title: &str, hints: &str) -> bool {
         .collect();
     hints.split_whitespace().any(|hint| {
         if hint.len() <= 4 {
-            words.iter().any(|word| word == hint)
+            whole == hint || words.iter().any(|word| word == hint)
         } else {
             whole.contains(hint)
         }

@@ -34,7 +34,7 @@ pub(in crate::service::admin) async fn begin(
 ) -> Result<RegisterImport, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
     let program = super::program_of_sixth(&map, &request.program)?;
-    let file = file(request, program, shared.env().unix_ms())?;
+    let file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
     let complete = if file.is_complete { " complete" } else { "" };
     let approving =
         (request.approves > 0).then(|| format!(", approving import {}", request.approves));
@@ -123,6 +123,12 @@ pub(super) async fn state(shared: &Shared, admitted: &Admitted) -> Result<Import
         rows_max: 1,
     };
     read(shared, query, admitted).await
+}
+
+/// The latest time that a file can have. The ledger of a rehearsal may be ahead of this machine.
+pub(super) async fn latest_ms(shared: &Shared, admitted: &Admitted) -> Result<i64, Status> {
+    let ledger_ms = state(shared, admitted).await?.now_ms;
+    Ok(ledger_ms.max(shared.env().unix_ms()))
 }
 
 /// The last imports of a program, as many as one answer has.

@@ -63,7 +63,8 @@ pub(in crate::service::admin) async fn import(
     let program = super::program_of_sixth(&map, &first.program)?;
     let env = shared.env().clone();
     let (purpose, admitted) = if first.number == 0 {
-        let dated_ms = super::start_ms(parse_date(&first.dated), program, env.unix_ms())?;
+        let latest_ms = imports::latest_ms(&shared, &call.admitted).await?;
+        let dated_ms = super::start_ms(parse_date(&first.dated), program, latest_ms)?;
         let subject = format!("program {}, a file of {}", program.id(), first.dated);
         let admitted = call.record(&shared, &subject).await?;
         (Purpose::Plan(Stamp::planned(dated_ms)), admitted)

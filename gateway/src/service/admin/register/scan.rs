@@ -43,7 +43,8 @@ pub(in crate::service::admin) async fn count(
     let job = match &request.only {
         None => Job::Count,
         Some(Only::EndableBy(dated)) => {
-            let dated_ms = super::start_ms(parse_date(dated), program, shared.env().unix_ms())?;
+            let latest_ms = imports::latest_ms(shared, admitted).await?;
+            let dated_ms = super::start_ms(parse_date(dated), program, latest_ms)?;
             Job::EndLacking(Stamp::planned(dated_ms))
         }
         Some(Only::LackingIn(number)) => Job::EndLacking(find(*number).await?.stamp()),

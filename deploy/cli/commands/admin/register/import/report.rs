@@ -51,6 +51,8 @@ pub(super) struct Report {
     /// Ended because a complete file lacks them.
     pub(super) lacking: u64,
     lacking_by_class: Counts,
+    /// In a plan: so many more may be lacking, because a repeated row counts as another holder.
+    perhaps_lacking: u64,
     #[serde(serialize_with = "as_messages")]
     effects: Vec<ImportEffect>,
     /// In a dry run: why the import would stop.
@@ -116,8 +118,24 @@ impl Report {
         self.left_out_count = pass.left_out();
     }
 
+    /// `register`: the holders whom a complete file can end.
+    pub(super) fn plan_lacking(&mut self, register: &Counts, plan: &Pass) {
+        self.lacking_by_class = register.without(plan);
+        self.lacking = self.lacking_by_class.holders();
+        let others = register.holders().saturating_sub(self.lacking);
+        self.perhaps_lacking = plan.findings.repeats.min(others);
+    }
+
+    /// Replaces the plan by the exact count.
     pub(super) fn set_lacking(&mut self, lacking: Counts) {
-        self.lacking = lacking.holders();
+        let (planned, exact) = (self.lacking, lacking.holders());
+        if exact > planned {
+            let (exact, planned) = (counted(exact, "holder"), thousands(planned));
+            let note =
+                format!("the file lacks {exact}, not {planned}: it has several rows for others");
+            self.notes.push(note);
+        }
+        (self.lacking, self.perhaps_lacking) = (exact, 0);
         self.lacking_by_class = lacking;
     }
 
@@ -235,6 +253,10 @@ impl Report {
                 thousands(holders),
             ]
         });
+        let hidden = (self.perhaps_lacking > 0).then(|| {
+            let effect = "perhaps ended: the file repeats others".to_owned();
+            [effect, "any".to_owned(), thousands(self.perhaps_lacking)]
+        });
         let rows = self.effects.iter().map(|it| {
             let class = match it.kind() {
                 EffectKind::Added => it.becomes.clone(),
@@ -245,7 +267,7 @@ impl Report {
         table(
             ["effect", "class today", "holders"],
             &[2],
-            lacking.chain(rows),
+            lacking.chain(hidden).chain(rows),
         )
     }
 

@@ -58,6 +58,18 @@ impl Stops {
                 Failure::usage(what).next("correct them, or import the file without --complete")
             );
         }
+        if let Some(sheet) = rows
+            .findings
+            .missed_sheet
+            .as_ref()
+            .filter(|_| self.is_complete)
+        {
+            let what =
+                format!("the sheet {sheet} is not read, and a complete file would end its holders");
+            let next =
+                "read it with --all-sheets, or name the only sheet with holders with --sheet";
+            return Err(Failure::usage(what).next(next));
+        }
         let affected = losers(rows) + lacking;
         match self.percent() {
             Some(percent) if affected > FEW_HOLDERS && affected * 100 > holders * percent => {
@@ -152,5 +164,13 @@ mod tests {
         assert!(stops(0, true).check(&plan, 5, 100).is_ok());
         assert!(stops(0, true).check(&plan, 6, 100).is_err());
         assert!(stops(20, true).check(&plan, 6, 100).is_ok());
+    }
+
+    #[test]
+    fn a_workbook_is_not_complete_without_one_of_its_sheets() {
+        let mut plan = Pass::default();
+        plan.findings.missed_sheet = Some("`South`".to_owned());
+        assert!(stops(10, true).check(&plan, 1, 100).is_err());
+        assert!(stops(10, false).check(&plan, 0, 100).is_ok());
     }
 }

@@ -292,11 +292,8 @@ fn a_second_operator_approves_exactly_the_rows_that_are_written() {
                 .stopped(&file(0..5, 4), "--approve 1")?
                 .contains("another operator")
         );
-        assert!(
-            second
-                .stopped(&file(0..5, 9), "--approve 1")?
-                .contains("other rows")
-        );
+        let refusal = second.stopped(&file(0..5, 9), "--approve 1")?;
+        assert!(refusal.contains("other rows"), "{refusal}");
         assert_eq!(
             changes(&second.import_with(0, &file(0..5, 4), "--approve 1")?),
             [5, 0, 0, 0]

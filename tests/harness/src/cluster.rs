@@ -12,6 +12,7 @@ mod slot;
 
 use std::{
     fs::{self, File},
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -423,7 +424,9 @@ impl Cluster {
     pub fn cli_as(&self, name: &str) -> anyhow::Result<Cli> {
         let material = self.material(&Role::operator(name))?;
         fs::write(self.path(&format!("{name}.pem")), &material.cert_pem)?;
-        fs::write(self.path(&format!("{name}.key")), &material.key_pem)?;
+        let key = self.path(&format!("{name}.key"));
+        fs::write(&key, &material.key_pem)?;
+        fs::set_permissions(key, fs::Permissions::from_mode(0o600))?;
         fs::write(self.path(&format!("{name}-ca.pem")), &material.ca_pem)?;
         let (path, gateways) = (self.path(&format!("{name}.toml")), self.gateway_addresses());
         let operator =

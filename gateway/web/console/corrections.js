@@ -154,7 +154,12 @@ export function setRow(subject, present, at) {
         value: String(present?.members ?? 1),
         input: { type: "number", min: 1, max: 999, required: true },
       },
-      { name: "first_day", label: words.task.firstDay, value: present?.first_day ?? "", input: { type: "date", max: "9999-12-31" } },
+      {
+        name: "first_day",
+        label: words.task.firstDay,
+        value: present?.first_day ?? "",
+        input: { type: "date", max: "9999-12-31" },
+      },
       { name: "until", label: words.task.until, value: present?.until ?? "", input: { type: "date", max: "9999-12-31" } },
       { name: "then", label: words.task.classAfter, options, value: present?.then || "other" },
     ],

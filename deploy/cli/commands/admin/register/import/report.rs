@@ -62,6 +62,9 @@ pub(super) struct Report {
     sheets: Sheets,
     #[serde(skip)]
     date_note: Option<String>,
+    /// Only for people: scripts that run through an upgrade get the notes that they got before it.
+    #[serde(skip)]
+    version_note: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -150,7 +153,7 @@ impl Report {
     pub(super) fn note_earlier_version(&mut self) {
         let note = "until nodes and gateways have cluster version 6, an import shows no effect and cannot be undone, and a missing column \
                     erases what is stored";
-        self.notes.push(note.to_owned());
+        self.version_note = Some(note.to_owned());
     }
 
     /// The effect, for the time before anything is written. If no report will follow, it also has the rows that are left out.
@@ -213,6 +216,7 @@ impl Report {
         let notes = self
             .notes
             .iter()
+            .chain(&self.version_note)
             .chain(&outdated)
             .map(|note| format!("note: {note}"));
         let stop = self

@@ -75,7 +75,18 @@ const LAYOUT: Layout = Layout {
             &["품목", "제품", "상품", "품명", "제품명", "상품명"],
         ),
         Column::optional(&["exception"], &["exception_ground"]),
-        Column::optional(&["unit"], &["uom", "단위", "unidad", "einheit", "unité"]),
+        Column::optional(
+            &["unit"],
+            &[
+                "uom",
+                "u.m.",
+                "단위",
+                "unidad",
+                "unidad de medida",
+                "einheit",
+                "unité",
+            ],
+        ),
     ],
     bytes_max: LIST_BYTES_MAX,
     rows_max: PAPER_LINES_MAX,
@@ -204,6 +215,7 @@ pub fn read<'a>(
             ""
         };
         unnamed.look_at(row, product, context);
+        products::check_sheet(row, product, context)?;
         entries.push(entry(row, product, context)?);
         Ok(())
     })?;

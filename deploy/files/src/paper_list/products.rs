@@ -77,6 +77,25 @@ pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
     row.sheet().filter(is_product).unwrap_or(row.text(PRODUCT))
 }
 
+/// Refuses a row without a product whose sheet has another in its name than the one that the row would get.
+pub(super) fn check_sheet(row: &Row<'_>, name: &str, context: &ListContext) -> Result<(), Fault> {
+    let is_open = name.is_empty() && context.product.is_none() && context.products.len() > 1;
+    let sheet = row.sheet().filter(|_| is_open);
+    let mentioned = sheet.map_or_else(Vec::new, |it| mentioned_in(it, context));
+    let default = context
+        .unnamed_product
+        .unwrap_or_else(|| context.first_product());
+    match mentioned.first() {
+        Some(other) if !mentioned.contains(&default.as_str()) => {
+            let why = format!(
+                "is missing, and the name of its sheet points to {other}: call the sheet `{other}`, or upload it with --sheet and --product"
+            );
+            Err(row.fault(PRODUCT, why))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// The product that a cell names, or that an empty one stands for.
 pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, String> {
     if cell.is_empty() {
@@ -120,7 +139,7 @@ fn find(cell: &str, context: &ListContext) -> Option<ProductId> {
     found?.parse().ok()
 }
 
-/// The products whose names are words of a text, perhaps in the plural.
+/// The products whose names are words of a text, perhaps in the plural or before a number.
 fn mentioned_in<'c>(text: &str, context: &'c ListContext) -> Vec<&'c str> {
     let words = |text: &str| {
         let words = text.split(|it: char| it.is_whitespace() || it.is_ascii_punctuation());
@@ -132,8 +151,15 @@ fn mentioned_in<'c>(text: &str, context: &'c ListContext) -> Vec<&'c str> {
     };
     let text = format!(" {} ", words(text));
     let is_mentioned = |name: String| {
-        let mut forms = ["", "s", "es"].iter().map(|end| format!(" {name}{end} "));
-        !name.is_empty() && forms.any(|it| text.contains(&it))
+        let start = format!(" {name}");
+        let mut rests = text.split(&start).skip(1);
+        let ends_word = |rest: &str| {
+            let ending = rest
+                .split(|it: char| it == ' ' || it.is_ascii_digit())
+                .next();
+            matches!(ending, Some("" | "s" | "es"))
+        };
+        !name.is_empty() && rests.any(ends_word)
     };
     let ids = context.products.iter().map(|it| (&it.id, &it.id));
     let found = ids
@@ -276,6 +302,8 @@ mod tests {
         assert_eq!(alone("AZUCAR", &[HEADER, SALE]), "sugar");
         assert_eq!(alone("March", &[HEADER, SALE]), "rice");
         assert_eq!(alone("Azúcares, marzo", &[HEADER, SALE]), "2");
+        assert_eq!(alone("Sugar2026", &[HEADER, SALE]), "2");
+        assert_eq!(alone("Sugarloaf", &[HEADER, SALE]), "rice");
         assert_eq!(alone("March", &[&["Sales of sugar"], HEADER, SALE]), "3");
         assert_eq!(seen(&list("Sugar (kg)", &["2"], None)), "2");
 
@@ -283,6 +311,10 @@ mod tests {
         let all = Source::from(&book[..]).all_sheets(&[""; 0]);
         assert_eq!(seen(&read_source(all.clone(), None)), "rice 20000002");
         assert_eq!(seen(&read_source(all, Some("sugar"))), "rice sugar");
+
+        let book = xlsx(&[("Rice 3", &[HEADER, SALE]), ("Sugar 3", &[HEADER, LATER])]);
+        let all = Source::from(&book[..]).all_sheets(&[""; 0]);
+        assert_eq!(seen(&read_source(all, Some("rice"))), "rice 20000002");
     }
 
     #[test]

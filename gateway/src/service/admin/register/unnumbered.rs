@@ -61,9 +61,14 @@ pub(in crate::service::admin) async fn import(
         return Err(errors::invalid("program", why));
     }
     let env = shared.env().clone();
+    let latest_ms = if has_guards {
+        imports::latest_ms(&shared, &admitted).await?
+    } else {
+        env.unix_ms()
+    };
     let import = Import {
         program: program.id(),
-        dated_ms: super::start_ms(date, program, env.unix_ms())?,
+        dated_ms: super::start_ms(date, program, latest_ms)?,
         is_dry_run: first.dry_run,
         shared,
         _admitted: admitted,

@@ -98,6 +98,12 @@ test("a till changes to the language without its gateway, and follows a correcte
   await startGateway();
   await until(async () => {
     await page.evaluate(async () => void (await (await navigator.serviceWorker.ready).update()));
+    // A reload may never end if it meets the change from one worker to the next.
+    const isSettled = async () => {
+      const { installing, waiting, active } = await navigator.serviceWorker.ready;
+      return !installing && !waiting && active.state === "activated";
+    };
+    await until(() => page.evaluate(isSettled), "the new worker does not take over");
     await page.reload();
     await page.locator("#id").waitFor();
     return (await page.title()) === "Guichet";

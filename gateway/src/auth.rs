@@ -19,7 +19,9 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream::BoxStream};
 use http::{HeaderMap, header::AUTHORIZATION};
-use quorate_link::{ClearId, Env, Operator, Role, peer_role};
+use quorate_link::{
+    ClearId, Env, Integration, IntegrationRole, Operator, Role, peer_integration, peer_role,
+};
 use quorate_proto::{
     audit,
     card::{self, Card},
@@ -191,18 +193,38 @@ impl Auth {
 
     /// The operator who calls; refuses everybody else.
     pub(crate) fn operator<T>(&self, request: &Request<T>) -> Result<Operator, Status> {
-        let role = peer_role(request, &self.cluster_id).or_else(|refusal| {
-            let mut former = self.former_cluster_ids.iter();
-            let role = former.find_map(|id| peer_role(request, id).ok());
-            role.ok_or(refusal)
-        });
-        match role? {
+        match self.in_any_cluster(|id| peer_role(request, id))? {
             Role::Operator(operator) => Ok(operator),
             Role::Node(_) | Role::Gateway(_) | Role::PublicGateway(_) => {
                 let message = "this call needs the certificate of an operator";
                 Err(to_status(ErrorReason::RoleRequired, message, &[], None))
             }
         }
+    }
+
+    /// The connected system that calls; refuses everybody who lacks this role.
+    pub(crate) fn integration<T>(
+        &self,
+        request: &Request<T>,
+        role: IntegrationRole,
+    ) -> Result<Integration, Status> {
+        let system = self.in_any_cluster(|id| peer_integration(request, id))?;
+        if system.role != role {
+            let message = format!(
+                "this call needs a certificate with the role `{}`",
+                role.name()
+            );
+            return Err(to_status(ErrorReason::RoleRequired, message, &[], None));
+        }
+        Ok(system)
+    }
+
+    /// Reads an identity in this cluster, or else in one that it was restored from.
+    fn in_any_cluster<T>(&self, read: impl Fn(&str) -> Result<T, Status>) -> Result<T, Status> {
+        read(&self.cluster_id).or_else(|refusal| {
+            let mut former = self.former_cluster_ids.iter();
+            former.find_map(|id| read(id).ok()).ok_or(refusal)
+        })
     }
 
     /// Turns the ID of a request into a key.

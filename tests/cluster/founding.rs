@@ -169,7 +169,29 @@ async fn an_operator_is_revoked(site: &Site) -> Result<()> {
     site.run(2, "pki renew night/operator.pem")?;
     site.run(2, "pki revoke nobody")?;
     ensure!(site.run(0, "pki list night/operator.pem")?["certificates"][0]["state"] == "revoked");
+    a_connected_system_is_no_operator_and_is_revoked(site).await?;
     site.run(0, "admin status").map(drop)
+}
+
+async fn a_connected_system_is_no_operator_and_is_revoked(site: &Site) -> Result<()> {
+    const STATUS: &str =
+        "admin status --timeout 3s --context quorate-cluster/integrations/app/context.toml";
+    site.run(2, "pki issue integration desk-2 --role holders")?;
+    site.run(2, "pki issue gateway app --role holders")?;
+    site.run(0, "pki issue integration app --role holders")?;
+    site.run(2, "pki issue operator app --roles support")?;
+    site.until(2, STATUS, "ROLE_REQUIRED").await?;
+    site.run(
+        0,
+        "pki renew quorate-cluster/integrations/app/integration.pem",
+    )?;
+    let revoked = site.run(0, "pki revoke app")?;
+    ensure!(
+        revoked["certificates"].as_array().map(Vec::len) == Some(2),
+        "{revoked}"
+    );
+    site.deploy()?;
+    site.until(5, STATUS, "it is revoked").await
 }
 
 async fn the_authority_and_keys_are_replaced(site: &Site) -> Result<()> {

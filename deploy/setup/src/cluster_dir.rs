@@ -7,6 +7,7 @@ pub mod authority;
 pub(crate) mod bundle;
 pub(crate) mod card_keys;
 pub mod secrets;
+pub(crate) mod subject;
 pub(crate) mod succession;
 
 use std::{
@@ -30,6 +31,7 @@ pub(crate) const SITES_FILES: [&str; 2] = ["first-site.csv", "sites.csv"];
 pub(crate) const FORMER_IDS_FILE: &str = "former-clusters";
 pub(crate) const MACHINES: &str = "machines";
 pub(crate) const OPERATORS: &str = "operators";
+pub(crate) const INTEGRATIONS: &str = "integrations";
 pub(crate) const TERMINAL: &str = "terminal";
 
 const DEFAULT_DIR: &str = "quorate-cluster";
@@ -92,7 +94,14 @@ impl ClusterDir {
     pub(crate) fn holders(&self) -> Result<Vec<PathBuf>, Failure> {
         let terminal = Some(self.path(TERMINAL)).filter(|path| path.is_dir());
         let operators = self.directories_in(OPERATORS)?;
-        Ok([self.bundles()?, operators, Vec::from_iter(terminal)].concat())
+        let systems = self.directories_in(INTEGRATIONS)?;
+        Ok([
+            self.bundles()?,
+            operators,
+            systems,
+            Vec::from_iter(terminal),
+        ]
+        .concat())
     }
 
     /// Replaces an original and its copies. The original is last, so that an interrupted command can be repeated.

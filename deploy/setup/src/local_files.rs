@@ -5,6 +5,7 @@
 //! ca/, secrets/           as in an operator's directory, and read from there by all processes
 //! node-N/, gateway-N/     the configuration, certificate and key of one process
 //! operator/               the certificate and key of the context's operator
+//! integrations/ROLE/      in a demo: the certificate, key and context of a connected system
 //! ```
 
 use std::{
@@ -15,16 +16,20 @@ use std::{
 
 use quorate_client::context::{ContextFile, PurposeName};
 use quorate_gateway::{LOOKUPS_PER_MINUTE_MAX, PAPER_SALES_PER_DAY_MAX};
-use quorate_link::{Role, certs::CertificateAuthority};
+use quorate_link::{
+    Integration, IntegrationRole, Role,
+    certs::{CertificateAuthority, VALID_FOR_DEVELOPMENT},
+};
 use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
 use serde::Serialize;
 
 use crate::{
     cluster_dir::{
-        CLUSTER_FILE,
+        CLUSTER_FILE, INTEGRATIONS,
         authority::{self, KEY_FILE, TRUST_FILE},
         secrets::{SECRETS, Secret, Secrets},
+        subject::Subject,
     },
     config::{
         cluster::{ClusterFile, NodeEntry},
@@ -112,6 +117,25 @@ impl LocalFiles {
             ..ContextFile::default()
         }
     }
+}
+
+/// The directory of a connected system that is named after its role: a certificate, its key, and a context like `template`.
+pub fn integration(
+    role: IntegrationRole,
+    issuer: &CertificateAuthority,
+    template: &ContextFile,
+) -> Result<Tree, Failure> {
+    let subject = Subject::Integration(Integration::new(role.name(), role));
+    let (mut files, mut tree) = (Tree::default(), Tree::default());
+    subject.issue_into(issuer, VALID_FOR_DEVELOPMENT, &mut files)?;
+    subject.add_context(template, &mut files);
+    tree.add_tree(&integration_dir(role), files);
+    Ok(tree)
+}
+
+/// Where [`integration`] puts its files.
+pub fn integration_dir(role: IntegrationRole) -> PathBuf {
+    Path::new(INTEGRATIONS).join(role.name())
 }
 
 /// A cluster for trials, which these nodes found.

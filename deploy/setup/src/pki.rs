@@ -33,13 +33,13 @@ pub struct PkiArgs {
 
 #[derive(Debug, Subcommand)]
 enum PkiCommand {
-    /// Issue a certificate with a new key; an operator also gets a context
+    /// Issue a certificate with a new key; an operator or a connected system also gets a context
     Issue(issue::IssueArgs),
     /// Replace certificates by new ones for the same holders and keys
     Renew(issue::RenewArgs),
     /// List certificates and authorities, and when they expire
     List(list::ListArgs),
-    /// Revoke all certificates of an operator; gateways that get the list close the operator's connections
+    /// Revoke all certificates of an operator or a connected system; gateways that get the list close their connections
     Revoke(revoke::RevokeArgs),
     /// Replace the certificate authority
     #[command(subcommand)]

@@ -26,7 +26,7 @@ pub(crate) use self::{
     settings::{accept_operators_of, edit},
 };
 use crate::cluster_dir::{
-    CONTEXT_FILE, ClusterDir, FORMER_IDS_FILE, OPERATORS, TERMINAL,
+    CONTEXT_FILE, ClusterDir, FORMER_IDS_FILE, INTEGRATIONS, OPERATORS, TERMINAL,
     authority::{self, ARCHIVER, AUTHORITY_DAYS, ISSUED, KEY_FILE, OLD_KEY_FILE, TRUST_COPY},
     secrets::{SEALING_PUBLIC_FILE, SECRETS, Secrets},
 };
@@ -122,8 +122,10 @@ impl<'d> Heritage<'d> {
                 keys::read_secret(&self.old.path(OLD_KEY_FILE))?,
             );
         }
-        for home in self.old.directories_in(OPERATORS)? {
-            self.copy_context(&Path::new(OPERATORS).join(files::name_of(&home)), tree)?;
+        for kind in [OPERATORS, INTEGRATIONS] {
+            for home in self.old.directories_in(kind)? {
+                self.copy_context(&Path::new(kind).join(files::name_of(&home)), tree)?;
+            }
         }
         self.copy_context(Path::new(TERMINAL), tree)?;
         Ok(notes)

@@ -23,6 +23,7 @@ pub use trust::{Trust, TrustError};
 pub use crate::identity::{GATEWAY_SERVER_NAME, NODE_SERVER_NAME, node_server_name};
 use crate::{
     identity::{Role, is_cluster_id},
+    integration::Integration,
     tls::TlsMaterial,
 };
 
@@ -184,12 +185,35 @@ impl CertificateAuthority {
         names: &[&str],
         validity: Validity,
     ) -> Result<Issued, CertificateError> {
+        self.issue_with_new_key(&self.params_for(role, names, validity)?)
+    }
+
+    /// Issues the certificate of a connected system. It is only valid for clients.
+    ///
+    /// # Errors
+    /// Generating the key or signing failed.
+    pub fn issue_integration(
+        &self,
+        system: &Integration,
+        validity: Validity,
+    ) -> Result<Issued, CertificateError> {
+        self.issue_with_new_key(&self.params_for_integration(system, validity)?)
+    }
+
+    fn issue_with_new_key(&self, params: &CertificateParams) -> Result<Issued, CertificateError> {
         let key = KeyPair::generate()?;
-        let params = self.params_for(role, names, validity)?;
         Ok(Issued {
             cert_pem: params.signed_by(&key, &self.issuer)?.pem(),
             key_pem: Zeroizing::new(key.serialize_pem()),
         })
+    }
+
+    fn params_for_integration(
+        &self,
+        system: &Integration,
+        validity: Validity,
+    ) -> Result<CertificateParams, CertificateError> {
+        client_params(&system.to_string(), system.uri(&self.cluster_id), validity)
     }
 
     fn params_for(
@@ -198,8 +222,7 @@ impl CertificateAuthority {
         names: &[&str],
         validity: Validity,
     ) -> Result<CertificateParams, CertificateError> {
-        let mut params = params(&role.to_string(), validity);
-        params.subject_alt_names = vec![SanType::URI(role.uri(&self.cluster_id).try_into()?)];
+        let mut params = client_params(&role.to_string(), role.uri(&self.cluster_id), validity)?;
         let mut serves = true;
         match role {
             Role::Node(id) => {
@@ -218,9 +241,6 @@ impl CertificateAuthority {
         for extra in names {
             params.subject_alt_names.push(name(extra)?);
         }
-        params.use_authority_key_identifier_extension = true;
-        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         if serves {
             params.insert_extended_key_usage(ExtendedKeyUsagePurpose::ServerAuth);
         }
@@ -246,6 +266,20 @@ fn params(common_name: &str, (from, until): Validity) -> CertificateParams {
         .distinguished_name
         .push(DnType::CommonName, common_name);
     params
+}
+
+/// A certificate with this identity URI, for a client.
+fn client_params(
+    common_name: &str,
+    uri: String,
+    validity: Validity,
+) -> Result<CertificateParams, CertificateError> {
+    let mut params = params(common_name, validity);
+    params.subject_alt_names = vec![SanType::URI(uri.try_into()?)];
+    params.use_authority_key_identifier_extension = true;
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    Ok(params)
 }
 
 fn authority_params(cluster_id: &str) -> Result<CertificateParams, CertificateError> {

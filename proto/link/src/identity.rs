@@ -1,8 +1,8 @@
 //! A peer's [`Role`], read from its certificate.
 //!
-//! A certificate carries exactly one identity URI: `quorate://<cluster>/node/<id>`, `…/gateway/<name>`, `…/public/<name>`
-//! or `…/operator/<name>/<roles>`. Server certificates also carry fixed host names, so that clients can verify a name that
-//! does not depend on the address they dial. TLS has verified the certificate chain before this code runs.
+//! A certificate carries exactly one identity URI: `quorate://<cluster>/node/<id>`, `…/gateway/<name>`, `…/public/<name>`,
+//! `…/operator/<name>/<roles>`, or that of a [connected system](crate::integration). Server certificates also carry fixed host
+//! names, so that clients can verify a name that does not depend on the address they dial. TLS has verified the certificate chain before this code runs.
 
 use std::fmt;
 
@@ -17,12 +17,13 @@ use x509_parser::{
 };
 
 use crate::{
+    integration::Integration,
     limits::{CLUSTER_ID_BYTES_MAX, PEER_NAME_BYTES_MAX},
     operator::Operator,
     tls::PeerInfo,
 };
 
-const SCHEME: &str = "quorate://";
+pub(crate) const SCHEME: &str = "quorate://";
 
 /// The name that the certificate of every gateway for terminals and operators carries. They accept no other server. The
 /// certificate of a public gateway must not carry it.
@@ -101,7 +102,13 @@ pub enum IdentityError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
     cluster_id: String,
-    role: Role,
+    subject: Subject,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Subject {
+    Role(Role),
+    Integration(Integration),
 }
 
 impl Identity {
@@ -113,13 +120,30 @@ impl Identity {
         }
         Ok(Identity {
             cluster_id: cluster_id.to_owned(),
-            role: parse_role(role)?,
+            subject: match Integration::parse(role) {
+                Some(integration) => Subject::Integration(integration),
+                None => Subject::Role(parse_role(role)?),
+            },
         })
     }
 
     pub(crate) fn role_in(&self, cluster_id: &str) -> Result<&Role, IdentityError> {
+        match self.subject_in(cluster_id)? {
+            Subject::Role(role) => Ok(role),
+            Subject::Integration(_) => Err(IdentityError::UnknownRole),
+        }
+    }
+
+    pub(crate) fn integration_in(&self, cluster_id: &str) -> Result<&Integration, IdentityError> {
+        match self.subject_in(cluster_id)? {
+            Subject::Integration(integration) => Ok(integration),
+            Subject::Role(_) => Err(IdentityError::UnknownRole),
+        }
+    }
+
+    fn subject_in(&self, cluster_id: &str) -> Result<&Subject, IdentityError> {
         if self.cluster_id == cluster_id {
-            Ok(&self.role)
+            Ok(&self.subject)
         } else {
             Err(IdentityError::ForeignCluster)
         }
@@ -171,23 +195,28 @@ pub fn role_of(certificate_der: &[u8], cluster_id: &str) -> Result<Role, Identit
 /// # Errors
 /// `ROLE_REQUIRED` if the peer presented no certificate, or one that grants no role in this cluster.
 pub fn peer_role<T>(request: &Request<T>, cluster_id: &str) -> Result<Role, Status> {
-    let identity = request
-        .extensions()
-        .get::<PeerInfo>()
-        .and_then(PeerInfo::identity)
-        .ok_or_else(|| {
-            to_status(
-                ErrorReason::RoleRequired,
-                "this call needs a client certificate",
-                &[],
-                None,
-            )
-        })?;
-    match identity {
-        Ok(identity) => identity.role_in(cluster_id).cloned(),
-        Err(error) => Err(*error),
+    match peer_identity(request)?.subject_in(cluster_id) {
+        Ok(Subject::Role(role)) => Ok(role.clone()),
+        Ok(Subject::Integration(system)) => Err(role_required(format!(
+            "a connected system with the role `{}` may not make this call",
+            system.role.name()
+        ))),
+        Err(error) => Err(role_required(error.to_string())),
     }
-    .map_err(|error| to_status(ErrorReason::RoleRequired, error.to_string(), &[], None))
+}
+
+/// The identity in the certificate of the peer that sent this request.
+pub(crate) fn peer_identity<T>(request: &Request<T>) -> Result<&Identity, Status> {
+    let peer = request.extensions().get::<PeerInfo>();
+    match peer.and_then(PeerInfo::identity) {
+        Some(Ok(identity)) => Ok(identity),
+        Some(Err(error)) => Err(role_required(error.to_string())),
+        None => Err(role_required("this call needs a client certificate".into())),
+    }
+}
+
+fn role_required(message: String) -> Status {
+    to_status(ErrorReason::RoleRequired, message, &[], None)
 }
 
 /// Whether this is a valid cluster id: 1 to 64 ASCII letters, digits and '-'.

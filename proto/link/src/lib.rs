@@ -3,6 +3,7 @@
 //! * [`tls`] and [`client`]: TLS 1.3 for listeners and for outgoing connections.
 //! * [`rotation`]: certificates that are replaced while a process runs.
 //! * [`identity`]: a peer's role, read from its certificate and nothing else; [`operator`]: what operators may do.
+//! * [`integration`]: the identity of a connected system.
 //! * [`certs`]: a certificate authority: it issues, renews and revokes certificates.
 //! * [`concurrency`]: how many calls a process serves at once.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
@@ -32,6 +33,7 @@ pub mod env;
 mod gathered;
 mod handshakes;
 pub mod identity;
+pub mod integration;
 pub mod limits;
 pub mod log;
 pub mod monitoring;
@@ -48,6 +50,7 @@ pub use client::{ChannelOptions, ConnectError, HttpProxy, TlsClient};
 pub use concurrency::{ConcurrencyLimit, Started};
 pub use env::{BoxFuture, Clock, Elapsed, Env, Random, Spawner, TaskEnd, TaskHandle};
 pub use identity::{IdentityError, Role, peer_role, role_of};
+pub use integration::{Integration, IntegrationRole, peer_integration};
 pub use operator::{Operator, OperatorRole};
 pub use rotation::{CertificateMetrics, CertificateState, Certificates, Reloadable};
 pub use sealing::{ClearId, SealError, SealingKey, SealingSecret, UnsealError};

@@ -23,7 +23,8 @@ use quorate_client::{
     Connection, ConnectionOptions, Operator, Terminal, TerminalIdentity, public::PublicReader,
 };
 use quorate_link::{
-    Env, Role, SealingKey, SealingSecret, TlsClient, TlsMaterial, certs::CertificateAuthority,
+    Env, IntegrationRole, Role, SealingKey, SealingSecret, TlsClient, TlsMaterial,
+    certs::CertificateAuthority,
 };
 use quorate_proto::{
     admin,
@@ -536,6 +537,15 @@ impl Cluster {
     /// The cryptography failed.
     pub fn material(&self, role: &Role) -> anyhow::Result<TlsMaterial> {
         self.files.material(role)
+    }
+
+    /// Issues the certificate of a connected system that is named after its role, and returns the path of its context.
+    /// `Context::operator` reads the certificate from there.
+    ///
+    /// # Errors
+    /// The cryptography failed, or the files cannot be written.
+    pub fn integration(&self, role: IntegrationRole) -> anyhow::Result<PathBuf> {
+        self.files.integration(role)
     }
 
     /// `cluster.toml` with another number of shards.

@@ -17,7 +17,7 @@ use quorate_shell::{
     keys,
 };
 
-use super::{CONTEXT_FILE, ClusterDir, OPERATORS};
+use super::{CONTEXT_FILE, ClusterDir, OPERATORS, subject::Subject};
 use crate::config::tls::TlsFiles;
 
 /// The trusted authorities and their revocation lists, in a bundle or beside a context.
@@ -94,12 +94,7 @@ pub(crate) fn issue(
     validity: Validity,
     files: &mut Tree,
 ) -> Result<Certificate, Failure> {
-    let issued = authority.issue_valid(role, &[], validity)?;
-    let names = tls_files(role);
-    files.add(names.ca, authority.cert_pem());
-    files.add(names.cert, &issued.cert_pem);
-    files.add(names.key, &issued.key_pem);
-    Ok(parse_new(&issued.cert_pem))
+    Subject::Role(role.clone()).issue_into(authority, validity, files)
 }
 
 /// Issues certificates, and keeps them for the record.
@@ -241,7 +236,7 @@ impl ClusterDir {
                 }
                 // A bundle may also carry a proxy's key or certificate.
                 if let Ok(certificate) = Certificate::from_pem(&keys::read(&path)?)
-                    && self.role_of(&certificate).is_ok()
+                    && self.subject_of(&certificate).is_ok()
                 {
                     held.push((path, certificate));
                 }

@@ -2,9 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, ValueEnum};
+use clap::{
+    Args, ValueEnum,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 use quorate_link::{
-    Env, Operator, OperatorRole, Role,
+    Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
     certs::{Certificate, Trust},
     identity::is_peer_name,
 };
@@ -19,8 +22,9 @@ use serde_json::json;
 use super::list::{self, Listed};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir, OPERATORS,
+        CONTEXT_FILE, ClusterDir,
         authority::{self, CERTIFICATE_DAYS, KEY_FILE},
+        subject::Subject,
     },
     pki::role_parser,
 };
@@ -31,14 +35,18 @@ pub(super) struct IssueArgs {
     #[arg(value_enum)]
     kind: Kind,
 
-    /// The name of the operator or gateway, or the id of the node
+    /// The name of the operator, connected system or gateway, or the id of the node
     name: String,
 
     /// What an operator may do
     #[arg(long, value_name = "ROLE,…", value_delimiter = ',', value_parser = role_parser(), required_if_eq("kind", "operator"))]
     roles: Vec<OperatorRole>,
 
-    /// A new directory for the files [default: operators/NAME in the cluster's directory, or KIND-NAME]
+    /// The one interface that a connected system may use
+    #[arg(long, value_name = "ROLE", value_parser = integration_role_parser(), required_if_eq("kind", "integration"))]
+    role: Option<IntegrationRole>,
+
+    /// A new directory for the files [default: operators/NAME or integrations/NAME in the cluster's directory, or KIND-NAME]
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
 
@@ -56,11 +64,13 @@ enum Kind {
     Gateway,
     /// A gateway for the public
     Public,
+    /// A connected system, such as an app for holders or a reader of the feed
+    Integration,
 }
 
 #[derive(Args, Debug)]
 pub(super) struct RenewArgs {
-    /// Files with one certificate each [default: those of all bundles and operators, unless they are revoked]
+    /// Files with one certificate each [default: those of all bundles, operators and connected systems, unless they are revoked]
     #[arg(value_name = "FILE")]
     files: Vec<PathBuf>,
 
@@ -85,26 +95,22 @@ pub(super) fn issue(
     output: Output,
     env: &Env,
 ) -> Result<(), Failure> {
-    let role = role(&args)?;
+    let subject = subject(&args)?;
     let (ca, trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
-    let stem = authority::stem_of(&role);
-    let is_operator = matches!(role, Role::Operator(_));
-    let out = match args.out {
-        Some(out) => out,
-        None if is_operator => home_of_operator(&args.name, dir, &trust)?,
-        None => format!("{stem}-{}", args.name).into(),
+    let stem = subject.stem();
+    refuse_name_of_other_kind(&subject, dir, &trust)?;
+    let out = match (args.out, subject.client()) {
+        (Some(out), _) => out,
+        (None, Some((kind, name))) => free_home(dir.path(kind).join(name), &subject, &trust)?,
+        (None, None) => format!("{stem}-{}", args.name).into(),
     };
     files::refuse_existing(&out)?;
     let mut tree = Tree::default();
-    let certificate = authority::issue(
-        &ca,
-        &role,
-        authority::valid_for(args.days.days, env),
-        &mut tree,
-    )?;
-    if is_operator && dir.path(CONTEXT_FILE).exists() {
+    let validity = authority::valid_for(args.days.days, env);
+    let certificate = subject.issue_into(&ca, validity, &mut tree)?;
+    if subject.client().is_some() && dir.path(CONTEXT_FILE).exists() {
         let template = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?;
-        authority::add_operator_context(&template.value, &mut tree);
+        subject.add_context(&template.value, &mut tree);
     }
     dir.record(&certificate)?;
     tree.create(&out)?;
@@ -117,7 +123,7 @@ pub(super) fn issue(
     let names: Vec<_> = tree.iter().map(|(path, _)| files::name_of(path)).collect();
     let result = json!({ "certificate": listed, "dir": out.display().to_string(), "files": names });
     output.print(&result, |painter| {
-        let headline = format!("{} has {} for {role}", out.display(), names.join(", "));
+        let headline = format!("{} has {} for {subject}", out.display(), names.join(", "));
         format!(
             "{}\nIt contains a private key: hand it over secretly.",
             painter.paint(Style::Good, &headline)
@@ -125,7 +131,12 @@ pub(super) fn issue(
     })
 }
 
-fn role(args: &IssueArgs) -> Result<Role, Failure> {
+fn integration_role_parser() -> impl TypedValueParser<Value = IntegrationRole> {
+    let names = PossibleValuesParser::new(IntegrationRole::ALL.iter().map(|role| role.name()));
+    names.map(|name| IntegrationRole::parse(&name).expect("it is the name of a role"))
+}
+
+fn subject(args: &IssueArgs) -> Result<Subject, Failure> {
     let name = args.name.clone();
     if !is_peer_name(&name) {
         return Err(Failure::usage(
@@ -133,27 +144,60 @@ fn role(args: &IssueArgs) -> Result<Role, Failure> {
         ));
     }
     let roles = args.roles.iter().copied().collect();
-    Ok(match args.kind {
-        Kind::Operator => Role::Operator(Operator { name, roles }),
+    let role = match (args.kind, args.role) {
+        (Kind::Operator, None) => Role::Operator(Operator { name, roles }),
         _ if !args.roles.is_empty() => return Err(Failure::usage("only operators have --roles")),
-        Kind::Node => match name.parse() {
+        (Kind::Integration, Some(role)) => {
+            return Ok(Subject::Integration(Integration::new(&name, role)));
+        }
+        (Kind::Integration, None) | (_, Some(_)) => {
+            return Err(Failure::usage(
+                "a connected system has a --role, and nothing else has",
+            ));
+        }
+        (Kind::Node, None) => match name.parse() {
             Ok(id @ 1..) => Role::Node(NodeId::new(id)),
             _ => return Err(Failure::usage("a node is named by its id, a number from 1")),
         },
-        Kind::Gateway => Role::Gateway(name),
-        Kind::Public => Role::PublicGateway(name),
-    })
+        (Kind::Gateway, None) => Role::Gateway(name),
+        (Kind::Public, None) => Role::PublicGateway(name),
+    };
+    Ok(Subject::Role(role))
 }
 
-/// The operator's directory. One whose certificate is revoked is renamed first.
-fn home_of_operator(name: &str, dir: &ClusterDir, trust: &Trust) -> Result<PathBuf, Failure> {
-    let home = dir.path(OPERATORS).join(name);
-    let Ok(present) = authority::read(&authority::operator_entry(&home).cert) else {
+/// Certificates are revoked by name, so an operator and a connected system cannot share one.
+fn refuse_name_of_other_kind(
+    subject: &Subject,
+    dir: &ClusterDir,
+    trust: &Trust,
+) -> Result<(), Failure> {
+    let Some((kind, name)) = subject.client() else {
+        return Ok(());
+    };
+    let recorded = dir.recorded()?;
+    let usable = recorded.iter().filter(|it| is_usable(it, trust));
+    for other in usable.flat_map(|it| dir.subject_of(it)) {
+        if other
+            .client()
+            .is_some_and(|it| it.0 != kind && it.1 == name)
+        {
+            let what = format!("the name {name} is taken by {other}");
+            return Err(Failure::usage(what).next("choose another name"));
+        }
+    }
+    Ok(())
+}
+
+/// Returns `home`, the directory of an operator or a connected system. One whose certificate is revoked is renamed first.
+fn free_home(home: PathBuf, subject: &Subject, trust: &Trust) -> Result<PathBuf, Failure> {
+    let Ok(present) = authority::read(&home.join(subject.entry().cert)) else {
         return Ok(home);
     };
+    let name = files::name_of(&home);
     if is_usable(&present, trust) {
         return Err(Failure::usage(format!(
-            "operator {name} has a certificate in {}",
+            "{} {name} has a certificate in {}",
+            subject.stem(),
             home.display()
         ))
         .next("`quorate pki renew` extends it; for other roles, revoke it first"));
@@ -194,12 +238,12 @@ pub(super) fn renew(
     let checked = checked.collect::<Result<Vec<_>, _>>()?;
     let validity = authority::valid_for(args.days.days, env);
     let mut renewed = Vec::new();
-    for (path, (old, role)) in paths.iter().zip(checked) {
+    for (path, (old, subject)) in paths.iter().zip(checked) {
         let (pem, key) = if args.new_key {
-            let issued = ca.issue_valid(&role, &[], validity)?;
+            let issued = subject.issue(&ca, validity)?;
             (issued.cert_pem, Some(issued.key_pem))
         } else {
-            (ca.renew(&old, &role, validity)?, None)
+            (subject.renew(&old, &ca, validity)?, None)
         };
         let new = authority::parse_new(&pem);
         // The old one may have been made elsewhere, and stays valid.
@@ -219,21 +263,25 @@ pub(super) fn renew(
     })
 }
 
-/// The certificate in the file, and its role.
-fn renewable(path: &Path, dir: &ClusterDir, trust: &Trust) -> Result<(Certificate, Role), Failure> {
+/// The certificate in the file, and its holder.
+fn renewable(
+    path: &Path,
+    dir: &ClusterDir,
+    trust: &Trust,
+) -> Result<(Certificate, Subject), Failure> {
     let refused = |why: &str| Failure::usage(format!("{}: {why}", path.display()));
     let certificate = authority::read(path)?;
     if certificate.is_authority() {
         return Err(refused("it is that of an authority")
             .next("`quorate pki authority add` makes a new one"));
     }
-    let role = dir.role_of(&certificate);
-    let role = role.map_err(|error| refused(&error.to_string()))?;
+    let subject = dir.subject_of(&certificate);
+    let subject = subject.map_err(|error| refused(&error.to_string()))?;
     if !is_usable(&certificate, trust) {
         return Err(
             refused("it is revoked, or not from an authority of this cluster")
                 .next("`quorate pki issue` makes a new one"),
         );
     }
-    Ok((certificate, role))
+    Ok((certificate, subject))
 }

@@ -1,9 +1,9 @@
-//! `quorate pki revoke`: adds an operator's certificates to the revocation lists in `ca.pem`.
+//! `quorate pki revoke`: adds the certificates of an operator or a connected system to the revocation lists in `ca.pem`.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_link::{Env, Role, certs::Certificate};
+use quorate_link::{Env, certs::Certificate};
 use quorate_shell::{
     exit::Failure,
     ui::output::{Output, Style},
@@ -18,7 +18,7 @@ use crate::cluster_dir::{
 
 #[derive(Args, Debug)]
 pub(super) struct RevokeArgs {
-    /// The operator's name
+    /// The name of the operator or of the connected system
     operator: String,
 
     /// A certificate of this operator that `quorate pki list` does not show, because another tool has made it
@@ -35,8 +35,8 @@ pub(super) fn run(
     let name = &args.operator;
     let mut trust = dir.trust()?;
     let is_theirs = |certificate: &Certificate| {
-        let role = dir.role_of(certificate);
-        matches!(role, Ok(Role::Operator(operator)) if operator.name == *name)
+        let subject = dir.subject_of(certificate);
+        subject.is_ok_and(|it| it.client().is_some_and(|(_, its_name)| its_name == name))
     };
     let mut certificates = dir.recorded()?;
     certificates.extend(dir.held()?.into_iter().map(|(_, certificate)| certificate));
@@ -44,7 +44,7 @@ pub(super) fn run(
         let certificate = authority::read(path)?;
         if !is_theirs(&certificate) || !trust.has_issuer_of(&certificate) {
             let what = format!(
-                "{} is not this cluster's certificate for operator {name}",
+                "{} is not this cluster's certificate for {name}",
                 path.display()
             );
             return Err(Failure::usage(what).next("`quorate pki list FILE` shows its holder"));
@@ -55,11 +55,10 @@ pub(super) fn run(
     certificates.sort_by_cached_key(Certificate::serial);
     certificates.dedup();
     if certificates.is_empty() {
-        return Err(
-            Failure::usage(format!("no certificate found for operator {name}")).next(
-                "`quorate pki list` shows the names; name the file of another one with --cert",
-            ),
-        );
+        return Err(Failure::usage(format!(
+            "no certificate found for operator or connected system {name}"
+        ))
+        .next("`quorate pki list` shows the names; name the file of another one with --cert"));
     }
 
     let mut authorities = vec![dir.authority(KEY_FILE)?];

@@ -10,9 +10,12 @@ use quorate_client::{
     DeviceKey,
     context::{ContextFile, TerminalEntry},
 };
-use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_link::{Env, IntegrationRole, certs::CertificateAuthority};
 use quorate_setup::{
-    cluster_dir::secrets::{self, Secrets},
+    cluster_dir::{
+        authority,
+        secrets::{self, Secrets},
+    },
     config::{
         cluster::ClusterFile,
         gateway::{GatewayFile, PublicFile, TillsFile},
@@ -61,7 +64,7 @@ pub(crate) fn prepare(
         if other.is_some_and(|other| stored.is_ok_and(|text| text != other.text)) {
             checklist.note("the program has changed since then: use `quorate admin program apply`, or start over with `quorate demo --fresh`");
         }
-        return Ok(());
+        return add_integrations(layout);
     }
     servers_and_terminal(layout, env)?.write_into(&layout.root)?;
     let mut context = context(layout);
@@ -78,9 +81,26 @@ pub(crate) fn prepare(
         write_landmarks(&layout.root)?;
     }
     write(&layout.context_file(), &local_files::text(&context))?;
+    add_integrations(layout)?;
     checklist.done(&format!(
         "new directory {root}: keys, certificates, configuration"
     ));
+    Ok(())
+}
+
+/// Writes the directories of connected systems that the demo lacks, as one of an earlier release does.
+fn add_integrations(layout: &Layout) -> Result<(), Failure> {
+    for role in [IntegrationRole::Feed, IntegrationRole::Holders] {
+        let home = layout.path(local_files::integration_dir(role));
+        let names = ["context.toml", "integration.key", "integration.pem"];
+        if names.iter().all(|name| home.join(name).exists()) {
+            continue;
+        }
+        let trusted = quorate_shell::config_file::read_text(&layout.path("ca/ca.pem"))?;
+        let issuer = authority::with_key(CLUSTER_ID, &trusted, &layout.path("ca/ca.key"))?;
+        let template = quorate_shell::context_file::load(&layout.context_file())?.value;
+        local_files::integration(role, &issuer, &template)?.write_into(&layout.root)?;
+    }
     Ok(())
 }
 

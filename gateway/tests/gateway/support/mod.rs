@@ -11,8 +11,8 @@ use quorate_gateway::{
     PublicConfig, RotatingKeys, TerminalsConfig, pepper_name,
 };
 use quorate_link::{
-    ChannelOptions, ConnectError, Env, Role, TlsClient, TlsMaterial,
-    certs::{CertificateAuthority, GATEWAY_SERVER_NAME},
+    ChannelOptions, ConnectError, Env, Integration, IntegrationRole, Role, TlsClient, TlsMaterial,
+    certs::{CertificateAuthority, GATEWAY_SERVER_NAME, VALID_FOR_DEVELOPMENT},
 };
 use quorate_proto::{
     admin::{self, admin_client::AdminClient},
@@ -208,6 +208,17 @@ impl TestCluster {
     pub(crate) async fn channel_as(&self, role: Role) -> Channel {
         let issued = self.authority.issue(&role, &[]).unwrap();
         let material = self.authority.material(&issued);
+        let client = TlsClient::new(&material, &self.env).unwrap();
+        self.connect(&client).await.unwrap()
+    }
+
+    /// A connection with the certificate of a connected system that is named after its role.
+    pub(crate) async fn channel_of(&self, role: IntegrationRole) -> Channel {
+        let system = Integration::new(role.name(), role);
+        let issued = self
+            .authority
+            .issue_integration(&system, VALID_FOR_DEVELOPMENT);
+        let material = self.authority.material(&issued.unwrap());
         let client = TlsClient::new(&material, &self.env).unwrap();
         self.connect(&client).await.unwrap()
     }

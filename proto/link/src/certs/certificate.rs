@@ -6,6 +6,7 @@ use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
 
 use crate::{
     identity::{IdentityError, Role, identity_of, role_of},
+    integration::{Integration, integration_of},
     tls::TlsError,
 };
 
@@ -70,6 +71,14 @@ impl Certificate {
     /// It grants none there.
     pub fn role(&self, cluster_id: &str) -> Result<Role, IdentityError> {
         role_of(&self.der, cluster_id)
+    }
+
+    /// The connected system that it names in `cluster_id`.
+    ///
+    /// # Errors
+    /// It names none there.
+    pub fn integration(&self, cluster_id: &str) -> Result<Integration, IdentityError> {
+        integration_of(&self.der, cluster_id)
     }
 
     /// Whether it may sign other certificates.

@@ -2,12 +2,12 @@
 
 use std::net::IpAddr;
 
-use rcgen::{SanType, SubjectPublicKeyInfo};
+use rcgen::{CertificateParams, SanType, SubjectPublicKeyInfo};
 use sha2::{Digest as _, Sha256};
 use x509_parser::extensions::GeneralName;
 
 use super::{Certificate, CertificateAuthority, CertificateError, Validity};
-use crate::identity::Role;
+use crate::{identity::Role, integration::Integration};
 
 /// Below the 20 bytes that RFC 5280 allows, with room for a sign.
 const SERIAL_BYTES: usize = 16;
@@ -24,8 +24,30 @@ impl CertificateAuthority {
         role: &Role,
         validity: Validity,
     ) -> Result<String, CertificateError> {
+        self.sign_key_of(old, self.params_for(role, &[], validity)?, validity)
+    }
+
+    /// As [`CertificateAuthority::renew`], for a connected system.
+    ///
+    /// # Errors
+    /// The kind of the key is not supported.
+    pub fn renew_integration(
+        &self,
+        old: &Certificate,
+        system: &Integration,
+        validity: Validity,
+    ) -> Result<String, CertificateError> {
+        let params = self.params_for_integration(system, validity)?;
+        self.sign_key_of(old, params, validity)
+    }
+
+    fn sign_key_of(
+        &self,
+        old: &Certificate,
+        mut params: CertificateParams,
+        validity: Validity,
+    ) -> Result<String, CertificateError> {
         let parsed = old.parsed();
-        let mut params = self.params_for(role, &[], validity)?;
         let names = parsed.subject_alternative_name().ok().flatten();
         for name in names.iter().flat_map(|names| &names.value.general_names) {
             if let Some(name) = address_name(name)

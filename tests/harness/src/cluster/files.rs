@@ -14,7 +14,7 @@ use quorate_client::{
     context::{ClockEntry, ContextFile, TerminalEntry},
     key_file,
 };
-use quorate_link::{Env, Role, TlsMaterial, certs::CertificateAuthority};
+use quorate_link::{Env, IntegrationRole, Role, TlsMaterial, certs::CertificateAuthority};
 use quorate_setup::{
     cluster_dir::secrets::Secrets,
     config::{
@@ -151,6 +151,17 @@ impl Files {
             ca_pem: self.ca_pem().into_bytes(),
             ..issuer.material(&issuer.issue(role, &[])?)
         })
+    }
+
+    /// Writes the directory of a connected system, and returns the path of its context.
+    pub(super) fn integration(&self, role: IntegrationRole) -> anyhow::Result<PathBuf> {
+        let template = quorate_client::Context::read(self.path("context.toml"))?.value;
+        let files = local_files::integration(role, &self.authorities[0], &template)?;
+        files.write_into(&self.root)?;
+        Ok(self
+            .root
+            .join(local_files::integration_dir(role))
+            .join("context.toml"))
     }
 
     /// The context file, for the binary's commands, and the key of its terminal.

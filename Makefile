@@ -130,6 +130,10 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+.PHONY: test-month
+test-month: deps ## play a month of fuel with faults, and compare statements, the feed and the stations' books; 13 minutes
+	@QUORATE_MONTH_DAYS=30 cargo test --locked --release --workspace --test cluster -- --nocapture month::
+
 .PHONY: test-locales
 test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
 	@python3 -B tests/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
@@ -169,6 +173,7 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench register
 	@cargo bench --locked --profile release --workspace --bench replicas
 	@cargo bench --locked --profile release --workspace --bench scaling
+	@cargo bench --locked --profile release --workspace --bench statements
 	@cargo bench --locked --profile release --workspace --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
@@ -183,6 +188,10 @@ bench-history: build ## measure the cost of a sale and of a denial by the holder
 
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
+
+.PHONY: bench-statements
+bench-statements: build ## read a month's statements of 27,000 sites beside sales, and measure what the feed costs
+	@cargo bench --locked --profile release --workspace --bench statements -- $(STATEMENTS_FLAGS)
 
 bench-peers: deps ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers

@@ -4,7 +4,8 @@ use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message as _;
 
-const FILES: [&str; 8] = [
+const FILES: &[&str] = &[
+    "quorate/v1/feed.proto",
     "quorate/v1/ration.proto",
     "quorate/v1/slips.proto",
     "quorate/v1/stock.proto",

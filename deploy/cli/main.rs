@@ -13,6 +13,7 @@ mod counter;
 #[path = "../../tests/reference/mod.rs"]
 mod reference;
 mod rows;
+mod statement;
 mod traces;
 mod usage_error;
 

@@ -607,6 +607,14 @@ pub(crate) const REGISTER_EXAMPLES_MAX: usize = 3;
 pub(crate) const SITE_NAME_BYTES_MAX: usize = 256;
 /// Shards read at the same time for a report, so that it does not slow down sales.
 pub(crate) const REPORT_SHARDS_AT_ONCE: usize = 8;
+/// Days of a statement by day that a site gets in one answer: a month, and about 2,000 lines at a site with the most products.
+pub(crate) const STATEMENT_BY_DAY_DAYS_MAX: i32 = 31;
+/// Events in one answer of the feed, shared among the shards: about half a megabyte.
+pub(crate) const FEED_EVENTS_PER_CALL: u32 = 2000;
+/// Shards whose feed one call reads at the same time. The largest cluster is read in a fraction of a second.
+pub(crate) const FEED_SHARDS_AT_ONCE: usize = 32;
+/// How long a call of the feed waits for one shard before it answers without it.
+pub(crate) const FEED_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Rows that a report by days has in memory while it merges the shards, about 200 bytes each.
 pub(crate) const DAY_ROWS_HELD: usize = 16_384;

@@ -6,12 +6,14 @@
 
 mod admin;
 mod enrollment;
+mod feed;
 mod pepper;
 mod ration;
 mod server;
 mod sessions;
 mod settle;
 mod slips;
+mod statements;
 mod stock;
 pub(crate) mod till;
 

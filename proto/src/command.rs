@@ -250,6 +250,13 @@ pub enum CommandBody {
     /// Changes what the cluster demands of imports.
     #[n(45)]
     SetImportGuards(#[n(0)] SetGuards),
+    /// Turns the shard's feed on or off.
+    #[n(46)]
+    SetFeed {
+        /// Whether sales are written to it from now on.
+        #[n(0)]
+        is_on: bool,
+    },
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.

@@ -20,6 +20,9 @@ pub mod activity;
 mod answers;
 pub mod audit;
 pub mod backup;
+// Only nodes, gateways and the binary use this and `feed`, so they may change between releases.
+#[doc(hidden)]
+pub mod books;
 pub mod card;
 mod closed_enum;
 pub mod cluster;
@@ -27,6 +30,8 @@ pub mod command;
 pub mod counts;
 pub mod deferred;
 pub mod encoding;
+#[doc(hidden)]
+pub mod feed;
 pub mod fleet;
 pub mod id_scheme;
 pub mod ids;

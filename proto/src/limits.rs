@@ -57,6 +57,12 @@ pub const AUDIT_SUBJECT_BYTES_MAX: usize = 400;
 /// Rows in one page of an answer: about 100 KiB.
 pub const PAGE_ROWS_MAX: u32 = 500;
 
+/// Days before today that a statement can cover: a year and a month, so that a year can be audited after it has ended.
+pub const STATEMENT_DAYS_KEPT: i32 = 400;
+
+/// How long the feed keeps an event, in days, whether or not anybody has read it: a reader can be down over a long holiday.
+pub const FEED_DAYS_KEPT: i64 = 7;
+
 /// Items of a list for which memory is reserved before they are decoded: damaged bytes can claim any length.
 pub const LIST_RESERVED_MAX: u64 = 8;
 

@@ -5,9 +5,11 @@ use minicbor::{Decode, Encode, bytes::ByteArray};
 use crate::{
     audit::AuditEntry,
     backup::StoredRow,
+    books::{StatementQuery, StockStatement},
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::{added_list, field},
+    feed::FeedPage,
     fleet::{KeyHolder, SiteCodes, SiteFleet},
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
     log::{EntryId, LogRun},
@@ -226,6 +228,19 @@ pub enum Query {
     /// Which files were imported, and what does the cluster demand of imports? From cluster version 6 on. → [`Answer::Imports`]
     #[n(24)]
     Imports(#[n(0)] ListImports),
+    /// What has moved at this shard's sites in a period? From cluster version 6 on. → [`Answer::Statements`]
+    #[n(25)]
+    Statements(#[n(0)] StatementQuery),
+    /// What follows in this shard's feed? From cluster version 6 on. → [`Answer::Feed`]
+    #[n(26)]
+    Feed {
+        /// [`FeedPage::through`] of the previous page; 0: from the beginning.
+        #[n(0)]
+        after: u64,
+        /// Events in the answer, 1 to [`crate::limits::PAGE_ROWS_MAX`].
+        #[cbor(n(1), decode_with = "field::page_rows")]
+        events_max: u32,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -336,6 +351,12 @@ pub enum Answer {
     /// The guards, and imports.
     #[n(23)]
     Imports(#[n(0)] Imports),
+    /// In the order of the ring, and by product.
+    #[n(24)]
+    Statements(#[n(0)] Page<StockStatement>),
+    /// The next events.
+    #[n(25)]
+    Feed(#[n(0)] FeedPage),
 }
 
 /// A site and one of its devices.
@@ -406,6 +427,8 @@ variants!(Answer {
     RowEffects(RowEffects),
     Scanned(Scanned),
     Imports(Imports),
+    Statements(Page<StockStatement>),
+    Feed(FeedPage),
 });
 
 impl TryFrom<Answer> for () {

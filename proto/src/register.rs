@@ -16,6 +16,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     admin,
     encoding::field,
+    feed::FeedReference,
     ids::{CitizenKey, ClassId, ProgramId, RequestId, RuleId, SiteCode},
     limits,
     program::{Program, contract::FieldError, optional_date},
@@ -73,6 +74,10 @@ pub struct Entitlement {
     /// The first local day of `class`. Before it, the class is [`ClassId::other`]. From cluster version 6 on.
     #[cbor(n(4), with = "optional_date", has_nil)]
     pub from: Option<Date>,
+    /// What the feed says of the holder. No decision depends on it. From cluster version 6 on.
+    #[doc(hidden)]
+    #[n(5)]
+    pub reference: Option<FeedReference>,
 }
 
 /// Sets one holder's row, but not the serial of their card.
@@ -225,6 +230,7 @@ impl Default for Entitlement {
             until: None,
             then: None,
             from: None,
+            reference: None,
         }
     }
 }
@@ -294,6 +300,7 @@ impl Entitlement {
             until,
             then,
             from: None,
+            reference: None,
         })
     }
 }
@@ -321,6 +328,7 @@ impl From<&RegisterRow> for admin::RegisterRow {
                 .map(|it| it.to_string())
                 .unwrap_or_default(),
             is_held: row.is_held(),
+            feed_reference: entitlement.reference.map(|it| it.to_string()),
             hold_changed_at: row.hold.map(|hold| timestamp(hold.ordered_ms)),
         }
     }

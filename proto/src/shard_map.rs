@@ -86,11 +86,11 @@ impl ShardMap {
         Some(program.measure(Some(product)))
     }
 
-    /// The decimals of a product; none if no program has it.
+    /// The decimals of a product, also of a removed program; none if no program has had it.
     #[must_use]
     pub fn decimals(&self, product: ProductId) -> Decimals {
-        self.measure(product)
-            .map_or(Decimals::NONE, |it| it.decimals)
+        let program = self.view.all_programs().find(|it| it.has_product(product));
+        program.map_or(Decimals::NONE, |it| it.measure(Some(product)).decimals)
     }
 
     /// The version of the view. Every change increases it.

@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::{
+    books::Books,
     closed_enum::closed_enum,
     counts::SoldUnits,
     encoding::field,
@@ -48,6 +49,10 @@ pub struct StockRecord {
     /// The difference from the holders' records that an operator has accepted.
     #[n(10)]
     pub accepted: Option<StockOffset>,
+    /// What statements need. From cluster version 6 on.
+    #[doc(hidden)]
+    #[n(11)]
+    pub books: Option<Books>,
 }
 
 /// What a site has counted, less what the holders' records have. A repair that loses sales leaves such a difference.

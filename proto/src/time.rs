@@ -22,6 +22,13 @@ impl LocalDay {
         Self::NUMBERS.contains(&number).then_some(Self(number))
     }
 
+    /// The day of an instant in UTC, Unix milliseconds.
+    #[must_use]
+    pub fn of_utc(unix_ms: i64) -> Self {
+        let days = unix_ms.div_euclid(crate::limits::DAY_MS);
+        Self(0).plus(days.clamp(i32::MIN.into(), i32::MAX.into()) as i32)
+    }
+
     /// Days since 1 January 1970.
     #[must_use]
     pub const fn number(self) -> i32 {

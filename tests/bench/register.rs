@@ -1,11 +1,11 @@
 //! Measures the plan, the import, a complete file and an undo of a register beside a steady stream of sales: `make bench-register`.
 //!
-//! Sales start at a fixed rate, whether or not earlier ones were answered, and are timed from when they were due. They are measured
-//! before, during and after these steps, each to another holder of a small register of the same program.
+//! Sales are measured before, during and after these steps, each to another holder of a small register of the same program.
 //!
 //! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
 mod output;
+mod seller;
 
 use std::{
     fmt::Write as _,
@@ -18,16 +18,16 @@ use std::{
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use quorate_client::{NationalId, SaleRequest, Terminal, new_request_id};
+use quorate_client::{NationalId, SaleRequest};
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions, Process},
     machine,
     targets::Targets,
 };
-use quorate_link::Env;
 use serde::Serialize;
 use serde_json::Value;
+
+use crate::seller::{Sales, Seller};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
@@ -59,7 +59,6 @@ const LACKING_EVERY: u64 = 20;
 /// Sales go to the holders of the first import in turn. At the default rate, each buys a dozen times in 20 minutes.
 const BUYERS: u64 = 20_000;
 
-const SALE_TIME_MAX: Duration = Duration::from_secs(20);
 const WARM_UP: Duration = Duration::from_secs(2);
 
 /// How often the command's memory is read.
@@ -117,23 +116,6 @@ struct Memory {
     peak: u64,
 }
 
-#[derive(Debug, Serialize)]
-struct Sales {
-    count: usize,
-    /// Denied, or without an answer.
-    failed: usize,
-    median_ms: f64,
-    p99_ms: f64,
-    longest_ms: f64,
-}
-
-struct Seller {
-    terminal: Terminal,
-    env: Env,
-    interval: Duration,
-    started: u64,
-}
-
 #[tokio::main]
 async fn main() -> Result<()> {
     let options = Options::parse();
@@ -164,12 +146,10 @@ async fn main() -> Result<()> {
     )
     .await?;
 
-    let mut seller = Seller {
-        terminal: cluster.terminal(0)?,
-        env: env.clone(),
-        interval: Duration::from_secs(1) / options.rate,
-        started: 0,
-    };
+    let mut seller = Seller::new(cluster.terminal(0)?, options.rate, |number| {
+        let program = "grain".parse().expect("a valid id");
+        SaleRequest::new(NationalId::new("BOOK", id(number % BUYERS)), program, 1)
+    });
     let alone = Duration::from_secs(options.seconds);
     seller.sell_during(env.sleep(WARM_UP)).await?;
     let (before, ()) = seller.sell_during(env.sleep(alone)).await?;
@@ -311,53 +291,6 @@ fn bytes_below(path: &Path) -> u64 {
     match fs::read_dir(path) {
         Ok(entries) => entries.flatten().map(|it| bytes_below(&it.path())).sum(),
         Err(_) => fs::metadata(path).map_or(0, |file| file.len()),
-    }
-}
-
-impl Seller {
-    /// Sells until `work` is done, and waits for the last answers.
-    async fn sell_during<T>(&mut self, work: impl Future<Output = T>) -> Result<(Sales, T)> {
-        let (terminal, env, program) = (&self.terminal, &self.env, "grain".parse()?);
-        let sell = async |holder: u64, due: Duration| {
-            let sale = SaleRequest::new(NationalId::new("BOOK", id(holder)), program, 1);
-            let answer = terminal.record(new_request_id(env), &sale, SALE_TIME_MAX);
-            let verdict = answer.await.ok().and_then(|it| it.verdict);
-            (
-                env.monotonic().saturating_sub(due),
-                verdict.is_some_and(|it| it.is_granted()),
-            )
-        };
-        let (mut open, mut answered) = (FuturesUnordered::new(), Vec::new());
-        let (mut work, mut due) = (std::pin::pin!(work), env.monotonic());
-        let done = loop {
-            tokio::select! {
-                biased;
-                done = &mut work => break done,
-                Some(sale) = open.next() => answered.push(sale),
-                () = env.sleep(due.saturating_sub(env.monotonic())) => {
-                    open.push(sell(self.started % BUYERS, due));
-                    self.started += 1;
-                    due += self.interval;
-                }
-            }
-        };
-        answered.extend(open.collect::<Vec<_>>().await);
-        ensure!(!answered.is_empty(), "there was no time for a sale");
-        answered.sort();
-        let ms_at = |percent: usize| {
-            answered[(answered.len() - 1) * percent / 100]
-                .0
-                .as_secs_f64()
-                * 1e3
-        };
-        let sales = Sales {
-            count: answered.len(),
-            failed: answered.iter().filter(|(_, granted)| !granted).count(),
-            median_ms: ms_at(50),
-            p99_ms: ms_at(99),
-            longest_ms: ms_at(100),
-        };
-        Ok((sales, done))
     }
 }
 

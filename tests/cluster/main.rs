@@ -30,6 +30,7 @@ mod lost_blocks;
 mod lost_shard;
 mod migration;
 mod monitoring;
+mod month;
 mod object_stores;
 mod operator_certificates;
 mod other_languages;

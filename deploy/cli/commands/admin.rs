@@ -7,6 +7,7 @@ mod backup;
 mod card;
 mod clock;
 mod device;
+mod feed;
 mod gateways;
 mod history;
 mod join;
@@ -101,9 +102,12 @@ pub(crate) enum AdminCommand {
     /// Records of holders that were set aside because they contradict themselves
     #[command(subcommand, visible_alias = "records")]
     Record(record::RecordCommand),
-    /// Report sales and refusals, and paper sales that are over the ration or irregular
+    /// Report the statements of sites, sales and refusals, and paper sales that are over the ration or irregular
     #[command(subcommand)]
     Report(report::ReportCommand),
+    /// Read the feed of sales, settlements and voids as JSON Lines, or turn it on or off
+    #[command(after_help = EXIT_CODES_HELP)]
+    Feed(feed::FeedArgs),
     /// The log of what operators did
     #[command(subcommand)]
     Audit(audit::AuditCommand),
@@ -170,6 +174,7 @@ async fn dispatch(
         AdminCommand::LargeSale(command) => sales::large_sale(command, &context()?).await,
         AdminCommand::Record(command) => record::run(command, &context()?).await,
         AdminCommand::Report(command) => report::run(command, &context()?).await,
+        AdminCommand::Feed(args) => feed::run(args, &context()?).await,
         AdminCommand::Audit(command) => audit::run(command, &context()?).await,
         AdminCommand::Clock(command) => clock::run(command, &context()?).await,
         AdminCommand::Backup(command) => backup::run(command, output, env, context).await,

@@ -13,7 +13,7 @@ use quorate_proto::{
     v1::{
         AdjustStockRequest, AdjustmentReason, ChangeHeldRequest, ListSiteSalesRequest,
         ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, SiteSale,
-        StockResponse, StopSalesRequest,
+        StatementLine, StockResponse, StopSalesRequest,
     },
 };
 use quorate_shell::{
@@ -30,6 +30,7 @@ use crate::{
         terminal::peek_at_slips,
     },
     rows::{RowFormat, Rows},
+    statement::{self, StatementArgs},
 };
 use exact::Exact;
 use on_paper::OnPaper;
@@ -127,6 +128,8 @@ pub(crate) enum StockCommand {
         #[arg(long, value_name = "FORMAT", value_enum)]
         format: Option<RowFormat>,
     },
+    /// Show what the site had, received, sold and has left, today or in any period of the last 400 days
+    Statement(StatementArgs),
 }
 
 /// The product, and the id of the request.
@@ -374,6 +377,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
             program,
             format,
         } => sales(date, program, format, context).await,
+        StockCommand::Statement(args) => show_statement(&args, context).await,
     }
 }
 
@@ -396,6 +400,19 @@ async fn show_site(only: Option<ProgramId>, context: &CliContext) -> Result<Exit
     context.output.print(&value, |painter| {
         show::site(&site, &programs, &on_paper, &context.time_zone, painter)
     })?;
+    Ok(Exit::Ok)
+}
+
+async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (terminal, method) = (context.terminal()?, StockClient::get_statement);
+    let answer = terminal
+        .read(args.request(), method, context.time_limit)
+        .await?;
+    let mut out = args.output(context);
+    for line in &answer.lines {
+        out.print(line)?;
+    }
+    out.end::<StatementLine>(statement::NOTHING)?;
     Ok(Exit::Ok)
 }
 

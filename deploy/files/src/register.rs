@@ -30,7 +30,7 @@ use crate::{
 };
 
 /// By whether `class` is required, and then by whether `members` is.
-static COLUMNS: [[[Column; 6]; 2]; 2] = [
+static COLUMNS: [[[Column; 7]; 2]; 2] = [
     [columns(false, false), columns(false, true)],
     [columns(true, false), columns(true, true)],
 ];
@@ -40,6 +40,7 @@ const MEMBERS: usize = 2;
 const UNTIL: usize = 3;
 const THEN: usize = 4;
 const FIRST_DAY: usize = 5;
+const FEED_REFERENCE: usize = 6;
 
 /// Databases write days such as 1900-01-01 for no day, and `31/12/99` for never.
 const PLAUSIBLE_DAY_MIN: &str = "2000-01-01";
@@ -124,7 +125,7 @@ pub fn read<'a>(
     Ok(findings)
 }
 
-const fn columns(needs_class: bool, needs_members: bool) -> [Column; 6] {
+const fn columns(needs_class: bool, needs_members: bool) -> [Column; 7] {
     [
         Column::required(
             &["id"],
@@ -149,6 +150,7 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 6] {
         Column::optional(&["until"], &["valid_until", "last_day"]),
         Column::optional(&["then"], &["next_class"]),
         Column::optional(&["first_day"], &["valid_from"]),
+        Column::optional(&["feed_reference"], &[]),
     ]
 }
 
@@ -188,6 +190,9 @@ fn values(row: &Row<'_>, classes: &Classes, program: &Program) -> Result<RowValu
         first_day: row.has(FIRST_DAY).then_some(date(FIRST_DAY)?),
         until: row.has(UNTIL).then_some(date(UNTIL)?),
         then: row.has(THEN).then(|| classes.id(row.text(THEN))),
+        feed_reference: row
+            .has(FEED_REFERENCE)
+            .then(|| row.text(FEED_REFERENCE).to_owned()),
     };
     let read = Statement::read(&message, program).map(|it| it.values);
     let read = read.map_err(|error| {
@@ -196,6 +201,7 @@ fn values(row: &Row<'_>, classes: &Classes, program: &Program) -> Result<RowValu
             "first_day" => FIRST_DAY,
             "until" => UNTIL,
             "then" => THEN,
+            "feed_reference" => FEED_REFERENCE,
             _ => CLASS,
         };
         row.fault(column, error.why)

@@ -164,7 +164,7 @@ impl Importer<'_> {
         let (line_sender, last_lines) = mpsc::channel();
         let prepare = move |rows: Vec<FileRow>| {
             let _aborted = line_sender.send(rows.last().map(|it| it.line));
-            rows.into_iter().map(without_first_day).collect()
+            rows.into_iter().map(for_fifth_version).collect()
         };
         let Reading {
             mut batches,
@@ -314,11 +314,15 @@ fn failure(error: RegisterImportError, is_write: bool) -> Failure {
     }
 }
 
-fn without_first_day(row: FileRow) -> Result<ImportedRow, Failure> {
+fn for_fifth_version(row: FileRow) -> Result<ImportedRow, Failure> {
     let values = row.values.unwrap_or_default();
-    if values.first_day.as_ref().is_some_and(|it| !it.is_empty()) {
+    let newer = [
+        ("a first day", values.first_day()),
+        ("a reference for the feed", values.feed_reference()),
+    ];
+    if let Some((value, _)) = newer.iter().find(|(_, text)| !text.is_empty()) {
         let what = format!(
-            "line {} has a first day, which needs cluster version 6",
+            "line {} has {value}, which needs cluster version 6",
             row.line
         );
         return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));

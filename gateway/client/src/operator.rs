@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use quorate_proto::ids::RequestId;
+use quorate_proto::{ids::RequestId, v1};
 use tonic::Streaming;
 
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
     deadline::Deadline,
     error::{AdminError, Failed, WriteError},
     pages::Pages,
-    rpc::{self, AdminClient, Rpc, WriteAnswer},
+    rpc::{self, AdminClient, FeedClient, Rpc, ServiceClient, WriteAnswer},
     session::timed,
 };
 
@@ -105,10 +105,28 @@ impl Operator {
         rpc::decided(request_id, answer)
     }
 
-    async fn unary<Message: Clone + Send + Sync, Answer: Send>(
+    /// Reads the events of the feed after a cursor. The connection must show the certificate of a system with the role `feed`.
+    ///
+    /// # Errors
+    /// See [`AdminError`].
+    pub async fn read_feed(
+        &self,
+        cursor: &str,
+        time_limit: Duration,
+    ) -> Result<v1::ReadFeedResponse, AdminError> {
+        let cursor = cursor.to_owned();
+        let answer = self.unary(
+            v1::ReadFeedRequest { cursor },
+            FeedClient::read_feed,
+            time_limit,
+        );
+        answer.await.map_err(Failed::into_admin)
+    }
+
+    async fn unary<Client: ServiceClient, Message: Clone + Send + Sync, Answer: Send>(
         &self,
         request: Message,
-        method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
+        method: impl for<'a> Rpc<'a, Client, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, Failed> {
         let deadline = Deadline::after(self.connection.env(), time_limit);

@@ -16,6 +16,8 @@ const ADMIN_ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// `quorate.admin.v1.Admin`.
 pub type AdminClient = admin::admin_client::AdminClient<Channel>;
+/// `quorate.v1.Feed`.
+pub type FeedClient = v1::feed_client::FeedClient<Channel>;
 /// `quorate.v1.Ration`.
 pub type RationClient = v1::ration_client::RationClient<Channel>;
 /// `quorate.v1.Sessions`.
@@ -32,6 +34,12 @@ pub trait ServiceClient: Send + 'static {
 impl ServiceClient for AdminClient {
     fn over(channel: Channel) -> Self {
         Self::new(channel).max_decoding_message_size(ADMIN_ANSWER_BYTES_MAX)
+    }
+}
+
+impl ServiceClient for FeedClient {
+    fn over(channel: Channel) -> Self {
+        Self::new(channel)
     }
 }
 

@@ -17,6 +17,7 @@ mod citizen;
 mod clock;
 mod deferred;
 mod devices;
+mod feed;
 mod fleet;
 mod founding;
 mod holder;
@@ -88,7 +89,7 @@ use tonic::{Request, Response, Status, Streaming};
 use permissions::*;
 use report::Report;
 
-use super::{Services, Shared};
+use super::{Services, Shared, statements};
 use crate::{
     admission::{self, OperatorPlace},
     auth::{Person, take_id},
@@ -965,6 +966,47 @@ impl Admin for Services {
         let days = report::Days::read(&request, &map)?;
         let report = Report::new(self.shared.clone(), admitted, &map);
         Ok(Response::new(Box::pin(report::daily(report, days))))
+    }
+
+    type ReportSitesStream = BoxStream<'static, Result<admin::ReportSitesResponse, Status>>;
+
+    async fn report_sites(
+        &self,
+        request: Request<admin::ReportSitesRequest>,
+    ) -> Reply<Self::ReportSitesStream> {
+        let call = self.admit_report(&request, &REPORT_SITES).await?;
+        let admin::ReportSitesRequest { period, site_code } = request.into_inner();
+        let site = Some(&*site_code).filter(|code| !code.is_empty());
+        let site = site.map(parse::site_code).transpose()?;
+        let subject = site.map_or_else(|| "all sites".to_owned(), |code| format!("site {code}"));
+        let admitted = call.record(&self.shared, &subject).await?;
+        let period = period.unwrap_or_default();
+        let wanted =
+            statements::Wanted::read(&self.shared, &period, site, admitted.deadline).await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        Ok(Response::new(report::sites(report, wanted)))
+    }
+
+    async fn set_feed(
+        &self,
+        request: Request<admin::SetFeedRequest>,
+    ) -> Reply<admin::SetFeedResponse> {
+        let subject =
+            |it: &admin::SetFeedRequest| String::from(if it.is_on { "on" } else { "off" });
+        let (request, admitted) = self.audited(request, &SET_FEED, subject).await?;
+        feed::set(&self.shared, request.is_on, admitted.deadline).await?;
+        Ok(Response::new(admin::SetFeedResponse {}))
+    }
+
+    async fn get_feed(
+        &self,
+        request: Request<admin::GetFeedRequest>,
+    ) -> Reply<admin::GetFeedResponse> {
+        let admitted = self.admit_reader(&request)?;
+        Ok(Response::new(
+            feed::get(&self.shared, admitted.deadline).await?,
+        ))
     }
 
     type CopyShardsStream = BoxStream<'static, Result<CopyShardsResponse, Status>>;

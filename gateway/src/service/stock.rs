@@ -14,15 +14,15 @@ use quorate_proto::{
     shard_map::ShardMap,
     stock::{ListedSale, StockChange, StockChangeKind},
     v1::{
-        AdjustStockRequest, ChangeHeldRequest, GetStockRequest, GetStockResponse,
-        ListSiteSalesRequest, ListSiteSalesResponse, ReceiveStockRequest, ResumeSalesRequest,
-        SetHeldRequest, SetNoticeRequest, SetNoticeResponse, StockResponse, StopSalesRequest,
-        stock_server::Stock,
+        AdjustStockRequest, ChangeHeldRequest, GetStatementRequest, GetStatementResponse,
+        GetStockRequest, GetStockResponse, ListSiteSalesRequest, ListSiteSalesResponse,
+        ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest, SetNoticeRequest,
+        SetNoticeResponse, StockResponse, StopSalesRequest, stock_server::Stock,
     },
 };
 use tonic::{Request, Response, Status};
 
-use super::{Services, Shared, TerminalCall};
+use super::{Services, Shared, TerminalCall, statements};
 use crate::{answers, dispatch::Answered, errors, lockout::Purpose, parse};
 
 impl Services {
@@ -147,6 +147,18 @@ impl Stock for Services {
             found.answer.now_ms,
             found.position,
         )))
+    }
+
+    async fn get_statement(
+        &self,
+        request: Request<GetStatementRequest>,
+    ) -> Result<Response<GetStatementResponse>, Status> {
+        let shared = &*self.shared;
+        let TerminalCall { session, deadline } = shared.terminal_call(&request).await?;
+        let lines = statements::of_own_site(shared, request.get_ref(), session.site.code, deadline);
+        Ok(Response::new(GetStatementResponse {
+            lines: lines.await?,
+        }))
     }
 
     type ListSiteSalesStream = BoxStream<'static, Result<ListSiteSalesResponse, Status>>;

@@ -7,7 +7,7 @@ use futures_util::stream;
 use http::uri::PathAndQuery;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
-use quorate_link::{Operator, OperatorRole, Role};
+use quorate_link::{IntegrationRole, Operator, OperatorRole, Role};
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     ids::NodeId,
@@ -25,13 +25,15 @@ enum Admits {
     Everyone,
     Sessions,
     Operators,
+    System(IntegrationRole),
 }
 
-const SERVICES: [(&str, Admits); 5] = [
+const SERVICES: [(&str, Admits); 6] = [
     ("quorate.v1.Sessions", Admits::Everyone),
     ("quorate.v1.Ration", Admits::Sessions),
     ("quorate.v1.Stock", Admits::Sessions),
     ("quorate.v1.Slips", Admits::Sessions),
+    ("quorate.v1.Feed", Admits::System(IntegrationRole::Feed)),
     ("quorate.admin.v1.Admin", Admits::Operators),
 ];
 
@@ -81,9 +83,10 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 14] = [
+const FOR_ALL_OPERATORS: [&str; 15] = [
     "GetActivity",
     "GetAdmission",
+    "GetFeed",
     "GetPeppers",
     "GetProgramVersion",
     "GetStatus",
@@ -185,7 +188,9 @@ async fn every_method_admits_only_its_callers() {
     let gateway = cluster.channel_as(Role::Gateway("one".into())).await;
     let public = cluster.channel_as(Role::PublicGateway("web".into())).await;
     let operator = cluster.channel_as(Role::operator("kim")).await;
+    let feed = cluster.channel_of(IntegrationRole::Feed).await;
     let callers = [
+        ("feed", &feed, None),
         ("an anonymous caller", &anonymous, None),
         ("a terminal", &anonymous, Some(&*token)),
         ("a node", &node, None),
@@ -207,6 +212,8 @@ async fn every_method_admits_only_its_callers() {
                 Admits::Sessions => Some(ErrorReason::SessionMissing),
                 Admits::Operators if caller == "an operator" => None,
                 Admits::Operators => Some(ErrorReason::RoleRequired),
+                Admits::System(role) if caller == role.name() => None,
+                Admits::System(_) => Some(ErrorReason::RoleRequired),
             };
             assert_eq!(
                 denied(&result),

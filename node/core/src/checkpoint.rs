@@ -11,12 +11,14 @@ use std::collections::BTreeMap;
 
 use quorate_proto::{
     audit::AuditEntry,
+    books::Movements,
     cluster::ClusterView,
     counts::{
         AuditedStock, DayCounts, RecordTotals, RegisterCounts, ShadowCounts, ShardSummary,
         ShardTotals, SoldUnits, StockAudit,
     },
     encoding::DecodeError,
+    feed::FeedSwitch,
     ids::{PepperEpoch, ProgramId, ShardId, SiteCode, SiteKey},
     program::Program,
     register::import::{Guards, Import},
@@ -32,8 +34,8 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, CitizenRecord, CountedLine, KnownProgram, RevokedKey, ShardFacts, SiteSessions,
-        StockJournal, UnconfirmedSlip, UnsoldRequest, Watermark,
+        self, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
+        ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, UnsoldRequest, Watermark,
     },
     state::{ReadError, StateReader},
 };
@@ -352,6 +354,10 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
         Some(StateKind::SetAside) => decode::<SetAsideRecord>(value),
         Some(StateKind::ImportGuards) => decode::<Guards>(value),
         Some(StateKind::Import) => decode::<Import>(value),
+        Some(StateKind::DayTotals) => decode::<Movements>(value),
+        Some(StateKind::FeedSwitch) => decode::<FeedSwitch>(value),
+        Some(StateKind::FeedBounds) => decode::<FeedBounds>(value),
+        Some(StateKind::FeedRow) => decode::<FeedRow>(value),
         None => Err(DecodeError::invalid("key", "does not belong here")),
     }
 }

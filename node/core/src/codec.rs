@@ -9,10 +9,12 @@ use minicbor::{Decode, Encode};
 use prost::Message;
 use quorate_proto::{
     audit::AuditEntry,
+    books::Movements,
     cluster::{ClusterView, SystemCommand, VersionOfView},
     command::Batch,
     counts::{DayCounts, ShadowCounts, SoldUnits},
     encoding::{self, DecodeError},
+    feed::FeedSwitch,
     ids::ClusterVersion,
     program::Program,
     register::import::{Guards, Import},
@@ -61,8 +63,10 @@ stored! {
     AuditEntry = "audit entry";
     ClusterView = "cluster view";
     DayCounts = "day counts";
+    FeedSwitch = "switch of the feed";
     Guards = "guards of imports";
     Import = "import";
+    Movements = "totals of a day";
     OutboxRow = "outbox row";
     Program = "program";
     Sale = "older sale";

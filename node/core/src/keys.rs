@@ -7,7 +7,8 @@
 //!        0x05 day counts ‖ program ‖ 0x00 ‖ yyyymmdd (4) ‖ site type (1) ‖ region,
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
 //!        0x08 watermark ‖ source group (4), 0x09 log id of the last split,
-//!        0x0a earlier version of a program ‖ id ‖ 0x00 ‖ replaced at (8)
+//!        0x0a earlier version of a program ‖ id ‖ 0x00 ‖ replaced at (8),
+//!        0x0b switch of the feed, 0x0c bounds of the feed, 0x0d row of the feed ‖ position of its last event (8)
 //! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ …
 //!                                                         data, by position and not by group: a split copies no data
 //!        kind 0x01 citizen record ‖ program id,
@@ -18,7 +19,8 @@
 //!        kind 0x01 site record, 0x02 stock ‖ product, 0x03 stock journal,
 //!        0x04 sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first),
 //!        0x05 flagged sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first), 0x06 sessions,
-//!        0x08 what was counted of a sale ‖ request id (16) ‖ line (1)
+//!        0x08 what was counted of a sale ‖ request id (16) ‖ line (1),
+//!        0x09 totals of a stock at the start of a day ‖ product ‖ 0x00 ‖ days since 1970 (4)
 //! 0x03 ‖ 0x07 ‖ public key (32)                            revoked keys of devices, by their first 8 bytes
 //! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
@@ -44,6 +46,7 @@ use quorate_proto::{
     ring::RingRange,
     set_aside::RecordName,
     site::Region,
+    time::LocalDay,
 };
 
 const FACTS: u8 = 0x00;
@@ -64,6 +67,9 @@ const FACT_RETIRED: u8 = 0x07;
 const FACT_WATERMARK: u8 = 0x08;
 const FACT_LAST_SPLIT: u8 = 0x09;
 const FACT_EARLIER_PROGRAM: u8 = 0x0a;
+const FACT_FEED_SWITCH: u8 = 0x0b;
+const FACT_FEED_BOUNDS: u8 = 0x0c;
+const FACT_FEED_ROW: u8 = 0x0d;
 
 /// Separates two texts in a key; neither contains it.
 const SEPARATOR: u8 = 0x00;
@@ -80,6 +86,7 @@ const SITE_OVER_QUOTA: u8 = 0x05;
 const SITE_SESSIONS: u8 = 0x06;
 const SITE_REVOKED_KEY: u8 = 0x07;
 const SITE_COUNTED: u8 = 0x08;
+const SITE_DAY_TOTALS: u8 = 0x09;
 
 const AUDIT_LAST: u8 = 0x01;
 const AUDIT_ENTRY: u8 = 0x02;
@@ -87,7 +94,7 @@ const AUDIT_GUARDS: u8 = 0x03;
 const AUDIT_IMPORT: u8 = 0x04;
 
 /// Kinds of site keys.
-const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_COUNTED;
+const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_DAY_TOTALS;
 
 /// Bytes of the key of a revoked public key: family, kind and public key.
 const REVOKED_KEY: usize = 2 + 32;
@@ -249,6 +256,41 @@ pub fn site_of_retired(key: &[u8]) -> Option<(SiteCode, ProductId)> {
     let text = std::str::from_utf8(key.get(FACT_SUFFIX_AT..)?).ok()?;
     let (site, product) = text.split_once(char::from(SEPARATOR))?;
     Some((SiteCode::parse(site).ok()?, ProductId::parse(product).ok()?))
+}
+
+/// Whether a shard writes its feed.
+#[must_use]
+pub fn feed_switch(shard: ShardId) -> Vec<u8> {
+    fact(shard, FACT_FEED_SWITCH, &[])
+}
+
+/// The range that has only that row.
+pub(crate) fn feed_switches(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(feed_switch(shard))
+}
+
+/// Which positions a shard's feed has.
+#[must_use]
+pub fn feed_bounds(shard: ShardId) -> Vec<u8> {
+    fact(shard, FACT_FEED_BOUNDS, &[])
+}
+
+/// The row of a shard's feed whose last event has this position.
+#[must_use]
+pub fn feed_row(shard: ShardId, position: u64) -> Vec<u8> {
+    fact(shard, FACT_FEED_ROW, &position.to_be_bytes())
+}
+
+/// The `[first, end)` range of the rows of a shard's feed that end after this position.
+pub(crate) fn feed_rows_after(shard: ShardId, position: u64) -> (Vec<u8>, Vec<u8>) {
+    let end = prefix_range(fact(shard, FACT_FEED_ROW, &[])).1;
+    (feed_row(shard, position.saturating_add(1)), end)
+}
+
+/// The position in a key that [`feed_row`] made.
+pub(crate) fn position_in_feed(key: &[u8]) -> Option<u64> {
+    let position = key.get(FACT_SUFFIX_AT..)?.try_into().ok()?;
+    Some(u64::from_be_bytes(position))
 }
 
 /// One citizen in one program.
@@ -467,6 +509,49 @@ pub fn stock(site: &SiteKey, product: &ProductId) -> Vec<u8> {
 #[must_use]
 pub fn stocks(site: &SiteKey) -> (Vec<u8>, Vec<u8>) {
     prefix_range(site_key(SITE_STOCK, site, &[]))
+}
+
+/// The totals of one product at one site at the start of a day. No ledger has a day before 1970.
+#[must_use]
+pub fn day_totals(site: &SiteKey, product: &ProductId, day: LocalDay) -> Vec<u8> {
+    let day = u32::try_from(day.number()).unwrap_or(0).to_be_bytes();
+    site_key(SITE_DAY_TOTALS, site, &two_texts(product.as_bytes(), &day))
+}
+
+/// The `[first, end)` range of those totals from this day on.
+pub(crate) fn day_totals_from(
+    site: &SiteKey,
+    product: &ProductId,
+    day: LocalDay,
+) -> (Vec<u8>, Vec<u8>) {
+    (
+        day_totals(site, product, day),
+        all_day_totals(site, product).1,
+    )
+}
+
+/// The `[first, end)` range of those totals before this day.
+pub(crate) fn day_totals_before(
+    site: &SiteKey,
+    product: &ProductId,
+    day: LocalDay,
+) -> (Vec<u8>, Vec<u8>) {
+    (
+        all_day_totals(site, product).0,
+        day_totals(site, product, day),
+    )
+}
+
+fn all_day_totals(site: &SiteKey, product: &ProductId) -> (Vec<u8>, Vec<u8>) {
+    let suffix = two_texts(product.as_bytes(), b"");
+    prefix_range(site_key(SITE_DAY_TOTALS, site, &suffix))
+}
+
+/// The day of a key that [`day_totals`] made.
+#[must_use]
+pub fn day_of_totals(key: &[u8]) -> Option<LocalDay> {
+    let is_totals = StateKind::of(key) == Some(StateKind::DayTotals);
+    LocalDay::new(i32::from_be_bytes(*key.last_chunk().filter(|_| is_totals)?))
 }
 
 /// Changes that one site made to its stock.
@@ -716,6 +801,14 @@ pub enum StateKind {
     ImportGuards,
     /// An import into a register.
     Import,
+    /// The totals of a stock at the start of a day.
+    DayTotals,
+    /// Whether a shard writes its feed.
+    FeedSwitch,
+    /// Which positions a shard's feed has.
+    FeedBounds,
+    /// The events of one batch.
+    FeedRow,
 }
 
 impl StateKind {
@@ -734,6 +827,9 @@ impl StateKind {
                 FACT_SHADOW_COUNTS => Some(Self::ShadowCounts),
                 FACT_RETIRED => Some(Self::Retired),
                 FACT_EARLIER_PROGRAM => Some(Self::EarlierProgram),
+                FACT_FEED_SWITCH => Some(Self::FeedSwitch),
+                FACT_FEED_BOUNDS => Some(Self::FeedBounds),
+                FACT_FEED_ROW => Some(Self::FeedRow),
                 _ => None,
             },
             (DATA, DATA_PROGRAM_AT..) => match key[DATA_KIND_AT] {
@@ -751,6 +847,7 @@ impl StateKind {
                 (SITE_SALE, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::SiteSale),
                 (SITE_OVER_QUOTA, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::OverQuotaSale),
                 (SITE_COUNTED, SITE_COUNTED_KEY) => Some(Self::CountedLine),
+                (SITE_DAY_TOTALS, 24..) => Some(Self::DayTotals),
                 (SITE_SESSIONS, SITE_PREFIX) => Some(Self::Sessions),
                 (SITE_REVOKED_KEY, REVOKED_KEY) => Some(Self::RevokedKey),
                 _ => None,
@@ -824,6 +921,10 @@ pub fn describe(key: &[u8]) -> String {
         }
         Some(StateKind::SiteSale | StateKind::OverQuotaSale | StateKind::CountedLine) => {
             format!("sale of the site at {:02x}{:02x}…", key[2], key[3])
+        }
+        Some(StateKind::DayTotals) => format!("totals of a day at {:02x}{:02x}…", key[2], key[3]),
+        Some(StateKind::FeedSwitch | StateKind::FeedBounds | StateKind::FeedRow) => {
+            format!("row of the feed of shard {}", group())
         }
         Some(StateKind::Sessions) => {
             format!("sessions of the site at {:02x}{:02x}…", key[2], key[3])

@@ -13,7 +13,8 @@
 //! | decisions | `judge`, `ration`, `eligible`, `flags`, `earlier` (what held before) |
 //! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `register` |
 //! | files of a register | `imports` (their list and guards), `register::numbered` (their rows), `register::scan` |
-//! | sites | `site`, `stock`, `deliver`, `counted`, `listing` |
+//! | sites | `site`, `stock`, `deliver`, `counted`, `listing`, `books` (statements) |
+//! | other systems | `feed` |
 //! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
 //! | entries of cluster versions 1 to 5 | `fifth` |
 
@@ -21,6 +22,7 @@ mod account;
 mod answer;
 mod audit;
 mod batch;
+mod books;
 mod calendar;
 mod check_counter;
 mod clock;
@@ -34,6 +36,7 @@ mod erasure;
 mod errors;
 mod explain;
 mod facts;
+mod feed;
 mod fifth;
 mod flags;
 mod fleet;
@@ -80,6 +83,7 @@ pub use earlier::EarlierRows;
 pub use erasure::Erasure;
 pub use explain::{Explanation, Situation, explain};
 pub use facts::{ClockCorrection, RestoredBackup, ShardFacts, Watermark};
+pub use feed::{FeedBounds, FeedRow};
 pub use import::citizen_rows;
 pub use inquiry::{Finding, Inquiry, Question};
 pub use kept_slip::UnconfirmedSlip;
@@ -97,6 +101,7 @@ pub use split::estimated_bytes;
 pub use usage::Usage;
 
 pub(crate) use account::add_stock_moved;
+pub(crate) use books::{ProductDays, begin_day, mark_late};
 pub(crate) use history::exceeded_its_rule;
 pub(crate) use listing::keys_of_line;
 pub(crate) use rows::{KnownProgram, damaged, load};

@@ -179,6 +179,21 @@ pub const LISTED_DROPPED_MAX: usize = 1024;
 /// Listed sales, or older sales of a citizen, read for one query: takes the shard a few milliseconds.
 pub const LISTED_SCANNED_MAX: usize = 4096;
 
+/// Stocks whose statements one query reads: takes the shard a few milliseconds.
+pub const STATEMENT_STOCKS_MAX: usize = 128;
+
+/// How long after midnight a day counts as closed if the shard has applied nothing since, milliseconds: more than the clocks of two
+/// leaders can differ.
+pub const CLOSING_DELAY_MS: i64 = 60 * 1000;
+
+/// Daily totals of one stock that a sweep erases. It runs once a day, and a day adds one.
+pub const DAY_TOTALS_ERASED_MAX: usize = 32;
+
+// The feed.
+
+/// Rows of the feed that are read or erased in one go. A batch adds one.
+pub const FEED_ROWS_READ_MAX: usize = 32;
+
 // Background work.
 
 /// How long an outbox row stays after it was acknowledged, milliseconds: a verification reads the sites first and the

@@ -6,13 +6,17 @@
 //! The copies may be from different moments, so what a sale changes at its site is not taken over. It is counted again
 //! from the citizens' records: units sold and voided, with any accepted difference, and the site's lists of sales. No sale is therefore lost or counted
 //! twice because the copy of one shard is older than that of the other (`docs/internals/adr/0013`). Outboxes and
-//! watermarks start empty, because nothing is left to be delivered.
+//! watermarks start empty, because nothing is left to be delivered. What the count changes is booked on the day of the latest copy.
+//!
+//! The rows of an old shard's feed are appended to the feed of one new shard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::{
     backup::StoredRow,
+    books::Movements,
     counts::{DayCounts, ShadowCounts, ShardTotals, SoldUnits},
+    feed::FeedSwitch,
     ids::{ProductId, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
     pepper::Peppers,
     program::Program,
@@ -27,7 +31,10 @@ use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
-    ledger::{self, CitizenRecord, RevokedKey, ShardFacts, UnconfirmedSlip},
+    ledger::{
+        self, CitizenRecord, FeedBounds, FeedRow, KnownProgram, ProductDays, RevokedKey,
+        ShardFacts, UnconfirmedSlip,
+    },
 };
 
 /// A row and the new shard that it goes to.
@@ -49,6 +56,10 @@ pub struct Redistribution {
     earlier_programs: BTreeSet<(ProgramId, u64)>,
     /// The clock of the old shard that is being read, Unix milliseconds.
     clock_ms: i64,
+    /// The latest clock of the copies that keep books, as from cluster version 6 on.
+    booked_at_ms: Option<i64>,
+    /// The one that was changed last.
+    feed_switch: Option<FeedSwitch>,
     sold: BTreeMap<(SiteCode, ProductId), SoldUnits>,
     stock: BTreeMap<(SiteKey, ProductId), StockRecord>,
     /// These three by their keys in the first shard.
@@ -62,6 +73,7 @@ struct NewShard {
     range: RingRange,
     /// Counted from the records that go there.
     totals: ShardTotals,
+    feed: FeedBounds,
 }
 
 /// What is known once all copies were read.
@@ -88,6 +100,7 @@ impl Redistribution {
             shard,
             range,
             totals: ShardTotals::default(),
+            feed: FeedBounds::default(),
         };
         let mut shards: Vec<_> = shards.into_iter().map(new).collect();
         assert!(!shards.is_empty(), "a cluster has at least one data shard");
@@ -100,6 +113,8 @@ impl Redistribution {
             changed_later: BTreeMap::new(),
             earlier_programs: BTreeSet::new(),
             clock_ms: 0,
+            booked_at_ms: None,
+            feed_switch: None,
             sold: BTreeMap::new(),
             stock: BTreeMap::new(),
             days: BTreeMap::new(),
@@ -124,6 +139,8 @@ impl Redistribution {
                 let facts: ShardFacts = decode(key, value)?;
                 self.totals.add(&facts.totals);
                 self.clock_ms = facts.clock_ms;
+                let booked_at_ms = facts.is_sixth().then_some(facts.clock_ms);
+                self.booked_at_ms = self.booked_at_ms.max(booked_at_ms);
                 let newer = facts.peppers.filter(|it| it.is_newer_than(self.peppers));
                 self.peppers = newer.or(self.peppers);
             }
@@ -183,8 +200,20 @@ impl Redistribution {
                     self.sold.entry(place).or_default().add(&units);
                 }
             }
+            Some(StateKind::FeedSwitch) => {
+                let switches = self.feed_switch.into_iter().chain([decode(key, value)?]);
+                self.feed_switch = switches.max_by_key(|it| it.since_ms);
+            }
+            Some(StateKind::FeedRow) => {
+                let row: FeedRow = decode(key, value)?;
+                let heir = self.heir_of_feed(key);
+                let key = keys::feed_row(heir.shard, heir.feed.append(&row));
+                let value = value.to_vec();
+                placed.push((heir.shard, StoredRow { key, value }));
+            }
             Some(
                 StateKind::StockJournal
+                | StateKind::DayTotals
                 | StateKind::RevokedKey
                 | StateKind::UnsoldRequest
                 | StateKind::SetAside
@@ -198,6 +227,7 @@ impl Redistribution {
                 | StateKind::OverQuotaSale
                 | StateKind::CountedLine
                 | StateKind::Outbox
+                | StateKind::FeedBounds
                 | StateKind::Watermark
                 | StateKind::Sessions
                 | StateKind::Applied
@@ -231,22 +261,19 @@ impl Redistribution {
         for (key, listed) in std::mem::take(&mut self.changed_later) {
             self.place(key, codec::encode(&listed), &mut rows)?;
         }
-        let mut sold = BTreeMap::new();
-        for ((code, product), units) in std::mem::take(&mut self.sold) {
-            let place = (SiteKey::of(&code), product);
-            self.stock.entry(place).or_insert_with(|| StockRecord {
-                updated_at_ms: self.clock_ms,
-                ..StockRecord::default()
-            });
-            sold.insert(place, units);
-        }
-        for ((site, product), mut stock) in std::mem::take(&mut self.stock) {
-            let units = sold.remove(&(site, product)).unwrap_or_default();
-            let accepted = stock.accepted.unwrap_or_default();
-            stock.sold = units.sold.saturating_add_signed(accepted.sold);
-            stock.voided = units.voided.saturating_add_signed(accepted.voided);
-            let (key, value) = (keys::stock(&site, &product), codec::encode(&stock));
-            self.place(key, value, &mut rows)?;
+        self.count_stock_again(&mut rows)?;
+        for new in &self.shards {
+            let switch = self.feed_switch.as_ref().map(codec::encode);
+            let bounds = (new.feed.newest > 0).then(|| codec::encode(&new.feed));
+            let facts = [
+                (keys::feed_switch(new.shard), switch),
+                (keys::feed_bounds(new.shard), bounds),
+            ];
+            rows.extend(
+                facts
+                    .into_iter()
+                    .filter_map(|(key, value)| Some((new.shard, StoredRow { key, value: value? }))),
+            );
         }
         let first = self.shards[0].shard;
         let days = self.days.iter().map(|(key, it)| (key, codec::encode(it)));
@@ -276,6 +303,52 @@ impl Redistribution {
             programs: self.programs.into_values().collect(),
             peppers: self.peppers,
         })
+    }
+
+    /// Gives every stock the sales that the citizens' records have.
+    fn count_stock_again(&mut self, placed: &mut Vec<PlacedRow>) -> Result<(), CoreError> {
+        let mut sold = BTreeMap::new();
+        for ((code, product), units) in std::mem::take(&mut self.sold) {
+            let place = (SiteKey::of(&code), product);
+            self.stock.entry(place).or_insert_with(|| StockRecord {
+                updated_at_ms: self.clock_ms,
+                ..StockRecord::default()
+            });
+            sold.insert(place, units);
+        }
+        let programs = self.programs.values().cloned().map(KnownProgram::new);
+        let programs: Vec<_> = programs.collect();
+        for ((site, product), mut stock) in std::mem::take(&mut self.stock) {
+            let units = sold.remove(&(site, product)).unwrap_or_default();
+            let accepted = stock.accepted.unwrap_or_default();
+            let counted = (
+                units.sold.saturating_add_signed(accepted.sold),
+                units.voided.saturating_add_signed(accepted.voided),
+            );
+            let has_changed = counted != (stock.sold, stock.voided);
+            if let Some(at_ms) = self.booked_at_ms.filter(|_| has_changed) {
+                let days = ProductDays::of(product, &programs);
+                if let Some((day, opening)) = ledger::begin_day(&mut stock, &days, at_ms)? {
+                    let key = keys::day_totals(&site, &product, day);
+                    self.place(key, codec::encode(&opening), placed)?;
+                }
+            }
+            let before = Movements::of(&stock);
+            (stock.sold, stock.voided) = counted;
+            let moved = Movements::of(&stock).since(&before);
+            if let Some(books) = &mut stock.books {
+                ledger::mark_late(&mut books.parts, &moved);
+            }
+            self.place(keys::stock(&site, &product), codec::encode(&stock), placed)?;
+        }
+        Ok(())
+    }
+
+    /// The new shard that continues the feed of the row at `key`.
+    fn heir_of_feed(&mut self, key: &[u8]) -> &mut NewShard {
+        let old = keys::shard_of_fact(key).map_or(0, ShardId::get);
+        let count = self.shards.len();
+        &mut self.shards[old as usize % count]
     }
 
     /// Counts a sale of the record at `key`, and lists it at its site.

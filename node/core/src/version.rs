@@ -11,6 +11,7 @@ use quorate_proto::{
     id_scheme::IdScheme,
     ids::ClusterVersion,
     program::Program,
+    register::Entitlement,
     stock::{OutboxKind, OutboxRow, StockAdjustment, StockChangeKind},
     version::SupportedVersions,
 };
@@ -68,9 +69,10 @@ fn is_of_sixth(command: &CommandBody) -> bool {
         | CommandBody::ScanRegister(_)
         | CommandBody::AdvanceImport(_)
         | CommandBody::SetImportGuards(_) => true,
-        CommandBody::SetRegisterRow(set) => set.entitlement.from.is_some(),
+        CommandBody::SetFeed { .. } => true,
+        CommandBody::SetRegisterRow(set) => is_row_of_sixth(&set.entitlement),
         CommandBody::ImportRegisterRows(import) => {
-            import.rows.iter().any(|(_, row)| row.from.is_some())
+            import.rows.iter().any(|(_, row)| is_row_of_sixth(row))
         }
         // Sales and counts have the region of a site that was put before.
         CommandBody::PutSites(sites) => sites.iter().any(|site| site.region.is_long()),
@@ -84,6 +86,10 @@ fn is_of_sixth(command: &CommandBody) -> bool {
         }
         _ => false,
     }
+}
+
+const fn is_row_of_sixth(row: &Entitlement) -> bool {
+    row.from.is_some() || row.reference.is_some()
 }
 
 /// Whether a command has something that only extended programs lead to.

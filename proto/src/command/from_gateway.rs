@@ -164,6 +164,13 @@ pub enum GatewayCommand {
     /// See [`CommandBody::SetImportGuards`].
     #[n(45)]
     SetImportGuards(#[n(0)] SetGuards),
+    /// See [`CommandBody::SetFeed`].
+    #[n(46)]
+    SetFeed {
+        /// Whether sales are written to it from now on.
+        #[n(0)]
+        is_on: bool,
+    },
 }
 
 impl From<GatewayCommand> for CommandBody {
@@ -215,6 +222,7 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::ScanRegister(scan) => Self::ScanRegister(scan),
             GatewayCommand::AdvanceImport(step) => Self::AdvanceImport(step),
             GatewayCommand::SetImportGuards(guards) => Self::SetImportGuards(guards),
+            GatewayCommand::SetFeed { is_on } => Self::SetFeed { is_on },
         }
     }
 }

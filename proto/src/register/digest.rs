@@ -42,6 +42,7 @@ impl BatchDigest {
             values.first_day.as_deref(),
             values.until.as_deref(),
             values.then.as_deref(),
+            values.feed_reference.as_deref(),
         ] {
             // Neither byte occurs in UTF-8.
             self.0.update(text.map_or(&b"\xfe"[..], str::as_bytes));

@@ -7,6 +7,7 @@ use super::{Entitlement, Hold, RowChange};
 use crate::{
     admin::{self, EffectKind, RowValues},
     encoding::field,
+    feed::FeedReference,
     ids::{CitizenKey, ClassId, ProgramId},
     program::{Program, contract::FieldError},
     time::parse_date,
@@ -18,7 +19,7 @@ pub struct Statement {
     /// The defaults stand in for omitted values.
     #[n(0)]
     pub values: Entitlement,
-    /// A sum of [`Self::MEMBERS`], [`Self::FROM`], [`Self::UNTIL`] and [`Self::THEN`].
+    /// A sum of [`Self::MEMBERS`], [`Self::FROM`], [`Self::UNTIL`], [`Self::THEN`] and [`Self::REFERENCE`].
     #[n(1)]
     pub omitted: u8,
 }
@@ -83,11 +84,19 @@ impl Statement {
     pub const UNTIL: u8 = 4;
     /// The class after the last day is omitted.
     pub const THEN: u8 = 8;
+    /// The reference for the feed is omitted.
+    pub const REFERENCE: u8 = 16;
 
-    /// The values of a message that has no field for a first day.
+    /// The values of a message that has no field for a first day or a reference.
     #[must_use]
     pub const fn of(values: Entitlement) -> Self {
-        let omitted = if values.from.is_none() { Self::FROM } else { 0 };
+        let from = if values.from.is_none() { Self::FROM } else { 0 };
+        let reference = if values.reference.is_none() {
+            Self::REFERENCE
+        } else {
+            0
+        };
+        let omitted = from + reference;
         Self { values, omitted }
     }
 
@@ -109,11 +118,22 @@ impl Statement {
             }
             values.from = Some(from);
         }
+        if let Some(text) = message
+            .feed_reference
+            .as_deref()
+            .filter(|it| !it.is_empty())
+        {
+            values.reference = Some(FeedReference::parse(text).ok_or_else(|| FieldError {
+                field: "feed_reference".to_owned(),
+                why: "must be a random UUID with its hyphens, or empty".to_owned(),
+            })?);
+        }
         let omitted = [
             (message.members.is_none(), Self::MEMBERS),
             (message.first_day.is_none(), Self::FROM),
             (message.until.is_none(), Self::UNTIL),
             (message.then.is_none(), Self::THEN),
+            (message.feed_reference.is_none(), Self::REFERENCE),
         ];
         let omitted = omitted.iter().filter(|(is_omitted, _)| *is_omitted);
         Ok(Self {
@@ -128,6 +148,9 @@ impl Statement {
         let mut row = self.values;
         if self.omits(Self::MEMBERS) {
             row.members = stored.members;
+        }
+        if self.omits(Self::REFERENCE) {
+            row.reference = stored.reference;
         }
         if row.class == stored.class {
             if self.omits(Self::FROM) {
@@ -210,6 +233,7 @@ impl From<&Entitlement> for RowValues {
             first_day: row.from.map(|it| it.to_string()),
             until: row.until.map(|it| it.to_string()),
             then: row.then.map(|it| it.to_string()),
+            feed_reference: row.reference.map(|it| it.to_string()),
         }
     }
 }
@@ -232,6 +256,7 @@ mod tests {
             from: day(words[2]),
             until: day(words[3]),
             then: words.get(4).map(|it| it.parse().unwrap()),
+            reference: None,
         }
     }
 

@@ -141,7 +141,11 @@ impl ClusterOptions {
     #[must_use]
     pub fn clock(self, starts_at: Timestamp, speed: u32) -> Self {
         Self {
-            clock: Some(ClockOptions { starts_at, speed }),
+            clock: Some(ClockOptions {
+                starts_at,
+                speed,
+                started_real_ms: None,
+            }),
             ..self
         }
     }
@@ -212,12 +216,15 @@ impl Cluster {
 
     /// Writes the files of a new cluster below `root`.
     fn write(
-        options: ClusterOptions,
+        mut options: ClusterOptions,
         root: &Path,
         keys: Keys,
         env: Env,
         lock: File,
     ) -> anyhow::Result<Self> {
+        if let Some(clock) = &mut options.clock {
+            clock.started_real_ms.get_or_insert(env.unix_ms());
+        }
         let files = Files::write(root, keys, &options, &env)?;
         let process = |kind: &str, number: u16| {
             Self::process(&options, &files, kind, &format!("{kind}-{number}"))

@@ -17,7 +17,10 @@ use std::{
 use anyhow::{Context as _, Result, bail};
 use data_encoding::HEXLOWER;
 use quorate_harness::citizens;
-use quorate_link::{Env, Role, SealingSecret, certs::CertificateAuthority};
+use quorate_link::{
+    Env, Integration, IntegrationRole, Role, SealingSecret,
+    certs::{CertificateAuthority, VALID_FOR_DEVELOPMENT},
+};
 use quorate_proto::ids::NodeId;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
@@ -116,6 +119,10 @@ impl Cluster {
             cluster.write(&format!("{name}.pem"), &issued.cert_pem)?;
             cluster.write(&format!("{name}.key"), &issued.key_pem)?;
         }
+        let reader = Integration::new("feed", IntegrationRole::Feed);
+        let issued = authority.issue_integration(&reader, VALID_FOR_DEVELOPMENT)?;
+        cluster.write("feed.pem", &issued.cert_pem)?;
+        cluster.write("feed.key", &issued.key_pem)?;
         Ok(cluster)
     }
 

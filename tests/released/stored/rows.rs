@@ -50,7 +50,9 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
     ensure_kinds!(state, present: [
         Applied, LastSplit, Facts, Program, ClusterView, Watermark, DayCounts, ShadowCounts, Retired, Citizen, OlderSale, Site,
         Stock, StockJournal, SiteSale, OverQuotaSale, Sessions, RevokedKey, Outbox, UnconfirmedSlip, AuditEntry,
-    ], absent: [EarlierProgram, UnsoldRequest, CountedLine, SetAside, ImportGuards, Import]);
+    ], absent: [
+        EarlierProgram, UnsoldRequest, CountedLine, SetAside, ImportGuards, Import, DayTotals, FeedSwitch, FeedBounds, FeedRow,
+    ]);
     let log = kinds(&disk.log, |key| Some(raft::parse(key)?.1))?;
     // `Installing` exists only while a snapshot replaces the state.
     ensure_kinds!(log, present: [

@@ -29,6 +29,10 @@ pub enum Check {
     Register,
     /// The stock of every site has fallen by what was handed over.
     Stock,
+    /// Statements add up to the stock, and a closed day never changes.
+    Statement,
+    /// The feed has every sale as it was handed over, once, or says that it has a gap.
+    Feed,
     /// A verification passes.
     Verify,
     /// Nothing is erased before its time.

@@ -44,6 +44,10 @@ pub enum Intent {
     UpdateZone,
     /// The relays deliver some of their outboxes.
     Deliver,
+    /// The statements of all sites are read.
+    ReadStatements,
+    /// The feed is read to its end; now and then it is turned on or off.
+    ReadFeed,
     /// The pepper is replaced, or the previous one is retired.
     Pepper,
     /// A shard is split.
@@ -61,7 +65,7 @@ pub enum Intent {
 }
 
 /// How often each intent occurs in a year, on average.
-const PER_YEAR: [(Intent, u32); 22] = [
+const PER_YEAR: [(Intent, u32); 24] = [
     (Intent::Wait, 180),
     (Intent::Sell, 1100),
     (Intent::SellOften, 120),
@@ -77,6 +81,8 @@ const PER_YEAR: [(Intent, u32); 22] = [
     (Intent::Succeed, 3),
     (Intent::UpdateZone, 4),
     (Intent::Deliver, 300),
+    (Intent::ReadStatements, 20),
+    (Intent::ReadFeed, 150),
     (Intent::Pepper, 5),
     (Intent::Split, 2),
     (Intent::Restore, 2),

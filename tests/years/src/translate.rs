@@ -142,6 +142,7 @@ pub(crate) fn entitlement(row: model::Entitlement) -> Entitlement {
             .filter(|it| *it != OTHER)
             .map(class),
         from: row.first_day.map(date_of),
+        reference: None,
     }
 }
 

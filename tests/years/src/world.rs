@@ -5,6 +5,7 @@
 
 mod audit;
 mod corrections;
+mod feed;
 mod housekeeping;
 mod imports;
 mod policy;
@@ -13,6 +14,7 @@ mod repair;
 mod retention;
 mod sales;
 mod slips;
+mod statements;
 
 use std::{collections::BTreeMap, fmt::Debug};
 
@@ -63,6 +65,8 @@ pub(crate) struct World {
     removals: Vec<(usize, i64, bool)>,
     /// When the last pepper whose sales were abandoned was replaced.
     abandoned_before_ms: i64,
+    feed: feed::Reader,
+    statements: statements::Known,
     started_ms: i64,
     counts: Counts,
     trace: Vec<String>,
@@ -97,6 +101,8 @@ impl World {
             orphans: BTreeMap::new(),
             removals: Vec::new(),
             abandoned_before_ms: 0,
+            feed: feed::Reader::default(),
+            statements: statements::Known::default(),
             started_ms: now_ms,
             counts: Counts::default(),
             trace: Vec::new(),
@@ -126,6 +132,8 @@ impl World {
             Intent::Succeed => self.succeed(),
             Intent::UpdateZone => self.update_zone(),
             Intent::Deliver => self.deliver(),
+            Intent::ReadStatements => self.compare_statements(),
+            Intent::ReadFeed => self.read_feed(),
             Intent::Pepper => self.pepper(),
             Intent::Split => self.split(),
             Intent::Restore => self.restore(),

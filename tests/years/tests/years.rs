@@ -44,6 +44,8 @@ fn the_ledger_agrees_with_the_model_for_years() {
         "new peppers",
         "updates of the time zone",
         "upgrades",
+        "switches of the feed",
+        "gaps in the feed",
     ] {
         assert!(counts.events.contains_key(event), "no {event}");
     }

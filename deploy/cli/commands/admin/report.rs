@@ -1,9 +1,10 @@
-//! `quorate admin report`: sales, refusals and tills, printed as the shards answer.
+//! `quorate admin report`: statements, sales, refusals and tills, printed as the shards answer.
 
 mod daily;
 mod flagged;
 mod irregular;
 mod over_quota;
+mod sites;
 mod tills;
 
 use std::io::Stdout;
@@ -30,6 +31,9 @@ pub(crate) enum ReportCommand {
     /// Sales and refusals by day, region and kind of site
     #[command(after_help = EXIT_CODES_HELP)]
     Daily(daily::DailyArgs),
+    /// The statement of each site: what it had, received, sold and has left
+    #[command(after_help = EXIT_CODES_HELP, visible_alias = "statements")]
+    Sites(sites::SitesArgs),
     /// Every site with the number of its tills and its open enrolment codes
     #[command(after_help = EXIT_CODES_HELP)]
     Tills(tills::TillsArgs),
@@ -83,6 +87,7 @@ pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<
         ReportCommand::OverQuota(args) => over_quota::run(args, context).await,
         ReportCommand::Irregular(args) => irregular::run(args, context).await,
         ReportCommand::Daily(args) => daily::run(args, context).await,
+        ReportCommand::Sites(args) => sites::run(args, context).await,
         ReportCommand::Tills(args) => tills::run(args, context).await,
     }
 }

@@ -48,7 +48,9 @@ mod tests {
 
     #[test]
     fn a_taken_port_is_named_with_the_process_that_needs_it() {
-        let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        // Below the ports of test clusters and those that the kernel assigns: any other process could take one of these meanwhile.
+        let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok();
+        let taken = (4100..4200).find_map(bind).unwrap();
         let shape = Shape {
             gateways: 1,
             nodes: 0,

@@ -543,6 +543,30 @@ impl Admin for Gateway {
         Ok(Response::new(Box::pin(pages)))
     }
 
+    async fn set_feed(
+        &self,
+        _: Request<admin::SetFeedRequest>,
+    ) -> Result<Response<admin::SetFeedResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn get_feed(
+        &self,
+        _: Request<admin::GetFeedRequest>,
+    ) -> Result<Response<admin::GetFeedResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ReportSitesStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ReportSitesResponse, Status>> + Send>>;
+
+    async fn report_sites(
+        &self,
+        _: Request<admin::ReportSitesRequest>,
+    ) -> Result<Response<Self::ReportSitesStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     type ReportDailyStream =
         Pin<Box<dyn Stream<Item = Result<admin::ReportDailyResponse, Status>> + Send>>;
 

@@ -117,6 +117,13 @@ impl Stock for Gateway {
         }))
     }
 
+    async fn get_statement(
+        &self,
+        _: Request<v1::GetStatementRequest>,
+    ) -> Result<Response<v1::GetStatementResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_stock(
         &self,
         request: Request<v1::GetStockRequest>,

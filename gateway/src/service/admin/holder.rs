@@ -86,6 +86,8 @@ pub(super) fn describe(statement: &Statement) -> String {
         row.from.map(|date| format!(" from {date}")),
         row.until.map(|date| format!(" until {date}")),
         row.then.map(|class| format!(", then {class}")),
+        row.reference
+            .map(|_| ", with a reference for the feed".to_owned()),
         (!statement.omits(Statement::MEMBERS)).then(|| format!(", members {}", row.members)),
     ];
     let parts: String = parts.into_iter().flatten().collect();

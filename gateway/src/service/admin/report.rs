@@ -5,6 +5,7 @@
 
 mod daily;
 mod flagged;
+mod sites;
 
 use std::{sync::Arc, time::Duration};
 
@@ -23,6 +24,7 @@ use crate::{errors, limits, service::Shared};
 
 pub(super) use daily::{Days, daily};
 pub(super) use flagged::{irregular, over_quota, read_range};
+pub(super) use sites::sites;
 
 /// A report in progress.
 pub(super) struct Report {

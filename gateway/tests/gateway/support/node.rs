@@ -258,6 +258,8 @@ fn answer_to(query: &Query) -> Answer {
         }
         Query::SetAside(_) => Answer::SetAside(last_page(Vec::new())),
         Query::KeptSlip { .. } => Answer::FrozenRecord(last_page(Vec::new())),
+        Query::Statements(_) => Answer::Statements(last_page(Vec::new())),
+        Query::Feed { .. } => Answer::Feed(Default::default()),
         Query::Imports(_) => Answer::Imports(Default::default()),
         Query::ScanRegister(_) => Answer::Scanned(Default::default()),
         Query::PlanRows(_) => {
@@ -316,6 +318,7 @@ pub(crate) fn stock() -> StockRecord {
         last_sold_ms: Some(1_583_887_200_000),
         sold_out_date: None,
         accepted: None,
+        books: None,
     }
 }
 

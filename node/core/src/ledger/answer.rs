@@ -16,12 +16,13 @@ use quorate_proto::{
 
 use super::{
     account::Account,
+    books,
     check_counter::CheckCounter,
     decide::{self, Decision},
     earlier,
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
-    fleet, history, imports, outside, pepper,
+    feed, fleet, history, imports, outside, pepper,
     record::RevokedKey,
     register::{self, Register},
     reports,
@@ -208,6 +209,15 @@ impl<'v> Answerer<'v> {
             } => {
                 let site = check_site(&self.facts, site_code)?;
                 Answer::SiteSales(reports::site_sales(state, &site, *sold, page)?)
+            }
+            Query::Statements(query) => Answer::Statements(books::statements(
+                state,
+                (shard, &self.facts),
+                query,
+                now_ms,
+            )?),
+            Query::Feed { after, events_max } => {
+                Answer::Feed(feed::read(state, shard, *after, *events_max as usize)?)
             }
             Query::OverQuota { sold, page } => {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)

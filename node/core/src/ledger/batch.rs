@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
-    fleet, imports, pepper, register, repair, restore,
+    feed, fleet, imports, pepper, register, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
@@ -145,6 +145,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::ScanRegister(scan) => register::scan::change(step, scan),
         CommandBody::AdvanceImport(command) => imports::advance(step, command),
         CommandBody::SetImportGuards(command) => imports::set_guards(step, command),
+        CommandBody::SetFeed { is_on } => feed::switch(step, *is_on),
         CommandBody::AcceptStock(command) => stock::accept(step, command),
         CommandBody::RebuildRecord(name) => set_aside::rebuild(step, name),
     }

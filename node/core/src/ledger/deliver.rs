@@ -11,6 +11,7 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use quorate_proto::{
+    books::Movements,
     command::DeliverStock,
     encoding::DecodeError,
     ids::{ProductId, ShardId, SiteKey},
@@ -19,6 +20,7 @@ use quorate_proto::{
 };
 
 use super::{
+    books::{self, ProductDays},
     counted::{self, Effect},
     errors::{Undecided, check_site},
     facts::Watermark,
@@ -51,6 +53,8 @@ pub(super) fn deliver(
             Effect::of(row)
         };
         let product = row.sale.product;
+        let program = step.program(&row.sale.program)?;
+        let days = ProductDays::of(product, program.as_deref());
         let stock = match stocks.entry((site, product)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(entry) => {
@@ -63,9 +67,12 @@ pub(super) fn deliver(
                 entry.insert(known)
             }
         };
+        books::open(step, (&site, &product), stock, &days)?;
+        let totals = Movements::of(stock);
         let before = stock.available();
         stock.sold = (stock.sold + effect.added.sold).saturating_sub(effect.removed.sold);
         stock.voided = (stock.voided + effect.added.voided).saturating_sub(effect.removed.voided);
+        books::note_row(stock, &totals, row, &days)?;
         if row.kind == OutboxKind::Sold {
             // Paper sales arrive late.
             stock.last_sold_ms = stock.last_sold_ms.max(Some(row.sold_at_ms));

@@ -58,7 +58,9 @@ impl<'s> Register<'s> {
 
     /// Whether these values give more than no row would, today or later.
     fn gives_more(&self, row: &Entitlement) -> bool {
-        row.last_day() >= self.today || (row.members > 1 && self.counts_members_of_others)
+        row.last_day() >= self.today
+            || (row.members > 1 && self.counts_members_of_others)
+            || has_lasting_reference(row)
     }
 }
 
@@ -192,7 +194,10 @@ pub(super) fn erase_lapsed(
         last => last < known.calendar.day(erased_ms)?.date,
     };
     let members_count = !is_sixth || counts_members_of_others(&known.program);
-    if !has_ended || (entitlement.members > 1 && members_count) {
+    if !has_ended
+        || (entitlement.members > 1 && members_count)
+        || has_lasting_reference(&entitlement)
+    {
         return Ok(false);
     }
     let was_cut = is_sixth && record.was_cut.unwrap_or(entitlement.until.is_none());
@@ -209,6 +214,11 @@ pub(super) fn erase_lapsed(
     record.was_cut.take_if(|_| !was_cut);
     record.import.take_if(|_| rest != Some(row));
     Ok(rest != Some(row))
+}
+
+/// A row can exist for its reference alone. With a last day, the reference lapses with the row.
+const fn has_lasting_reference(row: &Entitlement) -> bool {
+    row.reference.is_some() && row.until.is_none()
 }
 
 /// Whether the size of a household matters also without a class.

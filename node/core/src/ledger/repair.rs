@@ -209,7 +209,12 @@ impl RefillPlan {
             None => keys::fact_of(self.shard, key).filter(|_| {
                 matches!(
                     kind,
-                    Some(StateKind::Program | StateKind::EarlierProgram | StateKind::Watermark)
+                    Some(
+                        StateKind::Program
+                            | StateKind::EarlierProgram
+                            | StateKind::Watermark
+                            | StateKind::FeedSwitch
+                    )
                 )
             }),
         };

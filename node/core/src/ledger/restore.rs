@@ -80,7 +80,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
             match StateKind::of(&row.0) {
                 Some(StateKind::Applied | StateKind::LastSplit | StateKind::Facts) => {}
                 Some(StateKind::AuditEntry) => log.push(row),
-                Some(StateKind::ImportGuards) => {}
+                Some(StateKind::ImportGuards | StateKind::FeedSwitch) => {}
                 _ => return Err(not_empty(step).into()),
             }
         }
@@ -117,6 +117,9 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
             StateKind::DayCounts
             | StateKind::ShadowCounts
             | StateKind::Retired
+            | StateKind::FeedSwitch
+            | StateKind::FeedBounds
+            | StateKind::FeedRow
             | StateKind::EarlierProgram,
         ) => keys::shard_of_fact(&row.key) == Some(step.shard),
         Some(
@@ -128,6 +131,7 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
             | StateKind::Import
             | StateKind::Site
             | StateKind::Stock
+            | StateKind::DayTotals
             | StateKind::StockJournal
             | StateKind::SiteSale
             | StateKind::OverQuotaSale

@@ -47,7 +47,7 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     let verdict = match decision.result {
         Ok(rule) => {
             let granted = granted(command, decision, rule, &account, &known)?;
-            step.note_sale(&granted, &known)?;
+            step.note_sale(&granted, account.record.reference(), &known)?;
             step.note_id(sale, &known, granted.sold_at_ms)?;
             account.add_sale(granted);
             let newest = account.record.sales.len() - 1;

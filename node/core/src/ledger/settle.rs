@@ -204,11 +204,12 @@ fn apply(
     // Only now is what the settlement gives back part of what remains.
     let remaining =
         account.remaining_of_lines(known, claims, &account.record.sales[index], at_ms)?;
+    let reference = account.record.reference();
     let sale = &mut account.record.sales[index];
     if let Some(settlement) = sale.details.as_mut().and_then(|it| it.settlement.as_mut()) {
         settlement.remaining.clone_from(&remaining);
     }
-    step.note_settlement(sale, known, at_ms)?;
+    step.note_settlement(sale, reference, known, at_ms)?;
     if step.facts.is_sixth() {
         flags::deduct_settlement(step, sale, known, at_ms)?;
     }

@@ -158,7 +158,7 @@ pub(super) fn add(
     sale: Sale,
 ) -> Result<Outcome, CoreError> {
     let recorded = duplicate(&sale, 0);
-    step.note_sale(&sale, known)?;
+    step.note_sale(&sale, account.record.reference(), known)?;
     step.note_id(request, known, sale.sold_at_ms)?;
     account.add_sale(sale);
     let remaining = account.remaining(known, request.claims, request.goods.product, step.now_ms)?;

@@ -1,9 +1,8 @@
 //! Splits a shard, and estimates its size to decide when.
 //!
 //! Rows of citizens and sites are keyed by ring position, so they stay where they are. The new shard gets a copy of everything
-//! else that decisions depend on: the clock, the version, the programs, the watermarks and the state of erasure.
-//! What was counted, and the outbox,
-//! stay with the old shard; reports add up all shards.
+//! else that decisions depend on: the clock, the version, the programs, the watermarks, the switch of the feed and the state of erasure.
+//! What was counted, the outbox and the events of the feed stay with the old shard; reports add up all shards.
 
 use quorate_proto::{
     command::Split,
@@ -28,7 +27,12 @@ pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
     if rows::facts(&*step.overlay, new_shard)?.range.is_some() {
         return Err(CoreError::Contradiction(format!("shard {new_shard} exists already")).into());
     }
-    let copied = [keys::programs, keys::earlier_programs, keys::watermarks];
+    let copied = [
+        keys::programs,
+        keys::earlier_programs,
+        keys::watermarks,
+        keys::feed_switches,
+    ];
     for (first, end) in copied.map(|range_of| range_of(step.shard)) {
         for (key, value) in rows::page(&*step.overlay, &first, &end, usize::MAX)?.0 {
             let key = keys::fact_of(new_shard, &key).expect("these ranges hold only facts");

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, rc::Rc};
 
 use quorate_proto::{
     counts::{DayCounts, SoldUnits},
+    feed::FeedReference,
     ids::{CitizenKey, ClusterVersion, ProgramId, RequestId, ShardId},
     sale::{Sale, SaleRequest},
     stock::{OutboxKind, OutboxRow, SiteSale},
@@ -13,6 +14,7 @@ use super::{
     account::{Account, Retired},
     errors::Undecided,
     facts::ShardFacts,
+    feed::{self, NewEvents},
     fifth::{self, older},
     outside, pepper,
     record::CitizenRecord,
@@ -34,6 +36,7 @@ pub(super) struct Step<'s, 'v> {
     /// The leader's clock when the batch was proposed. Decisions use `now_ms`.
     pub(super) proposed_at_ms: i64,
     pub(super) tallies: Tallies,
+    pub(super) feed: NewEvents,
     pub(super) programs: BTreeMap<ProgramId, Rc<KnownProgram>>,
     /// Whether anybody waits for the outcomes. If not, verdicts list no sales.
     pub(super) is_answered: bool,
@@ -57,13 +60,15 @@ impl<'s, 'v> Step<'s, 'v> {
             shard,
             facts,
             tallies: Tallies::default(),
+            feed: NewEvents::default(),
             programs: BTreeMap::new(),
             is_answered: true,
         })
     }
 
     /// Writes what was summed up during the batch.
-    pub(super) fn finish(self) -> Result<(), CoreError> {
+    pub(super) fn finish(mut self) -> Result<(), CoreError> {
+        feed::write(&mut self)?;
         self.tallies.write(self.overlay, self.shard)?;
         rows::store(self.overlay, keys::facts(self.shard), &self.facts);
         Ok(())
@@ -196,12 +201,16 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(())
     }
 
-    /// Counts a sale that is being recorded, and reports it to the shard of its site.
-    pub(super) fn note_sale(&mut self, sale: &Sale, known: &KnownProgram) -> Result<(), CoreError> {
+    /// Counts a sale that is being recorded, and reports it to the shard of its site and to the feed.
+    pub(super) fn note_sale(
+        &mut self,
+        sale: &Sale,
+        reference: Option<FeedReference>,
+        known: &KnownProgram,
+    ) -> Result<(), CoreError> {
         self.facts.totals.add_sale(sale);
         self.counts_of(sale, known)?.add_sale(sale, &known.program);
-        self.append_outbox(OutboxKind::Sold, sale, known, sale.sold_at_ms);
-        Ok(())
+        self.report(OutboxKind::Sold, sale, reference, known, sale.sold_at_ms)
     }
 
     /// Counts a sale that is being recorded if its ID has a wrong check digit.
@@ -218,31 +227,31 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(())
     }
 
-    /// Counts that a sale is undone, and reports it to the shard of its site.
+    /// Counts that a sale is undone, and reports it to the shard of its site and to the feed.
     pub(super) fn note_void(
         &mut self,
         sale: &Sale,
+        reference: Option<FeedReference>,
         known: &KnownProgram,
         at_ms: i64,
     ) -> Result<(), CoreError> {
         self.facts.totals.add_void(sale);
         self.counts_of(sale, known)?.add_void(sale, &known.program);
-        self.append_outbox(OutboxKind::Voided, sale, known, at_ms);
-        Ok(())
+        self.report(OutboxKind::Voided, sale, reference, known, at_ms)
     }
 
-    /// Counts that a sale is settled, and reports it to the shard of its site.
+    /// Counts that a sale is settled, and reports it to the shard of its site and to the feed.
     pub(super) fn note_settlement(
         &mut self,
         sale: &Sale,
+        reference: Option<FeedReference>,
         known: &KnownProgram,
         at_ms: i64,
     ) -> Result<(), CoreError> {
         self.facts.totals.add_settlement(sale);
         self.counts_of(sale, known)?
             .add_settlement(sale, &known.program);
-        self.append_outbox(OutboxKind::Settled, sale, known, at_ms);
-        Ok(())
+        self.report(OutboxKind::Settled, sale, reference, known, at_ms)
     }
 
     /// Counts that the excess of a sale has changed, and reports it to the shard of its site.
@@ -256,7 +265,7 @@ impl<'s, 'v> Step<'s, 'v> {
         self.facts.totals.add_settlement(sale);
         let counts = self.counts_of(sale, known)?;
         counts.add_change_of_excess(over_by_before, sale.over_by_as_settled());
-        self.append_outbox(OutboxKind::Flagged, sale, known, at_ms);
+        self.append_outbox(outbox_rows(OutboxKind::Flagged, sale, known, at_ms));
         Ok(())
     }
 
@@ -272,20 +281,40 @@ impl<'s, 'v> Step<'s, 'v> {
         }
     }
 
-    /// One row for each line.
-    fn append_outbox(&mut self, kind: OutboxKind, sale: &Sale, known: &KnownProgram, at_ms: i64) {
-        for line in SiteSale::lines_of(sale, &known.program) {
-            let row = OutboxRow {
-                kind,
-                at_ms,
-                site_code: sale.site.code,
-                request_id: sale.request_id,
-                sold_at_ms: sale.sold_at_ms,
-                sale: line,
-            };
+    fn report(
+        &mut self,
+        kind: OutboxKind,
+        sale: &Sale,
+        reference: Option<FeedReference>,
+        known: &KnownProgram,
+        at_ms: i64,
+    ) -> Result<(), CoreError> {
+        self.append_outbox(outbox_rows(kind, sale, known, at_ms));
+        feed::note(self, outbox_rows(kind, sale, known, at_ms), reference)
+    }
+
+    fn append_outbox(&mut self, rows: impl Iterator<Item = OutboxRow>) {
+        for row in rows {
             self.facts.outbox_rows += 1;
             let key = keys::outbox(self.shard, self.facts.outbox_rows);
             rows::store(self.overlay, key, &row);
         }
     }
+}
+
+/// One row for each line.
+fn outbox_rows<'s>(
+    kind: OutboxKind,
+    sale: &'s Sale,
+    known: &'s KnownProgram,
+    at_ms: i64,
+) -> impl Iterator<Item = OutboxRow> + 's {
+    SiteSale::lines_of(sale, &known.program).map(move |line| OutboxRow {
+        kind,
+        at_ms,
+        site_code: sale.site.code,
+        request_id: sale.request_id,
+        sold_at_ms: sale.sold_at_ms,
+        sale: line,
+    })
 }

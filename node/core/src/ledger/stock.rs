@@ -7,16 +7,20 @@ use quorate_proto::{
     ids::SiteCode,
     outcome::{CommandError, CommandErrorKind, Outcome, StockOutcome},
     site::SiteRecord,
-    stock::{AcceptStock, StockChange, StockChangeKind, StockOffset, StockRecord},
+    stock::{
+        AcceptStock, AdjustmentReason, StockAdjustment, StockChange, StockChangeKind, StockOffset,
+        StockRecord,
+    },
 };
 
 use super::{
+    books::{self, ProductDays},
     errors::{Undecided, check_owner, check_site, conflict},
     record::StockJournal,
-    rows,
+    rows::{self, KnownProgram},
     step::Step,
 };
-use crate::{error::CoreError, keys, limits};
+use crate::{keys, limits};
 
 /// Applies a change. Repeating it answers with the stock as it is now.
 pub(super) fn change(
@@ -57,7 +61,10 @@ pub(super) fn change(
             }
             let mut stock = known.unwrap_or_default();
             if !repeated {
-                apply(step, &mut stock, kind)?;
+                let programs = rows::load_programs(&*step.overlay, step.shard)?;
+                let days = ProductDays::of(product, programs.values());
+                books::open(step, (&site, &product), &mut stock, &days)?;
+                apply(&mut stock, kind, programs.values(), step.now_ms);
                 rows::store(step.overlay, row, &stock);
             }
             Some((product, stock))
@@ -89,22 +96,26 @@ pub(super) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<O
     Ok(Outcome::Done)
 }
 
-fn apply(
-    step: &Step<'_, '_>,
+fn apply<'p>(
     stock: &mut StockRecord,
     kind: &StockChangeKind,
-) -> Result<(), CoreError> {
-    let now_ms = step.now_ms;
+    mut programs: impl Iterator<Item = &'p KnownProgram>,
+    now_ms: i64,
+) {
     stock.updated_at_ms = now_ms;
     match kind {
         StockChangeKind::Received(_, quantity) => {
             stock.received += u64::from(*quantity);
             stock.last_received_ms = Some(now_ms);
         }
-        StockChangeKind::Adjusted(_, adjustment) => stock.adjusted += i64::from(adjustment.delta),
+        StockChangeKind::Adjusted(_, StockAdjustment { delta, reason, .. }) => {
+            stock.adjusted += i64::from(*delta);
+            if let (Some(books), AdjustmentReason::Counted) = (&mut stock.books, reason) {
+                books.parts.variance += i64::from(*delta);
+            }
+        }
         StockChangeKind::Held(_, held) => stock.held = *held,
         StockChangeKind::HeldChanged(product, delta) => {
-            let mut programs = rows::load_programs(&*step.overlay, step.shard)?.into_values();
             let known = programs.find(|known| known.program.has_product(*product));
             let steps = known.map_or(1, |it| {
                 it.program.measure(Some(*product)).decimals.steps_per_unit()
@@ -115,7 +126,6 @@ fn apply(
         StockChangeKind::SalesStopped(_, stopped) => stock.sales_stopped = *stopped,
         StockChangeKind::Notice(_) => {}
     }
-    Ok(())
 }
 
 fn set_notice(step: &mut Step<'_, '_>, row: Vec<u8>, mut record: SiteRecord, notice: &str) {

@@ -14,10 +14,11 @@ use quorate_proto::{
 
 use super::{
     account::Account,
-    audit,
+    audit, books,
     counted::CountedLine,
     earlier,
     errors::Undecided,
+    feed,
     kept_slip::UnconfirmedSlip,
     listing,
     outside::UnsoldRequest,
@@ -44,8 +45,8 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
     let Some((after, range)) = erasure.sweeping_after.clone().zip(step.facts.range) else {
         return Ok(Outcome::Done);
     };
-    // The audit log comes first, and may take several steps.
-    if after.is_empty() && audit::erase_people(step)? {
+    // The audit log and the feed come first, and may take several steps.
+    if after.is_empty() && (audit::erase_people(step)? || feed::erase(step)?) {
         return Ok(Outcome::Done);
     }
     if after.is_empty() && step.facts.is_sixth() {
@@ -53,7 +54,10 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
             earlier::erase_programs(step, &id, step.erased_through_ms(&known))?;
         }
     }
-    let ranges = keys::erased_by_age(range);
+    let mut ranges = keys::erased_by_age(range).to_vec();
+    // Daily totals are found through their stocks, which are 400 times fewer.
+    ranges.extend(step.facts.is_sixth().then(|| keys::stocks_in(range)));
+    ranges.sort();
     let Page { rows, next } = pepper::page(&*step.overlay, ranges, &after, limits::SWEEP_ROWS_MAX)?;
     for (key, value) in rows {
         match StateKind::of(&key) {
@@ -62,6 +66,7 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
             }
             Some(StateKind::CountedLine) => sweep_counted(step, key, &value)?,
             Some(StateKind::UnconfirmedSlip) => sweep_slip(step, key, &value)?,
+            Some(StateKind::Stock) => books::erase(step, &key)?,
             Some(StateKind::StockJournal) => sweep_journal(step, key, &value)?,
             _ => sweep_listed(step, key, &value)?,
         }

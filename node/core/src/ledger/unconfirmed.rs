@@ -193,7 +193,7 @@ fn decide_without_record(
     Ok(answer(SlipResult::Accepted, 0))
 }
 
-/// Reports a slip to its site without recording it. Returns it as a sale.
+/// Reports a slip to its site without recording it. Its holder cannot be found, so the feed has no reference. Returns it as a sale.
 fn book(
     step: &mut Step<'_, '_>,
     kept: &UnconfirmedSlip,
@@ -212,7 +212,7 @@ fn book(
         let mut sale = grant.clone().into_copy();
         let settlement = settle::settlement(*request_id, by, vec![quantity], step.now_ms);
         sale.details.get_or_insert_default().settlement = Some(settlement);
-        step.note_settlement(&sale, known, step.now_ms)?;
+        step.note_settlement(&sale, None, known, step.now_ms)?;
         return Ok(sale);
     }
     let mut sale = kept.clone().into_sale();
@@ -221,7 +221,7 @@ fn book(
         sale.recorded_at_ms = step.now_ms;
         sale.flags = Some(Box::new(Excess::default().into()));
     }
-    step.note_sale(&sale, known)?;
+    step.note_sale(&sale, None, known)?;
     Ok(sale)
 }
 

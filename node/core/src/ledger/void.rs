@@ -87,12 +87,13 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     // Only now is what the void gives back part of what remains.
     let sale = &account.record.sales[index];
     let mut remaining = account.remaining_of_lines(&known, command.claims, sale, at_ms)?;
+    let reference = account.record.reference();
     let sale = &mut account.record.sales[index];
     sale.void_attempts[newest].remaining = remaining.remove(0);
     sale.void_attempts[newest].more_remaining = remaining;
     let outcome = outcome(sale, newest, &known, false);
     if refused.is_none() {
-        step.note_void(sale, &known, at_ms)?;
+        step.note_void(sale, reference, &known, at_ms)?;
         let void = sale.void_attempts[newest].clone();
         unconfirmed::end_review(step, &account, sale_request_id, void)?;
         flags::follow(step, &mut account, &known, command.claims, at_ms)?;

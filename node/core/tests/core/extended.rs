@@ -188,6 +188,7 @@ pub(crate) fn entitlement(class: &str, members: u16, until: Option<&str>) -> Ent
         until: until.map(|date| date.parse().unwrap()),
         then: until.map(|_| "large".parse().unwrap()),
         from: None,
+        reference: None,
     }
 }
 

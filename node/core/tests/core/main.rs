@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod audit;
+mod books;
 mod bounds;
 mod clock;
 mod common;
@@ -12,6 +13,7 @@ mod edges;
 mod encoding;
 mod erasure;
 mod extended;
+mod feed;
 mod fifth;
 mod flags;
 mod fleet;

@@ -643,6 +643,7 @@ pub(crate) fn stock_record() -> StockRecord {
         last_sold_ms: Some(NINE_MS + 1),
         sold_out_date: None,
         accepted: None,
+        books: None,
     }
 }
 

@@ -175,6 +175,7 @@ fn on_hand_is_the_sum_of_all_changes() {
             updated_at_ms: NINE_MS,
             sold_out_date: None,
             accepted: None,
+            books: None,
         }
     );
     assert_eq!(after.unwrap().on_hand(), 240);

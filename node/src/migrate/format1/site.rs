@@ -61,6 +61,7 @@ pub(super) fn stock(old: stored::StockRecord) -> StockRecord {
         last_sold_ms: None,
         sold_out_date: None,
         accepted: None,
+        books: None,
     }
 }
 

@@ -34,6 +34,8 @@ pub struct ClockOptions {
     pub starts_at: Timestamp,
     /// Relative to real time.
     pub speed: u32,
+    /// When the cluster started, by the machine's clock, Unix milliseconds. A successor continues its clock.
+    pub started_real_ms: Option<i64>,
 }
 
 /// In every certificate and every frame of the first cluster of a test.
@@ -194,7 +196,7 @@ fn cluster(nodes: &[NodeFile], options: &ClusterOptions, env: &Env) -> ClusterFi
         replace_silent_nodes_minutes: options.replace_silent_nodes_minutes.map(u32::from),
         clock: options.clock.map(|clock| ClockEntry {
             starts_at: clock.starts_at,
-            started_real_ms: env.unix_ms(),
+            started_real_ms: clock.started_real_ms.unwrap_or_else(|| env.unix_ms()),
             speed: clock.speed,
         }),
         ..local_files::cluster(&options.cluster_id, options.shards, founders)

@@ -56,6 +56,8 @@ impl World {
             Some(Vec::new()),
         )?;
         self.compare_stock()?;
+        self.compare_statements()?;
+        self.compare_paper()?;
         self.compare_reports()?;
         self.programs()
             .into_iter()

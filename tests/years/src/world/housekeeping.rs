@@ -218,6 +218,8 @@ impl World {
         // The backup has the writes that a repair would have lost.
         self.loss = None;
         self.cluster = self.cluster.restored(self.random.random_range(1..=4))?;
+        self.feed.note_restore(self.now_ms(), self.last_request);
+        self.statements.note_restore();
         self.on_time_from_ms = self.now_ms() + PROBATION_MS;
         self.send_zone_rules()
     }

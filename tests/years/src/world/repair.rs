@@ -119,6 +119,9 @@ impl World {
         }
         self.cluster
             .repair(&loss.shards, (loss.shards[0], &loss.copy), in_place)?;
+        self.statements
+            .note_repair(self.model.zone.day(loss.began_ms));
+        self.resume_feed_after_repair()?;
         self.on_time_from_ms = now_ms + PROBATION_MS;
         for program in &loss.changed_programs {
             self.model.programs[*program]

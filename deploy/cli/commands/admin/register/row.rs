@@ -70,6 +70,10 @@ struct RowArgs {
     /// Remove the first day of the class
     #[arg(long, conflicts_with = "first_day")]
     no_first_day: bool,
+
+    /// A random UUID that the feed repeats with the holder's sales; an empty text removes it [default: as in the holder's row]
+    #[arg(long, value_name = "UUID")]
+    feed_reference: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -146,8 +150,8 @@ pub(crate) async fn correct(
         time_limit,
     );
     let corrected = corrected.await.map_err(Failure::from);
-    // Such a cluster would drop the first day.
-    if !values.first_day().is_empty() {
+    // Such a cluster would drop these.
+    if !values.first_day().is_empty() || !values.feed_reference().is_empty() {
         return corrected;
     }
     if let Some(answer) = unless_too_old(corrected)? {
@@ -237,6 +241,7 @@ impl RowArgs {
             first_day: Some(self.first_day.map_or(first_day, text)),
             until: Some(self.until.map_or(kept(stored.until, self.no_end), text)),
             then: Some(self.then.clone().unwrap_or(kept(stored.then, self.no_end))),
+            feed_reference: self.feed_reference.clone(),
         }
     }
 }
@@ -280,6 +285,7 @@ fn describe(row: Option<&RegisterRow>, program: &Program) -> Vec<(&'static str, 
             ("first day", row.first_day),
             ("until", entitlement.until),
             ("then", entitlement.then),
+            ("feed reference", row.feed_reference.unwrap_or_default()),
             (
                 "dated",
                 time::format(row.dated_at, program.zone(), "%Y-%m-%d"),

@@ -198,6 +198,7 @@ fn entitlement(row: &Row) -> Entitlement {
         until: row.until,
         then: row.then.as_deref().map(parse),
         from: None,
+        reference: None,
     }
 }
 

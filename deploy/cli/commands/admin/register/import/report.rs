@@ -334,6 +334,10 @@ fn describe(values: Option<&RowValues>) -> String {
         values.first_day.as_ref().map(|it| format!("from {it}")),
         values.until.as_ref().map(|it| format!("until {it}")),
         values.then.as_ref().map(|it| format!("then {it}")),
+        values
+            .feed_reference
+            .as_ref()
+            .map(|it| format!("reference {it:.8}")),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

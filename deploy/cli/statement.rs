@@ -1,0 +1,137 @@
+//! Statements, as `quorate admin report sites` and `quorate stock statement` ask for them and print them.
+
+use clap::Args;
+use jiff::{civil::Date, tz::TimeZone};
+use quorate_proto::{
+    ids::ProgramId,
+    v1::{GetStatementRequest, StatementLine},
+};
+use quorate_shell::{context::CliContext, ui::time::parse_date};
+
+use crate::rows::{Column, Row, RowFormat, Rows, number, text};
+
+/// Replaces a table without rows.
+pub(crate) const NOTHING: &str = "there was no stock, and nothing moved";
+
+/// The days and the products of a statement.
+#[derive(Args, Debug)]
+pub(crate) struct StatementArgs {
+    /// First day, such as 2026-03-01, in the program's time zone; at most 400 days ago [default: the last day]
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    from: Option<Date>,
+
+    /// Last day, inclusive [default: today]
+    #[arg(long, value_name = "DATE", value_parser = parse_date)]
+    to: Option<Date>,
+
+    /// A whole month, such as 2026-03
+    #[arg(long, value_name = "MONTH", value_parser = parse_month, conflicts_with_all = ["from", "to"])]
+    month: Option<Date>,
+
+    /// One row for each day on which a product moved, instead of one for the period
+    #[arg(long)]
+    by_day: bool,
+
+    /// Only the products of this program [default: those of all]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+
+    /// How rows are printed [default: as -o says]
+    #[arg(long, value_name = "FORMAT", value_enum)]
+    format: Option<RowFormat>,
+}
+
+impl StatementArgs {
+    pub(crate) fn request(&self) -> GetStatementRequest {
+        let text = |date: Option<Date>| date.map(|it| it.to_string()).unwrap_or_default();
+        GetStatementRequest {
+            first_date: text(self.month.or(self.from)),
+            last_date: text(self.month.map(Date::last_of_month).or(self.to)),
+            program: self.program.map(|it| it.to_string()).unwrap_or_default(),
+            by_day: self.by_day,
+        }
+    }
+
+    pub(crate) fn output(&self, context: &CliContext) -> Rows<std::io::Stdout> {
+        Rows::to_stdout(context.output, self.format, &context.time_zone)
+    }
+}
+
+/// Its first day.
+fn parse_month(text: &str) -> Result<Date, &'static str> {
+    let first = quorate_proto::time::parse_date(&format!("{text}-01"));
+    first.ok_or("a month is written as 2026-03")
+}
+
+impl Row for StatementLine {
+    const COLUMNS: &'static [Column] = &[
+        text("site", 10),
+        text("product", 10),
+        text("from", 10),
+        text("to", 10),
+        number("opening", 10),
+        number("received", 10),
+        number("adjusted", 8),
+        number("sold", 10),
+        number("paper", 8),
+        number("irregular", 9),
+        number("late", 8),
+        number("returned", 8),
+        number("closing", 10),
+        text("state", 0),
+    ];
+
+    fn csv_header() -> String {
+        "site_code,site_name,site_type,region,product,first_date,last_date,opening,received,adjusted,variance,\
+         sold,sold_on_paper,sold_irregular,sold_late,returned,returned_late,closing,is_closed,is_partial"
+            .to_owned()
+    }
+
+    fn cells(&self, _: &TimeZone) -> Vec<String> {
+        let state = if self.is_closed { "closed" } else { "open" };
+        let partial = if self.is_partial { ", partial" } else { "" };
+        let cells = [
+            &self.site_code,
+            &self.product,
+            &self.first_date,
+            &self.last_date,
+            &self.opening,
+            &self.received,
+            &self.adjusted,
+            &self.sold,
+            &self.sold_on_paper,
+            &self.sold_irregular,
+            &self.sold_late,
+            &self.returned,
+            &self.closing,
+            &format!("{state}{partial}"),
+        ];
+        cells.map(String::clone).into()
+    }
+
+    fn csv(&self, _: &TimeZone) -> Vec<String> {
+        let cells = [
+            &self.site_code,
+            &self.site_name,
+            &self.site_type,
+            &self.region,
+            &self.product,
+            &self.first_date,
+            &self.last_date,
+            &self.opening,
+            &self.received,
+            &self.adjusted,
+            &self.variance,
+            &self.sold,
+            &self.sold_on_paper,
+            &self.sold_irregular,
+            &self.sold_late,
+            &self.returned,
+            &self.returned_late,
+            &self.closing,
+            &self.is_closed.to_string(),
+            &self.is_partial.to_string(),
+        ];
+        cells.map(String::clone).into()
+    }
+}

@@ -1,0 +1,139 @@
+//! The feed of sales. Each call reads a page of every shard; the cursor is all that is known of a reader.
+
+mod events;
+
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use quorate_link::IntegrationRole;
+use quorate_proto::{
+    feed::{FeedCursor, FeedPage},
+    ids::{ClusterVersion, ShardId},
+    limits::PAGE_ROWS_MAX,
+    query::Query,
+    shard_map::{ShardInfo, ShardMap},
+    v1::{FeedEvent, ReadFeedRequest, ReadFeedResponse, feed_server::Feed},
+};
+use tonic::{Request, Response, Status};
+
+use super::{Services, Shared};
+use crate::{admission, errors, limits, parse};
+
+#[tonic::async_trait]
+impl Feed for Services {
+    async fn read_feed(
+        &self,
+        request: Request<ReadFeedRequest>,
+    ) -> Result<Response<ReadFeedResponse>, Status> {
+        let shared = &*self.shared;
+        let reader = shared.auth.integration(&request, IntegrationRole::Feed)?;
+        let _permit = shared.admission.admit_operator(&reader.to_string())?;
+        shared.admission.ensure_not_busy()?;
+        let deadline = shared.admission.deadline(&request, admission::TERMINAL)?;
+        let map = shared.shard_map(deadline).await?;
+        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+        if map.view().is_being_restored() {
+            return Err(errors::being_restored(shared.env()));
+        }
+        let reading = Reading::after(&request.get_ref().cursor, &map)?;
+        Ok(Response::new(reading.read(shared, deadline).await))
+    }
+}
+
+/// One answer while it is put together.
+struct Reading<'m> {
+    map: &'m ShardMap,
+    cursor: FeedCursor,
+    /// A reader without a cursor has missed nothing.
+    is_new: bool,
+    response: ReadFeedResponse,
+}
+
+impl<'m> Reading<'m> {
+    /// Begins with a notice if the cluster was restored or repaired since the cursor was made.
+    fn after(text: &str, map: &'m ShardMap) -> Result<Self, Status> {
+        let view = map.view();
+        let mut cursor = FeedCursor {
+            founding: view.founding,
+            repairs: view.repairs(),
+            positions: [].into(),
+        };
+        let mut notice: Option<FeedEvent> = None;
+        if !text.is_empty() {
+            let wrong = |why| errors::invalid("cursor", why);
+            let given = FeedCursor::parse(text);
+            let given =
+                given.ok_or_else(|| wrong("the cursor is damaged, or is not one of the feed"))?;
+            if given.founding == view.founding {
+                // The previous call may have gone to a gateway with a newer view.
+                notice = (given.repairs < cursor.repairs).then(|| events::repair(&cursor));
+                cursor.repairs = cursor.repairs.max(given.repairs);
+                cursor.positions = given.positions;
+            } else if view.restored.is_some() {
+                notice = Some(events::restore(&cursor));
+            } else {
+                return Err(wrong("the cursor is that of another cluster"));
+            }
+        }
+        Ok(Self {
+            map,
+            cursor,
+            is_new: text.is_empty(),
+            response: ReadFeedResponse {
+                events: Vec::from_iter(notice),
+                ..ReadFeedResponse::default()
+            },
+        })
+    }
+
+    /// A shard that does not answer is left for a later call, so that it holds up no other.
+    async fn read(mut self, shared: &Shared, deadline: Duration) -> ReadFeedResponse {
+        let (view, shards) = (self.map.view(), self.map.shards());
+        let share = limits::FEED_EVENTS_PER_CALL / u32::try_from(shards.len()).unwrap_or(u32::MAX);
+        let events_max = share.clamp(1, PAGE_ROWS_MAX);
+        let next = |info: &ShardInfo| {
+            let after = self.cursor.positions.get(&info.shard).copied().unwrap_or(0);
+            (info.shard, after, view.lacks_majority(info))
+        };
+        let wanted: Vec<_> = shards.iter().map(next).collect();
+        let read = |(shard, after, is_lost): (ShardId, u64, bool)| async move {
+            if is_lost {
+                return (shard, after, None);
+            }
+            let deadline = deadline.min(shared.env().monotonic() + limits::FEED_READ_TIMEOUT);
+            let query = Query::Feed { after, events_max };
+            let page = shared
+                .shards
+                .read::<FeedPage>(shard, &query, deadline)
+                .await;
+            (shard, after, page.ok().map(|it| it.answer))
+        };
+        let mut pages = stream::iter(wanted)
+            .map(read)
+            .buffer_unordered(limits::FEED_SHARDS_AT_ONCE);
+        while let Some((shard, after, page)) = pages.next().await {
+            match page {
+                Some(page) => self.add(shard, after, &page),
+                None => self.response.shards_unavailable.push(shard.get()),
+            }
+        }
+        self.response.shards_unavailable.sort_unstable();
+        ReadFeedResponse {
+            cursor: self.cursor.to_string(),
+            ..self.response
+        }
+    }
+
+    fn add(&mut self, shard: ShardId, after: u64, page: &FeedPage) {
+        let response = &mut self.response;
+        if let Some(erased_ms) = page.erased_through_ms.filter(|_| !self.is_new) {
+            let gap = events::gap(&self.cursor, (shard, after), erased_ms);
+            response.events.push(gap);
+        }
+        let events = page.events.iter().map(|it| events::of_shard(it, self.map));
+        response.events.extend(events);
+        response.has_more |= page.has_more;
+        response.is_off |= !page.switch.is_some_and(|it| it.is_on);
+        self.cursor.positions.insert(shard, page.through);
+    }
+}

@@ -1,0 +1,346 @@
+//! Days of fuel on a fast clock, with late slips, a theft, a split, a killed leader and a restore. Then three sets of books must
+//! agree to the millilitre: the statements, the feed as DuckDB sums it up, and the stations' own.
+//!
+//! A day takes 24 seconds. The suite plays two, and `make test-month` thirty.
+
+mod station;
+
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    time::Duration,
+};
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_harness::{
+    archive::{Archive, complete_until_ms},
+    cli::Cli,
+    cluster::{Cluster, ClusterOptions, SITES},
+    need::need,
+    shelves::drained,
+    with_cluster,
+};
+use quorate_link::{CLOCK_SPEED_MAX, IntegrationRole};
+use serde_json::Value;
+
+use self::station::{Place, Station, millilitres};
+use crate::PROGRAM;
+
+const FUEL: &str = "\
+id: fuel
+time_zone: Asia/Colombo
+id_schemes: [{name: PLATE, shapes: ['A{3}9{4}']}]
+unit: L
+decimals: 3
+products: [{id: petrol, name: Petrol}, {id: diesel, name: Diesel}]
+rules:
+  - {id: a, from: 2020-01-01T00:00, largest_sale: 60, allow: [{amount: 60, per: {days: 7}}]}
+";
+
+const FIRST_DAY: &str = "2026-06-01";
+const DAY: Duration = Duration::from_secs(24 * 3600 / CLOCK_SPEED_MAX as u64);
+
+/// Between two customers of a station.
+const PAUSE: Duration = Duration::from_millis(150);
+
+/// The only vehicle with a reference, and that reference.
+const VICTIM: (&str, &str) = ("ZZV0001", "6f1c2a4e-93d7-4b58-8a10-5e2f7c9d3b61");
+
+type Sums = BTreeMap<Place, i64>;
+
+#[test]
+#[expect(clippy::disallowed_methods, reason = "`make test-month` sets it")]
+fn statements_the_feed_and_the_stations_agree() {
+    let days = std::env::var("QUORATE_MONTH_DAYS").map_or(2, |days| days.parse().unwrap());
+    let starts_at = format!("{FIRST_DAY}T00:00Z").parse().unwrap();
+    let options = ClusterOptions {
+        shards: 3,
+        ..ClusterOptions::new(PROGRAM).clock(starts_at, CLOCK_SPEED_MAX)
+    };
+    with_cluster(options, async |cluster| play(cluster, DAY * days / 5).await);
+}
+
+/// The month has five parts of this length.
+async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
+    let (duckdb, feed) = (need("duckdb")?, cluster.path("feed.jsonl"));
+    let (program, register) = (cluster.path("fuel.yaml"), cluster.path("register.csv"));
+    fs::write(&program, FUEL)?;
+    fs::write(
+        &register,
+        format!("id,feed_reference\n{},{}\n", VICTIM.0, VICTIM.1),
+    )?;
+    run(
+        &cluster.cli(),
+        0,
+        &format!("admin program apply --now {}", program.display()),
+    )?;
+    run(
+        &cluster.cli(),
+        0,
+        &format!(
+            "admin register import {} --program fuel",
+            register.display()
+        ),
+    )?;
+    cluster.await_whole().await?;
+    let reader = reader_of(cluster)?;
+    ensure!(
+        reader
+            .error(2, &["admin", "feed"])?
+            .contains("the feed is off")
+    );
+    ensure!(run(&cluster.cli(), 0, "admin feed on")?["is_on"] == true);
+    let refused = cluster.cli().output(&["admin", "feed"])?;
+    ensure!(
+        !refused.status.success() && refused.stdout.is_empty(),
+        "an operator reads the feed"
+    );
+
+    let mut follower = Follower::start(&reader, &feed)?;
+    let stations = (0..SITES.len()).map(|number| Station::new(cluster, number));
+    let mut stations = stations.collect::<Result<Vec<_>>>()?;
+    trade(cluster, &mut stations, part).await?;
+    theft(cluster, &mut stations).await?;
+    run(&cluster.cli(), 0, "admin shard split --shard 1")?;
+    trade(cluster, &mut stations, part).await?;
+    cluster.await_operations().await?;
+    let leader = cluster.busiest_leader().await?;
+    cluster.node(leader).kill();
+    // The reader dies too, in the middle of whatever it does.
+    drop(follower);
+    follower = Follower::start(&reader, &feed)?;
+    trade(cluster, &mut stations, part).await?;
+    cluster.node(leader).start(&[])?;
+    trade(cluster, &mut stations, part).await?;
+    cluster.await_whole().await?;
+    drained(cluster).await?;
+    let closed = closed_days(cluster)?;
+    ensure!(!closed.is_empty(), "no day has ended");
+
+    let archive = Archive::new(cluster)?;
+    archive.create(cluster)?;
+    for station in &mut stations {
+        station.sell_after_the_backup().await?;
+    }
+    drop(follower);
+    read_feed(&reader, &feed)?;
+    let new = &mut cluster.successor(2).await?;
+    let complete_until_ms = complete_until_ms(&archive.restore(new, None, 0)?)?;
+    new.await_whole().await?;
+    for (number, station) in stations.iter_mut().enumerate() {
+        station.move_to(new, number, complete_until_ms).await?;
+    }
+    trade(new, &mut stations, part).await?;
+    for station in &mut stations {
+        station.upload(true).await?;
+    }
+    drained(new).await?;
+    read_feed(&reader_of(new)?, &feed)?;
+
+    let still_closed = closed_days(new)?;
+    let changed = closed.iter().find(|line| !still_closed.contains(line));
+    ensure!(changed.is_none(), "a closed day has changed: {changed:?}");
+    compare_books(new, &stations, &duckdb, &feed)?;
+    check_notices_and_references(&feed)?;
+    new.verify().await.map(drop)
+}
+
+async fn trade(cluster: &Cluster, stations: &mut [Station], time: Duration) -> Result<()> {
+    let end = cluster.env.monotonic() + time;
+    while cluster.env.monotonic() < end {
+        for station in &mut *stations {
+            station.serve().await?;
+        }
+        cluster.env.sleep(PAUSE).await;
+    }
+    Ok(())
+}
+
+/// A thief takes the whole ration at one station. Both stations have handed over fuel, and both are paid for it.
+async fn theft(cluster: &Cluster, stations: &mut [Station]) -> Result<()> {
+    ensure!(stations[0].fill_up(VICTIM.0, 60_000).await? == 60_000);
+    ensure!(stations[1].fill_up(VICTIM.0, 60_000).await? == 0);
+    let _ = cluster; // GRANT
+    Ok(())
+}
+
+fn compare_books(
+    cluster: &Cluster,
+    stations: &[Station],
+    duckdb: &Path,
+    feed: &Path,
+) -> Result<()> {
+    let (mut handed_over, mut paid, mut on_hand) = (Sums::new(), Sums::new(), Sums::new());
+    for station in stations {
+        station.add_up(&mut handed_over, &mut paid, &mut on_hand);
+    }
+    ensure!(
+        summed_up(duckdb, feed)? == handed_over,
+        "the feed differs from {handed_over:?}"
+    );
+
+    let period = format!("--program fuel --from {FIRST_DAY}");
+    let lines = run(&cluster.cli(), 0, &format!("admin report sites {period}"))?;
+    let lines = lines.as_array().context("no lines")?;
+    let column = |name: &str| sums(lines, name);
+    let (sold, returned) = (column("sold")?, column("returned")?);
+    let net: Sums = sold
+        .iter()
+        .map(|(place, sold)| (place.clone(), sold - returned[place]))
+        .collect();
+    ensure!(
+        net == paid,
+        "the statements have {net:?}, and the stations {paid:?}"
+    );
+    ensure!(
+        column("closing")? == on_hand,
+        "{lines:?} does not end with {on_hand:?}"
+    );
+    let total = |sums: &Sums| sums.values().sum::<i64>();
+    let (paper, late) = (
+        total(&column("sold_on_paper")?),
+        total(&column("sold_late")?),
+    );
+    let lost = total(&handed_over) - total(&paid);
+    ensure!(
+        paper > 0 && late > 0 && lost > 0,
+        "{paper} on paper, {late} late, {lost} lost"
+    );
+    println!(
+        "{} sales, {} mL handed over: {paper} on paper, {late} booked late, {lost} lost by the restore",
+        stations.iter().map(Station::sales).sum::<usize>(),
+        total(&handed_over)
+    );
+
+    // A site gets its own lines, and has no way to name another.
+    let own = run(&cluster.cli(), 0, &format!("stock statement {period}"))?;
+    let own = sums(own.as_array().context("no lines")?, "sold")?;
+    ensure!(
+        own.iter()
+            .eq(sold.iter().filter(|((site, _), _)| site == SITES[0])),
+        "{own:?}"
+    );
+    Ok(())
+}
+
+/// What the query of the manual finds in the file.
+fn summed_up(duckdb: &Path, feed: &Path) -> Result<Sums> {
+    let manual = include_str!("../../docs/operating/feed.md");
+    let query = manual
+        .split("```sql")
+        .nth(1)
+        .and_then(|it| it.split("```").next());
+    let mut command = Command::new(duckdb);
+    command.args([
+        "-json",
+        "-c",
+        "SET autoinstall_known_extensions = false",
+        "-c",
+        query.context("the manual has no query")?,
+    ]);
+    let output = command
+        .current_dir(feed.parent().context("no directory")?)
+        .output()?;
+    ensure!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    sums(
+        &serde_json::from_slice::<Vec<Value>>(&output.stdout)?,
+        "handed_over",
+    )
+}
+
+fn check_notices_and_references(feed: &Path) -> Result<()> {
+    let text = fs::read_to_string(feed)?;
+    let events = text
+        .lines()
+        .map(serde_json::from_str)
+        .collect::<Result<Vec<Value>, _>>()?;
+    let notices: Vec<_> = events.iter().filter(|it| it["note"] != "").collect();
+    ensure!(
+        matches!(notices[..], [one] if one["kind"] == "FEED_EVENT_KIND_RESTORE"),
+        "{notices:?}"
+    );
+    let ids = events
+        .iter()
+        .take_while(|it| it["note"] == "")
+        .map(|it| it["id"].as_str());
+    let mut ids: Vec<_> = ids.collect();
+    ids.sort_unstable();
+    ensure!(
+        ids.windows(2).all(|it| it[0] != it[1]),
+        "an event was repeated before the restore"
+    );
+    let mut references: Vec<_> = events
+        .iter()
+        .filter_map(|it| it["reference"].as_str())
+        .collect();
+    references.sort_unstable();
+    references.dedup();
+    ensure!(
+        references == ["", VICTIM.1] && !text.contains(VICTIM.0),
+        "{references:?}"
+    );
+    Ok(())
+}
+
+fn closed_days(cluster: &Cluster) -> Result<Vec<Value>> {
+    let lines = run(
+        &cluster.cli(),
+        0,
+        &format!("admin report sites --by-day --from {FIRST_DAY}"),
+    )?;
+    let lines = lines.as_array().context("no lines")?.iter();
+    Ok(lines
+        .filter(|it| it["is_closed"] == true)
+        .cloned()
+        .collect())
+}
+
+/// One column of litres, by site and product.
+fn sums(lines: &[Value], column: &str) -> Result<Sums> {
+    let sum = |line: &Value| {
+        let text = |name: &str| {
+            line[name]
+                .as_str()
+                .with_context(|| format!("no {name} in {line}"))
+        };
+        let place = (text("site_code")?.to_owned(), text("product")?.to_owned());
+        Ok((place, millilitres(text(column)?)?))
+    };
+    lines.iter().map(sum).collect()
+}
+
+fn reader_of(cluster: &Cluster) -> Result<Cli> {
+    let context: PathBuf = cluster.integration(IntegrationRole::Feed)?;
+    Ok(Cli::new(Path::new(PROGRAM), &context))
+}
+
+fn read_feed(reader: &Cli, feed: &Path) -> Result<()> {
+    run(reader, 0, &format!("admin feed --out {}", feed.display())).map(drop)
+}
+
+/// Runs a command whose arguments have no spaces.
+fn run(cli: &Cli, code: i32, line: &str) -> Result<Value> {
+    cli.run(code, &line.split(' ').collect::<Vec<_>>())
+}
+
+/// `admin feed --follow`. It is killed when it is dropped.
+struct Follower(Child);
+
+impl Follower {
+    fn start(reader: &Cli, feed: &Path) -> Result<Self> {
+        let mut command = reader.command(&["admin", "feed", "--follow", "--out"]);
+        Ok(Self(command.arg(feed).stderr(Stdio::null()).spawn()?))
+    }
+}
+
+impl Drop for Follower {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}

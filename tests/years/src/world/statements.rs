@@ -1,0 +1,215 @@
+//! Statements. They add up to the stock, which the audit compares with the model, and a closed day never changes. So whatever has
+//! reached a site between two readings is booked on one of the days between them.
+
+use std::collections::BTreeMap;
+
+use quorate_core::{checkpoint, keys};
+use quorate_proto::{
+    books::{BookedPeriod, StatementQuery, StatementScope, StockStatement},
+    ids::{ProductId, SiteKey},
+    query::Query,
+    time::LocalDay,
+};
+use rand::RngExt as _;
+
+use super::World;
+use crate::{
+    cluster::failed,
+    failure::{Check, Checked},
+    model::{HOUR_MS, date_of},
+    translate,
+};
+
+/// Days before today that are promised to be kept.
+const KEPT_DAYS: i64 = 400;
+
+type Stock = (SiteKey, ProductId);
+
+/// What earlier readings have shown.
+#[derive(Debug, Default)]
+pub(super) struct Known {
+    days: BTreeMap<(Stock, LocalDay), BookedPeriod>,
+    /// `days` has all lines up to this day, and they are final.
+    closed_through: i64,
+    /// What the statements and the model had of paper sales at the last audit, in thousandths of a unit.
+    paper: Option<(i64, i64)>,
+}
+
+impl Known {
+    /// A restore does not know how the sales were made that had yet to reach their sites.
+    pub(super) const fn note_restore(&mut self) {
+        self.paper = None;
+    }
+
+    /// A repair loses what was booked since this day.
+    pub(super) fn note_repair(&mut self, day: i64) {
+        self.closed_through = self.closed_through.min(day - 2);
+        self.paper = None;
+    }
+}
+
+impl World {
+    pub(super) fn compare_statements(&mut self) -> Checked {
+        if !self.cluster.is_sixth() {
+            return Ok(());
+        }
+        let today = self.model.zone.day(self.now_ms());
+        // The day of a removed program can be ahead.
+        let (oldest, last) = (today - KEPT_DAYS, today + 2);
+        let days = self.statements(oldest, last, true)?;
+        let closed = local(oldest)..=local(self.statements.closed_through);
+        let changed = days.iter().chain(&self.statements.days).find(|(key, _)| {
+            let figures = |lines: &BTreeMap<_, BookedPeriod>| {
+                lines.get(*key).map(|it| (it.opening, it.moved))
+            };
+            closed.contains(&key.1) && figures(&days) != figures(&self.statements.days)
+        });
+        let changed = changed.map(|(key, _)| {
+            (
+                *key,
+                self.statements.days.get(key).copied(),
+                days.get(key).copied(),
+            )
+        });
+        self.expect(
+            Check::Statement,
+            "a closed day that has changed",
+            changed,
+            Some(None),
+        )?;
+
+        let first = self.random.random_range(oldest..=today);
+        let periods = self.statements(first, last, false)?;
+        for (stock, on_hand) in self.stocks()? {
+            let period = periods.get(&(stock, local(first)));
+            let mut balance = period.map_or(0, |it| it.opening);
+            for (_, day) in days.range((stock, local(first))..=(stock, local(last))) {
+                self.expect(
+                    Check::Statement,
+                    ("the opening of", day),
+                    day.opening,
+                    Some(balance),
+                )?;
+                balance = day.closing();
+            }
+            let closing = period.map_or(0, BookedPeriod::closing);
+            self.expect(
+                Check::Statement,
+                ("the closing of", stock),
+                [balance, closing],
+                Some([on_hand; 2]),
+            )?;
+        }
+
+        // An update of the time zone can move midnight by an hour.
+        self.statements.closed_through = self.model.zone.day(self.now_ms() - 2 * HOUR_MS) - 1;
+        let closed_through = local(self.statements.closed_through);
+        let is_right = |it: &BookedPeriod| it.is_closed || it.last > closed_through;
+        self.expect(
+            Check::Statement,
+            "past days are closed",
+            days.values().all(is_right),
+            Some(true),
+        )?;
+        self.statements.days = days;
+        Ok(())
+    }
+
+    /// Compares what was sold on paper since the last audit, and looks for days that are overdue. All outboxes are delivered.
+    pub(super) fn compare_paper(&mut self) -> Checked {
+        if !self.cluster.is_sixth() {
+            return Ok(());
+        }
+        let (mut booked, mut sold) = (0, 0);
+        let mut products = BTreeMap::new();
+        for program in &self.model.programs {
+            let own = &program.scheme().products;
+            products.extend(own.iter().map(|it| (translate::product_id(it.name), it)));
+            let sales = program.holders.iter().flat_map(|it| &it.sales);
+            for sale in sales.filter(|it| it.is_paper) {
+                let lines = sale.granted.iter().zip(sale.kept_lines());
+                sold += lines
+                    .map(|(granted, kept)| {
+                        own[kept.product].thousandths(granted.steps.max(kept.steps))
+                    })
+                    .sum::<i64>();
+            }
+        }
+        for (id, shard) in &self.cluster.shards {
+            for it in checkpoint::audit_sites(&shard.rows, *id)
+                .map_err(failed)?
+                .stock
+            {
+                let steps = it.stock.books.map_or(0, |books| books.parts.sold_on_paper);
+                booked += products[&it.product].thousandths(steps);
+            }
+        }
+        if let Some(before) = self.statements.paper.replace((booked, sold)) {
+            self.expect(
+                Check::Statement,
+                "sold on paper",
+                booked - before.0,
+                Some(sold - before.1),
+            )?;
+        }
+        let rows = self
+            .cluster
+            .shards
+            .values()
+            .flat_map(|shard| shard.rows.keys());
+        let due = local(self.model.zone.day(self.now_ms()) - KEPT_DAYS - 6);
+        let overdue = rows
+            .filter_map(|key| keys::day_of_totals(key))
+            .find(|day| *day < due);
+        let is_on_time = self.now_ms() > self.on_time_from_ms;
+        self.expect(
+            Check::KeptTooLong,
+            "totals of a day",
+            overdue,
+            is_on_time.then_some(None),
+        )
+    }
+
+    /// The lines of all sites, by stock and first day.
+    fn statements(
+        &self,
+        first: i64,
+        last: i64,
+        by_day: bool,
+    ) -> Checked<BTreeMap<(Stock, LocalDay), BookedPeriod>> {
+        let scope = StatementScope {
+            site: None,
+            first: local(first),
+            last: local(last),
+            by_day,
+        };
+        let query = |page| Query::Statements(StatementQuery { scope, page });
+        let statements = self.cluster.gather::<StockStatement>(query)?.into_iter();
+        let lines = statements.flat_map(|it| {
+            let stock = (it.site, it.product);
+            it.periods
+                .into_iter()
+                .map(move |period| ((stock, period.first), period))
+        });
+        Ok(lines.collect())
+    }
+
+    /// Each with its steps on hand.
+    fn stocks(&self) -> Checked<Vec<(Stock, i64)>> {
+        let mut stocks = Vec::new();
+        for (id, shard) in &self.cluster.shards {
+            let audit = checkpoint::audit_sites(&shard.rows, *id).map_err(failed)?;
+            stocks.extend(
+                audit
+                    .stock
+                    .iter()
+                    .map(|it| ((it.site, it.product), it.stock.on_hand())),
+            );
+        }
+        Ok(stocks)
+    }
+}
+
+fn local(day: i64) -> LocalDay {
+    date_of(day).into()
+}

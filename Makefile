@@ -132,7 +132,7 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 
 .PHONY: test-month
 test-month: deps ## play a month of fuel with faults, and compare statements, the feed and the stations' books; 13 minutes
-	@QUORATE_MONTH_DAYS=30 cargo test --locked --release --workspace --test cluster -- --nocapture month::
+	@QUORATE_MONTH_DAYS=30 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster month::
 
 .PHONY: test-locales
 test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help

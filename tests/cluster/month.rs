@@ -18,7 +18,7 @@ use quorate_harness::{
     archive::{Archive, complete_until_ms},
     cli::Cli,
     cluster::{Cluster, ClusterOptions, SITES},
-    need::need,
+    need,
     shelves::drained,
     with_cluster,
 };

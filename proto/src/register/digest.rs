@@ -77,7 +77,7 @@ mod tests {
                 ..RowValues::default()
             }),
         };
-        let bytes = b"\0\0\0\0\0\0\0\x02BOOK\xff17\xffvan\xff12\xff\xfe\xff\xff\xfe\xff";
+        let bytes = b"\0\0\0\0\0\0\0\x02BOOK\xff17\xffvan\xff12\xff\xfe\xff\xff\xfe\xff\xfe\xff";
         assert_eq!(BatchDigest::of(&[row])[..], Sha256::digest(bytes)[..]);
     }
 }

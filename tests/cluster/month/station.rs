@@ -9,7 +9,7 @@ use quorate_proto::{
     ids::RequestId,
     quantity::{Amount, Decimals},
     time::unix_ms,
-    v1::SlipResult,
+    v1::SlipOutcome,
 };
 
 use super::Sums;
@@ -118,7 +118,7 @@ impl Station {
             .settle(settlement, &sale, &pumped, TIME_LIMIT)
             .await?;
         // On this clock, a stall of the machine can outlast the day within which a sale is settled. The grant then counts.
-        let ml = if settled.is_settled() {
+        let ml = if settled.settled {
             granted_ml.min(wanted_ml)
         } else {
             granted_ml
@@ -192,10 +192,10 @@ impl Station {
         while !slips.is_empty() {
             let (mut recorded, mut others) = (Vec::new(), Vec::new());
             let handed_in =
-                terminal.hand_in(&slips, TIME_LIMIT, |id, answer| match answer.result() {
-                    SlipResult::Accepted
-                    | SlipResult::OverQuotaRecorded
-                    | SlipResult::Duplicate => recorded.push(id),
+                terminal.hand_in(&slips, TIME_LIMIT, |id, answer| match answer.outcome() {
+                    SlipOutcome::Accepted
+                    | SlipOutcome::OverQuotaRecorded
+                    | SlipOutcome::Duplicate => recorded.push(id),
                     _ => others.push(answer),
                 });
             let ended = handed_in.await;

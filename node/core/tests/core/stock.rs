@@ -162,7 +162,10 @@ fn on_hand_is_the_sum_of_all_changes() {
         StockChangeKind::SalesStopped(product(1), true),
     )));
     assert_eq!(
-        after.unwrap(),
+        StockRecord {
+            books: None,
+            ..after.unwrap()
+        },
         StockRecord {
             received: 250,
             adjusted: -7,

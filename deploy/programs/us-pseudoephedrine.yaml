@@ -1,5 +1,7 @@
 # The federal limits on pseudoephedrine in the United States: grams of the base, a day and in any 30 days. Tablets count by their weights.
 # An ID is the two letters of the state and the number of its licence or ID card.
+# Quorate is not the logbook that the law requires (21 CFR 1314.30). It keeps no names, addresses or signatures, and cannot list who has
+# bought. A seller must keep that logbook as well.
 # Sources, read as excerpts:
 #   3.6 g, 9 g and counts of tablets   https://www.deadiversion.usdoj.gov/pubs/manuals/chem/appendices/app_i.htm
 #   the override under threat (Texas)  https://legalfix.com/statutes/state-codes/texas/health-and-safety-code/title-6/subtitle-c/chapter-486/subchapter-b/section-486-0141

@@ -4,7 +4,8 @@ use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message as _;
 
-const FILES: [&str; 8] = [
+const FILES: [&str; 9] = [
+    "quorate/v1/holders.proto",
     "quorate/v1/ration.proto",
     "quorate/v1/slips.proto",
     "quorate/v1/stock.proto",
@@ -30,6 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".quorate.v1.Names")
+        .btree_map(".quorate.v1.ListPurchasesResponse")
         // A derived `Debug` would print the national ID.
         .skip_debug(["quorate.v1.CitizenId"])
         .compile_fds_with_config(descriptors, config)?;

@@ -8,11 +8,12 @@
 //! that are not served are read more slowly (see [`reject_rate`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken. Operators, uploads of slips and
-//! long lists have fixed limits of their own, so that none of them can crowd out sales.
+//! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave.
 
 mod caller;
 mod deadline;
 mod guard;
+mod holder_reads;
 mod lists;
 mod message;
 mod metadata;
@@ -37,10 +38,12 @@ use tonic::{Request, Status, transport::server::Connected as _};
 pub(crate) use caller::{Caller, Kind};
 pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
 pub(crate) use guard::{ClientAddress, Gate, with_reason};
+pub(crate) use holder_reads::{HolderReader, ReadPermit};
 pub(crate) use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, fair_lock::FairLock, limits};
 use caller::Class;
+use holder_reads::HolderReads;
 use lists::{ListPlace, Lists};
 use policy::{Decision, Policy, Turn};
 use reject_rate::RejectRateLimiter;
@@ -86,6 +89,7 @@ struct State {
     rejected_at: Option<Duration>,
     /// When it is the turn of the next new connection.
     next_connection_at: Duration,
+    reads: HolderReads,
 }
 
 /// The rejected calls of one class.
@@ -107,13 +111,20 @@ struct Waiting<'a> {
 }
 
 impl Admission {
+    #[cfg(test)]
     pub(crate) fn new(env: Env) -> Arc<Admission> {
+        Self::with_holder_budget(limits::HOLDER_READS_PER_SECOND_DEFAULT, env)
+    }
+
+    /// `reads_per_second`: see [`HoldersConfig`](crate::HoldersConfig).
+    pub(crate) fn with_holder_budget(reads_per_second: u32, env: Env) -> Arc<Admission> {
         Arc::new(Admission {
             state: Mutex::new(State {
                 policy: Policy::new(),
                 rejections: BTreeMap::new(),
                 rejected_at: None,
                 next_connection_at: Duration::ZERO,
+                reads: HolderReads::new(reads_per_second),
             }),
             reject_rate: RejectRateLimiter::new(env.clone()),
             lists: Arc::default(),

@@ -1,6 +1,7 @@
 //! The answers of shards as messages of the contract.
 
 mod balance;
+mod holder;
 mod stock;
 
 use std::sync::Arc;
@@ -21,7 +22,8 @@ use quorate_proto::{
 
 use crate::dispatch::Answered;
 
-pub(crate) use balance::{add_settlement, settled, standings};
+pub(crate) use balance::{add_settlement, lines, settled, standings};
+pub(crate) use holder::holder_balance;
 pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
 
 /// Who sees a person's sales.

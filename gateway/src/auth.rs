@@ -24,6 +24,7 @@ use quorate_link::{
 };
 use quorate_proto::{
     audit,
+    balance::HolderQuery,
     card::{self, Card},
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
@@ -77,6 +78,14 @@ pub(crate) struct Person {
     pub(crate) card_serial: Option<u32>,
     /// What the clerk should look at.
     pub(crate) warnings: Vec<v1::Warning>,
+}
+
+impl Person {
+    /// The person with this key, as a shard is asked about them.
+    pub(crate) const fn query(&self, citizen: CitizenKey) -> HolderQuery {
+        let (program, claims) = (self.record.program, self.claims);
+        HolderQuery::new(citizen, program, claims, self.id_scheme, self.card_serial)
+    }
 }
 
 /// Takes a national ID out of its message. Must be the first thing that is done with a request, so that the ID is

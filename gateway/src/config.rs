@@ -51,6 +51,8 @@ pub struct TerminalsConfig {
     pub listen: SocketAddr,
     /// Tills in browsers; `None`: not served.
     pub tills: Option<TillsConfig>,
+    /// What holders can read about themselves.
+    pub holders: HoldersConfig,
     /// The secrets.
     pub keys: Reloadable<RotatingKeys>,
     /// How long a session lasts: one minute to seven days.
@@ -66,10 +68,28 @@ pub struct TerminalsConfig {
     pub former_cluster_ids: Vec<String>,
 }
 
-/// Tills in browsers.
+/// What holders can read about themselves.
+#[derive(Clone, Debug)]
+pub struct HoldersConfig {
+    /// The budget of each connected system with the role `holders`, and of the page: 1 to 1,000,000.
+    pub reads_per_second: u32,
+    /// The page on which holders scan their cards; `None`: not served.
+    pub page: Option<TillsConfig>,
+}
+
+impl Default for HoldersConfig {
+    fn default() -> Self {
+        Self {
+            reads_per_second: limits::HOLDER_READS_PER_SECOND_DEFAULT,
+            page: None,
+        }
+    }
+}
+
+/// The listener of a page to which browsers send IDs or cards: that of tills, or the page for cards.
 #[derive(Clone, Debug)]
 pub struct TillsConfig {
-    /// Where their page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
+    /// Where the page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
     pub listen: SocketAddr,
     /// Whether such a proxy is there.
     pub behind_tls_proxy: bool,
@@ -126,7 +146,9 @@ impl GatewayConfig {
     /// The tag of each language that has a file of the operator, and what is wrong with its texts for the pages that are served.
     #[must_use]
     pub fn language_warnings(&self) -> Vec<(&str, Vec<String>)> {
-        let tills = self.terminals.as_ref().and_then(|it| it.tills.as_ref());
+        // The page for cards has the texts of the till.
+        let terminals = self.terminals.as_ref();
+        let tills = terminals.and_then(|it| it.tills.as_ref().or(it.holders.page.as_ref()));
         let pages = [
             self.public.as_ref().map(|_| Page::Public),
             tills.map(|_| Page::Till),
@@ -242,6 +264,17 @@ pub(crate) fn check(config: &GatewayConfig) -> Result<(), GatewayError> {
         terminals.is_none_or(|it| it.tills.as_ref().is_none_or(TillsConfig::is_safe)),
         "tills.listen",
         "must be a loopback address, unless tills.behind_tls_proxy says that a proxy adds TLS: IDs travel there",
+    )?;
+    require(
+        terminals.is_none_or(|it| it.holders.page.as_ref().is_none_or(TillsConfig::is_safe)),
+        "holders.page.listen",
+        "must be a loopback address, unless holders.page.behind_tls_proxy says that a proxy adds TLS: cards travel there",
+    )?;
+    let reads = 1..=limits::HOLDER_READS_PER_SECOND_MAX;
+    require(
+        terminals.is_none_or(|it| reads.contains(&it.holders.reads_per_second)),
+        "holders.reads_per_second",
+        "must be 1 to 1000000",
     )?;
     let lookups = 1..=limits::LOOKUPS_PER_MINUTE_MAX;
     require(

@@ -131,6 +131,12 @@ pub(crate) fn too_many_lookups(retry_after: Duration) -> Status {
     to_status(ErrorReason::TooManyLookups, message, &[], Some(retry_after))
 }
 
+/// A connected system, or the page for cards, has used up its budget.
+pub(crate) fn too_many_reads(retry_after: Duration) -> Status {
+    let message = "this caller has read about too many holders in a short time; nothing was done";
+    to_status(ErrorReason::TooManyLookups, message, &[], Some(retry_after))
+}
+
 /// A fixed limit is reached.
 pub(crate) fn too_many(env: &Env) -> Status {
     overloaded(spread(limits::RETRY_AFTER_OVERLOADED, env))

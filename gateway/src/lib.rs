@@ -45,14 +45,15 @@ mod sites;
 
 pub use auth::{key_name, korean_check_digit, pepper_name};
 pub use config::{
-    GatewayConfig, Landmark, MapTiles, ProxiesConfig, PublicConfig, RotatingKeys, TerminalsConfig,
-    TillsConfig,
+    GatewayConfig, HoldersConfig, Landmark, MapTiles, ProxiesConfig, PublicConfig, RotatingKeys,
+    TerminalsConfig, TillsConfig,
 };
 pub use gateway_error::GatewayError;
 pub use languages::{Language, LanguageError, LanguageFile, Languages, Page, Review};
 pub use limits::{
-    CONNECTIONS_DEFAULT, KEYS_MAX, LOOKUPS_PER_MINUTE_DEFAULT, LOOKUPS_PER_MINUTE_MAX,
-    PAPER_SALES_PER_DAY_DEFAULT, PAPER_SALES_PER_DAY_MAX,
+    CONNECTIONS_DEFAULT, HOLDER_READS_PER_SECOND_DEFAULT, HOLDER_READS_PER_SECOND_MAX, KEYS_MAX,
+    LOOKUPS_PER_MINUTE_DEFAULT, LOOKUPS_PER_MINUTE_MAX, PAPER_SALES_PER_DAY_DEFAULT,
+    PAPER_SALES_PER_DAY_MAX,
 };
 #[doc(hidden)]
 pub use metrics::metric_registry;

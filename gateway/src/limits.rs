@@ -100,6 +100,38 @@ pub(crate) const UNSERVED_CALL_INTERVAL: Duration = Duration::from_micros(200);
 /// It may be this far ahead of that rate: 10,000 calls, as when all sessions behind a proxy end at once.
 pub(crate) const UNSERVED_CALLS_AHEAD_MAX: Duration = Duration::from_secs(2);
 
+/// Apps for holders in one network may make 1,000 calls a second that are not served. Their rejections then take a few percent
+/// of a core.
+pub(crate) const UNSERVED_READ_INTERVAL: Duration = Duration::from_millis(1);
+
+/// Reads about holders that one connected system, or the page for cards, may make at one gateway. At this rate ten million
+/// people can ask within six hours.
+pub const HOLDER_READS_PER_SECOND_DEFAULT: u32 = 500;
+/// The most that can be configured.
+pub const HOLDER_READS_PER_SECOND_MAX: u32 = 1_000_000;
+
+/// A full budget has the reads of this time, for a burst.
+pub(crate) const HOLDER_BUDGET: Duration = Duration::from_secs(2);
+
+/// Reads about holders that a gateway serves at once. They take a few milliseconds each, so this allows thousands a second, and
+/// is still an eighth of the fewest permits that terminals have.
+pub(crate) const HOLDER_READS_AT_ONCE: u32 = 28;
+
+/// Reads about holders are rejected while terminals use one in this many of their permits, so well before a terminal is.
+pub(crate) const HOLDER_READS_SHED_PART: u32 = 2;
+
+/// One network gets one in this many reads of the page for cards. Many phones share the address of their carrier.
+pub(crate) const CARD_PAGE_NETWORK_PART: u32 = 10;
+
+/// Open connections of the page for cards. A proxy keeps few, and a visit takes seconds.
+pub(crate) const CARD_PAGE_CONNECTIONS_MAX: usize = 512;
+
+/// The text that the page for cards may send. A card has a few hundred characters.
+pub(crate) const CARD_PAGE_BODY_BYTES_MAX: usize = 2048;
+
+/// The last sales that the page for cards shows: enough to notice one that the holder has not made.
+pub(crate) const CARD_PAGE_SALES_MAX: usize = 10;
+
 /// How long after a terminal was rejected no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 

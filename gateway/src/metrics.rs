@@ -8,8 +8,9 @@ mod calls;
 mod monitor;
 mod tally;
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
+use parking_lot::Mutex;
 use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
     registry::Registry,
@@ -43,6 +44,8 @@ pub(crate) struct Metrics {
     pub(crate) slip_rejections: Tally,
     /// Look-ups that were refused because the device had used up its budget.
     pub(crate) lookups_refused: Counter,
+    /// By reader and result. Only the cluster's authority makes new names of readers.
+    holder_reads: Mutex<BTreeMap<(String, &'static str), u64>>,
     /// Whether changed files of keys cannot be used.
     pub(crate) key_files_refused: Gauge,
 }
@@ -77,8 +80,14 @@ impl Metrics {
             slip_outcomes: Tally::of(v1::SlipOutcome::as_str_name),
             slip_rejections: Tally::of(v1::SlipRejection::as_str_name),
             lookups_refused: Counter::default(),
+            holder_reads: Mutex::default(),
             key_files_refused: Gauge::default(),
         }
+    }
+
+    pub(crate) fn count_holder_read(&self, reader: &str, result: &'static str) {
+        let mut reads = self.holder_reads.lock();
+        *reads.entry((reader.to_owned(), result)).or_default() += 1;
     }
 
     /// The checks and sales since the start, for the history that operators see.
@@ -182,6 +191,15 @@ impl Metrics {
             "lookups_refused_total",
             "Look-ups of people that were refused, because the device had made too many without selling",
             self.lookups_refused.get(),
+        );
+        let reads = self.holder_reads.lock().clone().into_iter();
+        page.counters(
+            "holder_reads_total",
+            "Reads about one holder, by `reader` (the name of a connected system, or \"card page\") and `result`: admitted, \
+             over_budget, or shed in favour of terminals",
+            reads.map(|((reader, result), count)| {
+                ([label("reader", reader), label("result", result)].concat(), count)
+            }),
         );
     }
 }

@@ -4,7 +4,7 @@ use std::{net::SocketAddr, sync::Arc};
 
 use futures_util::{
     FutureExt as _,
-    future::{BoxFuture, try_join3},
+    future::{BoxFuture, try_join4},
 };
 use quorate_link::{
     Env, ServerLimits, TaskHandle, monitoring,
@@ -42,6 +42,8 @@ pub struct Listening {
     pub terminals: Option<SocketAddr>,
     /// Of tills in browsers.
     pub tills: Option<SocketAddr>,
+    /// Of holders who scan their cards.
+    pub card_page: Option<SocketAddr>,
     /// Of the public.
     pub public: Option<SocketAddr>,
     /// Of collectors of metrics.
@@ -89,6 +91,11 @@ async fn run_until(
         listen(config.terminals.as_ref().map(|terminals| terminals.listen)).await?;
     let tills = config.terminals.as_ref().and_then(|it| it.tills.as_ref());
     let (tills_listener, tills_address) = listen(tills.map(|tills| tills.listen)).await?;
+    let card_page = config
+        .terminals
+        .as_ref()
+        .and_then(|it| it.holders.page.as_ref());
+    let (card_listener, card_page) = listen(card_page.map(|page| page.listen)).await?;
     let (public_listener, public_address) =
         listen(public.as_ref().map(|public| public.listen)).await?;
     let (metrics_listener, metrics_address) = listen(config.metrics_listen).await?;
@@ -173,6 +180,7 @@ async fn run_until(
     let listening = Listening {
         terminals,
         tills: tills_address,
+        card_page,
         public: public_address,
         metrics: metrics_address,
     };
@@ -180,6 +188,7 @@ async fn run_until(
         name = config.name,
         terminals = listening.terminals.map(display),
         tills = listening.tills.map(display),
+        card_page = listening.card_page.map(display),
         public = listening.public.map(display),
         metrics = listening.metrics.map(display),
         "gateway listening"
@@ -192,12 +201,20 @@ async fn run_until(
         Listener::new(listener, Proxies::new(trusted, section), env.clone())
     };
     let tills_listener = tills_listener.map(|it| behind(it, config.proxies.tills, "proxies.tills"));
+    let card_listener =
+        card_listener.map(|it| behind(it, config.proxies.holders, "proxies.holders"));
     let public_listener =
         public_listener.map(|it| behind(it, config.proxies.public, "proxies.public"));
     let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
             service::till::serve(shared, &config.languages, listener, shutdown.clone()).await;
+        }
+        Ok(())
+    };
+    let serve_card_page = async {
+        if let Some((shared, listener)) = shared.clone().zip(card_listener) {
+            service::card_page::serve(shared, &config.languages, listener, shutdown.clone()).await;
         }
         Ok(())
     };
@@ -219,10 +236,10 @@ async fn run_until(
         }
         Ok(())
     };
-    let served = try_join3(serve_terminals, serve_tills, serve_public).await;
+    let served = try_join4(serve_terminals, serve_tills, serve_card_page, serve_public).await;
     tasks.iter().for_each(TaskHandle::abort);
     nodes.close();
-    served.map(|((), (), ())| ())
+    served.map(drop)
 }
 
 /// What the services for terminals and operators need.
@@ -244,7 +261,7 @@ fn shared(
             shards.directory.clone(),
             env.clone(),
         )?),
-        admission: Admission::new(env.clone()),
+        admission: Admission::with_holder_budget(config.holders.reads_per_second, env.clone()),
         lockout: Arc::new(Lockout::new(
             shards.directory.clone(),
             snapshot.clone(),

@@ -5,7 +5,9 @@
 //! about a ration.
 
 mod admin;
+pub(crate) mod card_page;
 mod enrollment;
+mod holders;
 mod pepper;
 mod ration;
 mod server;

@@ -12,6 +12,7 @@ use crate::{
     counts::DeniedChecks,
     encoding::{DecodeError, field},
     fleet::{IssueCodes, WithdrawCodes},
+    grant::GiveGrant,
     ids::{
         CitizenKey, DeviceId, Epoch, ProductId, ProgramId, RequestId, RingPosition, ShardId,
         SiteCode,
@@ -238,6 +239,9 @@ pub enum CommandBody {
     /// Puts a holder on hold, or releases them.
     #[n(41)]
     SetHold(#[n(0)] SetHold),
+    /// Gives one holder more than the ration, once.
+    #[n(49)]
+    GiveGrant(#[n(0)] GiveGrant),
     /// Writes rows of a numbered import.
     #[n(42)]
     ImportRows(#[n(0)] ImportRows),
@@ -553,6 +557,9 @@ impl Command {
             | CommandBody::RecordLateSlip(RecordSlip { sale, .. }) => check_lines(sale),
             CommandBody::SettleSale(settle) if settle.lines.len() > limits::LINES_MAX => {
                 Err(DecodeError::invalid("lines", "are too many for one sale"))
+            }
+            CommandBody::GiveGrant(grant) if !grant.has_valid_lines() => {
+                Err(DecodeError::invalid("lines", "are not those of a grant"))
             }
             CommandBody::ImportRegisterRows(import) => check_register_rows(import.rows.len()),
             CommandBody::ImportRows(import) => check_register_rows(import.rows.len()),

@@ -5,7 +5,8 @@
 //! - Vocabulary, each defined once with its encoding: [`sale`], [`site`], [`stock`], [`program`], [`command`],
 //!   [`outcome`], [`query`], [`counts`], [`cluster`], [`operation`], [`deferred`]; [`encoding`] says how it is stored and
 //!   sent.
-//! - [`quantity`], exact decimals; the [`register`] of holders, and their [`card`]s; records that are [`set_aside`].
+//! - [`quantity`], exact decimals; the [`register`] of holders, and their [`card`]s; a holder's [`balance`] and
+//!   [`grant`]s; records that are [`set_aside`].
 //! - [`id_scheme`], the schemes of national IDs, and [`national_id`], how their numbers are read; [`text`], the check of
 //!   what people write; [`audit`], the log of what operators did; [`backup`]; [`version`], the
 //!   cluster versions that a build supports; [`activity`], the calls that gateways count.
@@ -20,6 +21,7 @@ pub mod activity;
 mod answers;
 pub mod audit;
 pub mod backup;
+pub mod balance;
 pub mod card;
 mod closed_enum;
 pub mod cluster;
@@ -28,6 +30,7 @@ pub mod counts;
 pub mod deferred;
 pub mod encoding;
 pub mod fleet;
+pub mod grant;
 pub mod id_scheme;
 pub mod ids;
 pub mod limits;

@@ -177,6 +177,10 @@ pub const ALLOW_MAX: usize = 32;
 /// Products in one sale. A slip with as many, and with a card, stays below 1,024 bytes.
 pub const LINES_MAX: usize = 6;
 
+/// Grants in one holder's record; a further one is refused until the oldest is erased. It is enough for one a week under a
+/// limit for a year.
+pub const GRANTS_KEPT_MAX: usize = 64;
+
 /// Digits after the point of a quantity. The largest quantity then has 10^9 steps, which fit into 31 bits.
 pub const DECIMALS_MAX: u8 = 3;
 

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     encoding::added_list,
     fleet::IssuedCodes,
+    grant::GrantOutcome,
     ids::{DeviceId, ProductId},
     register::{
         ImportOutcome, RowOutcome,
@@ -61,6 +62,9 @@ pub enum Outcome {
     /// Of a settlement.
     #[n(12)]
     Settle(#[n(0)] SettleOutcome),
+    /// Of a grant.
+    #[n(25)]
+    Grant(#[n(0)] GrantOutcome),
     /// Of a change of one row of the register.
     #[n(13)]
     RegisterRow(#[n(0)] RowOutcome),
@@ -403,6 +407,7 @@ variants!(Outcome {
     Revocation(RevocationOutcome),
     Copy(CopyOutcome),
     Settle(SettleOutcome),
+    Grant(GrantOutcome),
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
     Codes(Option<IssuedCodes>),

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode, bytes::ByteArray};
 use crate::{
     audit::AuditEntry,
     backup::StoredRow,
+    balance::{BalanceAnswer, HolderQuery},
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     encoding::{added_list, field},
@@ -169,6 +170,9 @@ pub enum Query {
         #[n(2)]
         claims: Claims,
     },
+    /// What can this holder buy now? From cluster version 6 on. → [`Answer::Balance`]
+    #[n(30)]
+    Balance(#[n(0)] HolderQuery),
     /// Lines of sales that are beyond the ration or irregular, at all sites of this shard. From cluster version 6 on.
     /// → [`Answer::OverQuota`]
     #[n(16)]
@@ -315,6 +319,9 @@ pub enum Answer {
     /// The row, the limits and the denials of a holder.
     #[n(16)]
     Holder(#[n(0)] HolderAnswer),
+    /// What a holder can buy now.
+    #[n(29)]
+    Balance(#[n(0)] BalanceAnswer),
     /// By key.
     #[n(17)]
     SetAside(#[n(0)] Page<SetAsideRecord>),
@@ -400,6 +407,7 @@ variants!(Answer {
     FrozenRecord(Page<StoredRow>),
     Log(Option<LogRun>),
     Holder(HolderAnswer),
+    Balance(BalanceAnswer),
     SetAside(Page<SetAsideRecord>),
     KeyHolders(Page<KeyHolder>),
     Fleet(Page<SiteFleet>),

@@ -14,7 +14,7 @@ use crate::{
 };
 
 /// A Monday on which every vehicle may buy.
-const FUEL: [&str; 4] = [
+pub(crate) const FUEL: [&str; 4] = [
     "--program",
     "lk-fuel-2026",
     "--clock",
@@ -22,14 +22,14 @@ const FUEL: [&str; 4] = [
 ];
 
 /// The directory of a demo, and its commands.
-struct Place {
+pub(crate) struct Place {
     directory: tempfile::TempDir,
     port_base: u16,
     cli: Cli,
 }
 
 impl Place {
-    fn new() -> Result<Self> {
+    pub(crate) fn new() -> Result<Self> {
         let directory = tempfile::tempdir()?;
         Ok(Self {
             port_base: free_port_base(&Env::system())?,
@@ -41,17 +41,17 @@ impl Place {
         })
     }
 
-    fn start(&self, arguments: &[&str]) -> Result<Demo> {
+    pub(crate) fn start(&self, arguments: &[&str]) -> Result<Demo> {
         let mut command = Demo::command(&self.path("demo"), self.port_base);
         Demo::run(command.arg("--shards=1").args(arguments))
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.directory.path().join(name)
     }
 
     /// `@` stands for the directory.
-    fn run(&self, code: i32, line: &str) -> Result<Value> {
+    pub(crate) fn run(&self, code: i32, line: &str) -> Result<Value> {
         let root = format!("{}/", self.directory.path().display());
         let words: Vec<_> = line.split(' ').map(|it| it.replace('@', &root)).collect();
         let words: Vec<_> = words.iter().map(String::as_str).collect();
@@ -65,13 +65,13 @@ impl Place {
     }
 
     /// The plate and the card of a car, which may buy 15 litres a week.
-    fn car(&self) -> Result<(String, String)> {
+    pub(crate) fn car(&self) -> Result<(String, String)> {
         let rows = self.rows("demo/cards.csv")?;
         let row = rows.iter().find(|row| row[1] == "car").context("no car")?;
         Ok((row[0].clone(), row[3].clone()))
     }
 
-    fn ensure_litres_left(&self, card: &str, litres: u32) -> Result<()> {
+    pub(crate) fn ensure_litres_left(&self, card: &str, litres: u32) -> Result<()> {
         self.run(0, &format!("check {card} --qty {litres}"))?;
         let denied = self.run(3, &format!("check {card} --qty {litres}.001"))?;
         ensure!(denied["reason"] == "DENIAL_REASON_OVER_LIMIT", "{denied}");

@@ -23,6 +23,7 @@ mod fleet;
 mod founding;
 mod fuel;
 mod gateways;
+mod holders;
 mod http_proxy;
 mod identity;
 mod irregular;

@@ -29,6 +29,7 @@ web_tests! {
     machine: run("machine.test.mjs"),
     ration: run("ration.test.mjs"),
     visit: run("visit.test.mjs"),
+    card: run_with_ports("card.test.mjs"),
     counter: run_with_ports("counter.test.mjs"),
     desk: run_with_ports("desk.test.mjs"),
     fuel: run_with_ports("fuel.test.mjs"),

@@ -66,6 +66,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Products in one sale", PROTO, "LINES_MAX"),
         ("Time to repeat a request or upload a slip", CORE, "RETENTION_MS"),
         ("Denials of one holder that are kept for repeats", CORE, "DENIALS_KEPT_MAX"),
+        ("Grants of one holder that are not erased yet", PROTO, "GRANTS_KEPT_MAX"),
         ("Time to settle a sale", CORE, "SETTLE_MS_MAX"),
         ("Voids of one site for one person in a day", CORE, "VOIDS_PER_DAY_MAX"),
         ("Time for which a site's list has a sale", CORE, "SITE_SALES_KEPT_MS"),
@@ -87,6 +88,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Lists that a device reads at once", GATEWAY, "LISTS_PER_DEVICE_MAX"),
         ("Pause between two messages of a stream", GATEWAY, "STREAM_SILENCE_MAX"),
         ("Look-ups without a sale in a minute, by default", GATEWAY, "LOOKUPS_PER_MINUTE_DEFAULT"),
+        ("Reads about holders in a second, for one app, by default", GATEWAY, "HOLDER_READS_PER_SECOND_DEFAULT"),
     ]),
     ("Paper sales", &[
         ("Slip", GATEWAY, "SLIP_BYTES_MAX"),

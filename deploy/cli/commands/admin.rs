@@ -8,6 +8,7 @@ mod card;
 mod clock;
 mod device;
 mod gateways;
+mod grant;
 mod history;
 mod join;
 mod majority;
@@ -95,6 +96,9 @@ pub(crate) enum AdminCommand {
     /// Lower a sale to what was handed over, once, with reason and case number
     #[command(after_help = EXIT_CODES_HELP)]
     Settle(sales::SettleArgs),
+    /// Give one holder more than the ration, once, with reason and case number; no site's stock changes
+    #[command(after_help = EXIT_CODES_HELP)]
+    Grant(grant::GrantArgs),
     /// Paper sales that await confirmation: with more units than one sale may have, or very late
     #[command(subcommand)]
     LargeSale(sales::LargeSaleCommand),
@@ -167,6 +171,7 @@ async fn dispatch(
         AdminCommand::History(args) => history::run(args, &context()?).await,
         AdminCommand::Correct(args) => sales::correct(args, &context()?).await,
         AdminCommand::Settle(args) => sales::settle(args, &context()?).await,
+        AdminCommand::Grant(args) => grant::run(args, &context()?).await,
         AdminCommand::LargeSale(command) => sales::large_sale(command, &context()?).await,
         AdminCommand::Record(command) => record::run(command, &context()?).await,
         AdminCommand::Report(command) => report::run(command, &context()?).await,

@@ -170,6 +170,7 @@ impl Desk {
             "PutProgram" => self.change(request, AdminClient::put_program).await,
             "CorrectSale" => self.change(request, AdminClient::correct_sale).await,
             "SettleSale" => self.change(request, AdminClient::settle_sale).await,
+            "Grant" => self.change(request, AdminClient::grant).await,
             "ReviewLargeSale" => self.change(request, AdminClient::review_large_sale).await,
             "SetRegisterRow" => self.change(request, AdminClient::set_register_row).await,
             "CorrectRegisterRow" => {

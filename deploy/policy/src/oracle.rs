@@ -95,6 +95,7 @@ fn explain(program: &Program, case: &Case, hour: i8) -> ledger::Explanation {
         exception: None,
         card_serial: None,
         row: Default::default(),
+        granted: Vec::new(),
         bought: case
             .bought
             .iter()
@@ -252,6 +253,7 @@ fn proxies_and_their_day() {
             card_serial: None,
             row: Default::default(),
             bought: Vec::new(),
+            granted: Vec::new(),
         };
         ledger::explain(&program, &situation).unwrap().denied
     };

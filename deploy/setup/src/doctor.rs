@@ -209,11 +209,13 @@ async fn gateway(
     }
     let terminals = config.terminals.as_ref();
     let tills = terminals.and_then(|it| it.tills.as_ref());
+    let card_page = terminals.and_then(|it| it.holders.page.as_ref());
     let server = Server {
         path: &file.path,
         listeners: vec![
             ("listen", terminals.map(|it| it.listen)),
             ("tills.listen", tills.map(|it| it.listen)),
+            ("holders.page.listen", card_page.map(|it| it.listen)),
             ("public.listen", config.public.as_ref().map(|it| it.listen)),
             ("metrics_listen", config.metrics_listen),
         ],

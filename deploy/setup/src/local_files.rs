@@ -212,6 +212,7 @@ pub fn gateway(
             older_sealing_keys: Vec::new(),
         }),
         tills: None,
+        holders: None,
         public: Some(PublicFile {
             listen: loopback(public_port),
             product: None,

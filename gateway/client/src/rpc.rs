@@ -148,6 +148,12 @@ impl WriteAnswer for admin::SettleSaleResponse {
     }
 }
 
+impl WriteAnswer for admin::GrantResponse {
+    fn answered(&self) -> Option<&str> {
+        (self.granted || self.refusal != 0).then_some(&self.request_id)
+    }
+}
+
 /// Returns an answer that decides the request that was sent. With any other answer the outcome is unknown.
 pub(crate) fn decided<Answer: WriteAnswer>(
     sent: RequestId,

@@ -38,6 +38,8 @@ use crate::{
 
 const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
 
+const HOLDERS: &str = "/quorate.v1.Holders/";
+
 /// The one call that a gateway takes before it knows a cluster.
 const FOUND_CLUSTER: &str = "/quorate.admin.v1.Admin/FoundCluster";
 
@@ -120,10 +122,10 @@ where
             let response = service.call(request).await.map(response_with_reason)?;
             let response = gate.with_readiness(response);
             // An error has its status in the headers.
-            if let Some(permit) = permit
+            if (permit.is_some() || matches!(owner, Owner::HolderApp(_)))
                 && !response.headers().contains_key(Status::GRPC_STATUS)
             {
-                permit.answered();
+                permit.into_iter().for_each(Permit::answered);
                 counted.served();
             }
             meter.finish(end_of(&response));
@@ -155,6 +157,9 @@ impl Gate {
         let owner = match &session {
             Ok(session) => Owner::Device(session.site.code, session.device),
             Err(_) if is_login => Owner::Login(network),
+            Err(_) if has_certificate && request.uri().path().starts_with(HOLDERS) => {
+                Owner::HolderApp(network)
+            }
             Err(_) if has_certificate => Owner::Operator(network),
             Err(_) => Owner::Network(network),
         };
@@ -399,6 +404,7 @@ mod tests {
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
+            holders: crate::HoldersConfig::default(),
             keys: RotatingKeys {
                 peppers: vec![[1; 32].into()],
                 voucher_keys: vec![[4; 32].into()],

@@ -33,6 +33,8 @@ pub(crate) enum Owner {
     Device(SiteCode, DeviceId),
     /// Callers with a certificate.
     Operator(Network),
+    /// Callers with a certificate that read about holders.
+    HolderApp(Network),
     /// Terminals that log in.
     Login(Network),
     /// Other callers without a session. They may keep a stream open for ever, which must not prevent logins.
@@ -48,7 +50,7 @@ impl Owner {
     fn calls_max(self, strangers: usize) -> usize {
         match self {
             Owner::Device(..) => limits::CALLS_PER_DEVICE_MAX,
-            Owner::Operator(_) => limits::CALLS_PER_NETWORK_MAX,
+            Owner::Operator(_) | Owner::HolderApp(_) => limits::CALLS_PER_NETWORK_MAX,
             _ if strangers >= limits::STRANGER_CALLS_MAX => 0,
             _ if strangers >= limits::STRANGER_CALLS_MANY => limits::CALLS_PER_DEVICE_MAX,
             Owner::Login(_) => limits::LOGINS_PER_NETWORK_MAX,

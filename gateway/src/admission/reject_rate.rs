@@ -1,7 +1,7 @@
 //! Callers that send far more calls than are served.
 //!
 //! Even a rejection takes processor time, and a caller that ignores rejections can send enough to leave none for others. So every call
-//! counts against its [`Owner`], unless it is a terminal's call that succeeds. While an owner has made too many, the connections
+//! counts against its [`Owner`], unless it is a call of a terminal or an app that succeeds. While an owner has made too many, the connections
 //! on which it calls are not read. If it has no session, neither are new ones from its network. Tills usually share the connections of a proxy,
 //! so their calls wait instead.
 
@@ -84,7 +84,7 @@ impl Counted<'_> {
     /// The call has succeeded. A login counts nevertheless, because anybody can ask for challenges.
     pub(super) fn served(mut self) {
         self.owner
-            .take_if(|owner| matches!(owner, Owner::Device(..)));
+            .take_if(|owner| matches!(owner, Owner::Device(..) | Owner::HolderApp(_)));
     }
 }
 
@@ -108,13 +108,17 @@ impl Counts {
     fn add(&mut self, owner: Owner, network: Network, now: Duration) -> Option<Duration> {
         self.remove_past(now);
         let due = self.due.entry(owner).or_default();
-        *due = now.max(*due) + limits::UNSERVED_CALL_INTERVAL;
+        let interval = match owner {
+            Owner::HolderApp(_) => limits::UNSERVED_READ_INTERVAL,
+            _ => limits::UNSERVED_CALL_INTERVAL,
+        };
+        *due = now.max(*due) + interval;
         let until = due.saturating_sub(limits::UNSERVED_CALLS_AHEAD_MAX);
         if until <= now {
             return None;
         }
-        // A device is recognised on any connection, so other sites behind its address need not wait.
-        if !matches!(owner, Owner::Device(..)) {
+        // A device or an app is recognised on any connection, so other sites behind its address need not wait.
+        if !matches!(owner, Owner::Device(..) | Owner::HolderApp(_)) {
             let paused = self.paused.entry(network).or_default();
             *paused = until.max(*paused);
         }

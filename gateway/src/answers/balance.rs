@@ -109,7 +109,7 @@ pub(crate) fn settled(
     }
 }
 
-pub(super) fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
+pub(crate) fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
     let line = |line: &LineBalance| {
         let decimals = program.measure(Some(line.product)).decimals;
         v1::LineBalance {

@@ -9,6 +9,8 @@ pub struct ProxiesConfig {
     pub terminals: TrustedProxies,
     /// In front of the listener for tills in browsers.
     pub tills: TrustedProxies,
+    /// In front of the page for cards.
+    pub holders: TrustedProxies,
     /// In front of the listener for the public.
     pub public: TrustedProxies,
 }

@@ -19,6 +19,7 @@ mod deferred;
 mod devices;
 mod fleet;
 mod founding;
+mod grant;
 mod holder;
 mod key_holders;
 mod log;
@@ -758,6 +759,16 @@ impl Admin for Services {
         );
         let admitted = call.record(shared, &subject).await?;
         let response = citizen::settle(shared, &person, request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn grant(
+        &self,
+        mut request: Request<admin::GrantRequest>,
+    ) -> Reply<admin::GrantResponse> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &GRANT).await?;
+        let response = grant::give(&self.shared, id, request.get_ref(), call).await?;
         Ok(Response::new(response))
     }
 

@@ -14,6 +14,7 @@ use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     admin::admin_server::{AdminServer, SERVICE_NAME as ADMIN},
     v1::{
+        holders_server::{HoldersServer, SERVICE_NAME as HOLDERS},
         ration_server::{RationServer, SERVICE_NAME as RATION},
         sessions_server::{SERVICE_NAME as SESSIONS, SessionsServer},
         slips_server::{SERVICE_NAME as SLIPS, SlipsServer},
@@ -33,7 +34,7 @@ use crate::{
 };
 
 /// Names that the health service knows: the process as a whole, and each service.
-const HEALTH_NAMES: [&str; 6] = ["", RATION, SESSIONS, STOCK, SLIPS, ADMIN];
+const HEALTH_NAMES: [&str; 7] = ["", RATION, SESSIONS, STOCK, SLIPS, HOLDERS, ADMIN];
 
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve(
@@ -61,6 +62,7 @@ pub(crate) async fn serve(
             .with_service_name(SESSIONS)
             .with_service_name(STOCK)
             .with_service_name(SLIPS)
+            .with_service_name(HOLDERS)
             .with_service_name(ADMIN)
             .with_service_name("grpc.health.v1.Health")
     };
@@ -91,6 +93,7 @@ pub(crate) async fn serve(
     let ration = RationServer::new(services.clone()).max_decoding_message_size(small);
     let sessions = SessionsServer::new(services.clone()).max_decoding_message_size(small);
     let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
+    let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
     let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
     let admin = AdminServer::new(services).max_decoding_message_size(large);
     let health = health.max_decoding_message_size(small);
@@ -112,6 +115,7 @@ pub(crate) async fn serve(
             .add_service(ration.clone())
             .add_service(sessions.clone())
             .add_service(stock.clone())
+            .add_service(holders.clone())
             .add_service(slips.clone())
             .add_service(admin.clone())
             .add_service(health.clone())

@@ -3,8 +3,8 @@
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
 
-mod languages;
-mod look;
+pub(super) mod languages;
+pub(super) mod look;
 
 use std::{
     borrow::Cow,
@@ -76,6 +76,7 @@ const FILES: &[File] = &[
     file!("/offer.js", "till/offer.js"),
     file!("/outbox.js", "till/outbox.js"),
     file!("/quantity.js", "till/quantity.js"),
+    file!("/qr-reader.js", "till/qr-reader.js"),
     file!("/ration.js", "till/ration.js"),
     file!("/receipt.js", "till/receipt.js"),
     file!("/resend.js", "till/resend.js"),

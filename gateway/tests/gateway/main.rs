@@ -7,6 +7,7 @@ mod cards;
 mod clock;
 mod faults;
 mod floods;
+mod holders;
 mod http_client;
 mod late_slips;
 mod lockout;

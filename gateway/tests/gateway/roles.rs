@@ -7,7 +7,7 @@ use futures_util::stream;
 use http::uri::PathAndQuery;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
-use quorate_link::{Operator, OperatorRole, Role};
+use quorate_link::{IntegrationRole, Operator, OperatorRole, Role};
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     ids::NodeId,
@@ -25,13 +25,16 @@ enum Admits {
     Everyone,
     Sessions,
     Operators,
+    /// Connected systems with the role `holders`.
+    Apps,
 }
 
-const SERVICES: [(&str, Admits); 5] = [
+const SERVICES: [(&str, Admits); 6] = [
     ("quorate.v1.Sessions", Admits::Everyone),
     ("quorate.v1.Ration", Admits::Sessions),
     ("quorate.v1.Stock", Admits::Sessions),
     ("quorate.v1.Slips", Admits::Sessions),
+    ("quorate.v1.Holders", Admits::Apps),
     ("quorate.admin.v1.Admin", Admits::Operators),
 ];
 
@@ -143,6 +146,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "ListCitizenSales",
                 "CorrectSale",
                 "SettleSale",
+                "Grant",
                 "GetHolder",
                 "SetRegisterRow",
                 "CorrectRegisterRow",
@@ -185,6 +189,8 @@ async fn every_method_admits_only_its_callers() {
     let gateway = cluster.channel_as(Role::Gateway("one".into())).await;
     let public = cluster.channel_as(Role::PublicGateway("web".into())).await;
     let operator = cluster.channel_as(Role::operator("kim")).await;
+    let app = cluster.channel_of(IntegrationRole::Holders).await;
+    let feed = cluster.channel_of(IntegrationRole::Feed).await;
     let callers = [
         ("an anonymous caller", &anonymous, None),
         ("a terminal", &anonymous, Some(&*token)),
@@ -192,6 +198,8 @@ async fn every_method_admits_only_its_callers() {
         ("a gateway", &gateway, None),
         ("a public gateway", &public, None),
         ("an operator", &operator, None),
+        ("an app for holders", &app, None),
+        ("a reader of the feed", &feed, None),
     ];
 
     let methods = methods();
@@ -206,7 +214,8 @@ async fn every_method_admits_only_its_callers() {
                 Admits::Sessions if caller == "a terminal" => None,
                 Admits::Sessions => Some(ErrorReason::SessionMissing),
                 Admits::Operators if caller == "an operator" => None,
-                Admits::Operators => Some(ErrorReason::RoleRequired),
+                Admits::Apps if caller == "an app for holders" => None,
+                Admits::Operators | Admits::Apps => Some(ErrorReason::RoleRequired),
             };
             assert_eq!(
                 denied(&result),

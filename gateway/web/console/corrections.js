@@ -1,7 +1,7 @@
-// What the help desk can correct: sales, large paper sales, rows of the register, holds, and cards.
+// What the help desk can correct: sales, large paper sales, grants, rows of the register, holds, and cards.
 
 import { textOf } from "./format.js";
-import { className, classOptions, day, linesText, productOf } from "./programs.js";
+import { className, classOptions, day, linesText, productOf, productsOf } from "./programs.js";
 import { millionths, quantity, readQuantity } from "./quantity.js";
 import { words } from "./words.js";
 
@@ -56,7 +56,7 @@ const grounds = (values) => ({ reason: values.reason, case_number: values.case }
  */
 const groundsInOne = (values) => ({ reason: `case ${values.case}: ${values.reason}` });
 
-/** @param {string} refusal of a void or a settlement */
+/** @param {string} refusal of a void, a settlement or a grant */
 const refusalText = (refusal) => textOf(words.refusal, refusal.replace(/^[A-Z]+_REFUSAL_/, ""));
 
 /** @type {(subject: Subject, sale: Sale) => Correction} */
@@ -102,6 +102,40 @@ export function lower(subject, sale) {
       ...grounds(values),
     }),
     refusal: ({ result }) => (result.settled ? "" : refusalText(result.refusal)),
+  });
+}
+
+/**
+ * Gives the holder more of these products, once. No shop's stock changes.
+ * @type {(subject: Subject, ids: string[]) => Correction}
+ */
+export function grant(subject, ids) {
+  const { program } = subject;
+  const products = productsOf(program).filter(({ id }) => ids.includes(id));
+  /** @param {Values} values */
+  const given = (values) => {
+    const lines = products.map(({ id, name, decimals }) => {
+      const read = readQuantity(values[`line-${id}`] || "0", decimals);
+      if (read === null) throw new Error(words.task.noQuantity(name, decimals));
+      return { product: id, quantity: read };
+    });
+    return lines.filter((line) => millionths(line.quantity) > 0n);
+  };
+  return about(subject, {
+    title: words.task.grant,
+    fields: products.map(({ id, name, unit }) => ({
+      name: `line-${id}`,
+      label: unit ? `${name} (${unit})` : name,
+      value: "",
+      input: { inputmode: "decimal", dir: "ltr" },
+    })),
+    plan(values) {
+      if (given(values).length === 0) throw new Error(words.task.needsQuantity);
+      return [words.task.willGrant(linesText(program, given(values))), words.task.grantLasts];
+    },
+    method: "Grant",
+    request: (values, requestId) => ({ request_id: requestId, lines: given(values), ...grounds(values) }),
+    refusal: (answer) => (answer.granted ? "" : refusalText(answer.refusal)),
   });
 }
 

@@ -52,7 +52,7 @@ const show = newestOnly((/** @type {typeof shown.value} */ answer, failure) => {
 /** @param {{ program: string, scheme: string, number: string }} holder */
 function lookUp(holder) {
   isLoading.value = true;
-  const asked = call("holder", { ...holder, with_sales: hasRole("support") });
+  const asked = call("holder", { ...holder, with_sales: hasRole("support"), with_balance: true });
   show(asked.then((found) => ({ found, number: holder.number })));
 }
 

@@ -1,10 +1,10 @@
-// One holder at the help desk: their row of the register, what is left, their sales, and their denials.
+// One holder at the help desk: whether they may buy now, their row of the register, what is left, their sales, and their denials.
 
-import { overview } from "./calls.js";
+import { hasRole, overview } from "./calls.js";
 import { begin } from "./case.js";
-import { blockCards, decidedAt, lower, review, setHold, setRow, undo } from "./corrections.js";
+import { blockCards, decidedAt, grant, lower, review, setHold, setRow, undo } from "./corrections.js";
 import { denialFacts, leftText, limitText, reasonText, windowText } from "./denials.js";
-import { html } from "./format.js";
+import { html, textOf } from "./format.js";
 import { className, day, linesText, listsLimits, moment, nameOf, productOf } from "./programs.js";
 import { millionths, quantity } from "./quantity.js";
 import { words } from "./words.js";
@@ -21,12 +21,21 @@ import { words } from "./words.js";
  *   voided_at?: string, settled_at?: string, awaits_confirmation: boolean, or_less: boolean }} Purchase
  */
 
+/** @typedef {{ decision: string, reason: string, detail: string, next_eligible_time?: string }} Decided */
+
+/**
+ * A `quorate.v1.HolderBalance`.
+ * @typedef {Decided & { is_held: boolean, products: (Decided & { product: string, remaining: string })[],
+ *   grants: { date: string, lines: Line[], case_number: string }[] }} Balance
+ */
+
 /**
  * A `quorate.admin.v1.GetHolderResponse`.
  * @typedef {object} Holder
  * @property {{ entitlement: Omit<import("./corrections.js").Entitlement, "first_day">, first_day: string, dated_at?: string,
  *   card_serial: number, is_held: boolean, hold_changed_at?: string }} [row]
  * @property {string} read_at
+ * @property {Balance} [balance] from cluster version 6 on
  * @property {string} holder_class
  * @property {string} rule_version
  * @property {import("./denials.js").Standing[]} standings
@@ -56,6 +65,39 @@ export const correcting = (text, correction, place = "") =>
 
 /** @type {(found: Found, code: string) => string} */
 const siteName = ({ sites }, code) => (Object.hasOwn(sites, code) ? `${sites[code]} (${code})` : code);
+
+/**
+ * What the holder's own app says: whether they may buy now, and otherwise why not and from when.
+ * @param {{ subject: Subject, balance: Balance }} props
+ */
+function MayBuy({ subject, balance }) {
+  const { program } = subject;
+  /** @param {Decided} decided */
+  const answer = ({ decision, next_eligible_time: next }) => {
+    if (decision === "DECISION_GRANTED") return words.desk.yes;
+    return next ? words.desk.noUntil(moment(program, next)) : words.desk.no;
+  };
+  const isGranted = balance.decision === "DECISION_GRANTED";
+  const cause = [balance.is_held && "held", balance.detail, balance.reason].find((it) => it && Object.hasOwn(words.whyNot, it));
+  const rationed = balance.products.filter(
+    ({ reason, detail }) => detail === "DENIAL_DETAIL_UNSPECIFIED" && reason !== "DENIAL_REASON_PROGRAM_CLOSED",
+  );
+  const products = rationed.map((one) => {
+    const { name, unit } = productOf(program, one.product);
+    return html`<dt>${name}</dt><dd>${answer(one)} · ${words.desk.remaining(quantity(one.remaining, unit))}</dd>`;
+  });
+  const grants = balance.grants.map(({ date, lines, case_number: number }) => {
+    const parts = [linesText(program, lines), day(date), number && words.desk.inCase(number)];
+    return html`<dt>${words.desk.grant}</dt><dd>${parts.filter(Boolean).join(" · ")}</dd>`;
+  });
+  const ids = rationed.map(({ product }) => product);
+  return html`<section class="wide" aria-labelledby="may-buy">
+    <h2 id="may-buy">${words.desk.mayBuy} <span class=${isGranted ? "HEALTH_OK" : "HEALTH_BAD"}>${answer(balance)}</span></h2>
+    ${!isGranted && html`<p>${textOf(words.whyNot, cause || "other")}</p>`}
+    <dl class="facts">${products}${grants}</dl>
+    ${hasRole("support") && ids.length > 0 && correcting(words.task.grant, () => grant(subject, ids))}
+  </section>`;
+}
 
 /** @param {Props & { holder: Holder }} props */
 function Register({ found, subject, holder }) {
@@ -183,7 +225,8 @@ export function HolderSections(props) {
   const { holder, sales } = props.found;
   const { program } = props.subject;
   const hasRegister = listsLimits(program);
-  return html`${holder && hasRegister && html`<${Register} ...${props} holder=${holder} />`}
+  return html`${holder?.balance && html`<${MayBuy} subject=${props.subject} balance=${holder.balance} />`}
+    ${holder && hasRegister && html`<${Register} ...${props} holder=${holder} />`}
     ${holder && html`<${Limits} program=${program} holder=${holder} isWide=${!hasRegister} />`}
     ${!holder && html`<section class="wide"><p class="notice">${words.desk.needsUpgrade}</p></section>`}
     ${sales && html`<${Sales} ...${props} sales=${sales} />`}

@@ -3,6 +3,7 @@
 import { html } from "./format.js";
 import { signal } from "./libraries.js";
 import { noted } from "./machine.js";
+import { reader } from "./qr-reader.js";
 import { inserted } from "./scanner.js";
 import { dispatch } from "./store.js";
 import { words } from "./words.js";
@@ -14,28 +15,6 @@ const SCAN_MS_MAX = 60_000;
 
 /** The scan that is under way. Each has an object of its own. */
 const scan = /** @type {{ value: object | null }} */ (signal(null));
-
-/** @typedef {(video: HTMLVideoElement) => Promise<string | undefined>} Reader */
-
-/**
- * The browser's own reader, or else that of a library, which is loaded only now.
- * @returns {Promise<Reader>}
- */
-async function reader() {
-  const Detector = /** @type {any} */ (globalThis).BarcodeDetector;
-  if ((await Detector?.getSupportedFormats().catch(() => []))?.includes("qr_code")) {
-    const detector = new Detector({ formats: ["qr_code"] });
-    return async (video) => (await detector.detect(video))[0]?.rawValue;
-  }
-  const { decodeQR } = await import("./qr.js");
-  const canvas = document.createElement("canvas");
-  const context = /** @type {CanvasRenderingContext2D} */ (canvas.getContext("2d", { willReadFrequently: true }));
-  return async (video) => {
-    [canvas.width, canvas.height] = [video.videoWidth, video.videoHeight];
-    context.drawImage(video, 0, 0);
-    return decodeQR(context.getImageData(0, 0, canvas.width, canvas.height));
-  };
-}
 
 async function start() {
   const own = {};

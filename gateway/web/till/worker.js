@@ -33,6 +33,7 @@ const files = [
   "/offer.js",
   "/outbox.js",
   "/quantity.js",
+  "/qr-reader.js",
   "/ration.js",
   "/receipt.js",
   "/resend.js",

@@ -10,8 +10,8 @@
 //! | about | modules |
 //! |---|---|
 //! | a holder's record | `record` and `usage` (what is stored), `account` (at an instant), `outside` (what it has no room for), `rebuild` |
-//! | decisions | `judge`, `ration`, `eligible`, `flags`, `earlier` (what held before) |
-//! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `register` |
+//! | decisions | `judge`, `ration`, `eligible`, `flags`, `balance`, `earlier` (what held before) |
+//! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `grant`, `register` |
 //! | files of a register | `imports` (their list and guards), `register::numbered` (their rows), `register::scan` |
 //! | sites | `site`, `stock`, `deliver`, `counted`, `listing` |
 //! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
@@ -20,6 +20,7 @@
 mod account;
 mod answer;
 mod audit;
+mod balance;
 mod batch;
 mod calendar;
 mod check_counter;
@@ -37,6 +38,7 @@ mod facts;
 mod fifth;
 mod flags;
 mod fleet;
+mod grant;
 mod history;
 mod import;
 mod imports;

@@ -64,6 +64,7 @@ fn is_of_sixth(command: &CommandBody) -> bool {
         CommandBody::IssueCodes(_) | CommandBody::WithdrawCodes(_) => true,
         CommandBody::CorrectRow(_)
         | CommandBody::SetHold(_)
+        | CommandBody::GiveGrant(_)
         | CommandBody::ImportRows(_)
         | CommandBody::ScanRegister(_)
         | CommandBody::AdvanceImport(_)

@@ -82,6 +82,12 @@ impl ConcurrencyLimit {
         self.in_progress.iter().sum()
     }
 
+    /// The places that are taken now, without those of stalled calls.
+    pub fn taken(&mut self, now: Duration) -> u32 {
+        self.advance(now);
+        self.in_progress()
+    }
+
     /// Whether a call that begins now is likely to end within this time.
     pub fn can_end_within(&mut self, time: Duration, now: Duration) -> bool {
         time >= self.typical(now) * SLOWEST

@@ -10,6 +10,7 @@ use crate::{
     audit::OperatorAction,
     backup::Restore,
     fleet::{IssueCodes, WithdrawCodes},
+    grant::GiveGrant,
     ids::SiteCode,
     register::{
         BlockCards, ImportRegisterRows, SetRegisterRow,
@@ -152,6 +153,9 @@ pub enum GatewayCommand {
     /// See [`CommandBody::SetHold`].
     #[n(41)]
     SetHold(#[n(0)] SetHold),
+    /// See [`CommandBody::GiveGrant`].
+    #[n(49)]
+    GiveGrant(#[n(0)] GiveGrant),
     /// See [`CommandBody::ImportRows`].
     #[n(42)]
     ImportRows(#[n(0)] ImportRows),
@@ -211,6 +215,7 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::WithdrawCodes(codes) => Self::WithdrawCodes(codes),
             GatewayCommand::CorrectRow(row) => Self::CorrectRow(row),
             GatewayCommand::SetHold(hold) => Self::SetHold(hold),
+            GatewayCommand::GiveGrant(grant) => Self::GiveGrant(grant),
             GatewayCommand::ImportRows(rows) => Self::ImportRows(rows),
             GatewayCommand::ScanRegister(scan) => Self::ScanRegister(scan),
             GatewayCommand::AdvanceImport(step) => Self::AdvanceImport(step),

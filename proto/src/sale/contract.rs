@@ -15,7 +15,7 @@ use crate::{
     v1,
 };
 
-pub use lines::{LinesError, Ordered, settled_lines};
+pub use lines::{LinesError, Ordered, granted_lines, settled_lines};
 
 /// Why a message does not name goods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]

@@ -191,6 +191,7 @@ impl SetCluster {
             terminals: Some(TerminalsConfig {
                 listen: "127.0.0.1:0".parse()?,
                 tills: None,
+                holders: quorate_gateway::HoldersConfig::default(),
                 keys: keys.into(),
                 session_lifetime: Duration::from_secs(3600),
                 lookups_per_minute: quorate_gateway::LOOKUPS_PER_MINUTE_MAX,

@@ -15,7 +15,7 @@ pub enum Check {
     Listing,
     /// A repeated request gets its first answer, and is told what has happened since.
     Repeat,
-    /// Slips, voids and settlements are accepted or refused as documented.
+    /// Slips, voids, settlements and grants are accepted or refused as documented.
     Correction,
     /// A slip's answer has its excess and its irregularity.
     Flag,

@@ -5,6 +5,7 @@
 //! ledger's answer.
 
 mod flags;
+mod grant;
 mod holder;
 mod purchases;
 mod scheme;
@@ -13,6 +14,7 @@ mod zone;
 
 use std::collections::BTreeMap;
 
+pub(crate) use grant::Grant;
 pub(crate) use holder::{Denied, Entitlement, Flag, Holder, Line, RowChange, Sale, Slip};
 pub(crate) use scheme::{Class, Kind, Limit, OTHER, Per, Product, Rule, Scheme};
 pub(crate) use verdict::{Denial, Request, Verdict};

@@ -36,6 +36,8 @@ pub enum Intent {
     UndoImport,
     /// An operator corrects a row, blocks a card, or puts a holder on hold or releases them.
     Correct,
+    /// An operator gives a holder more or repeats that, and the holder asks for their balance.
+    Grant,
     /// A program gets a rule, a product or a class, or is edited.
     ChangeProgram,
     /// A program ends or is removed, or a successor begins.
@@ -61,7 +63,7 @@ pub enum Intent {
 }
 
 /// How often each intent occurs in a year, on average.
-const PER_YEAR: [(Intent, u32); 22] = [
+const PER_YEAR: [(Intent, u32); 23] = [
     (Intent::Wait, 180),
     (Intent::Sell, 1100),
     (Intent::SellOften, 120),
@@ -73,6 +75,7 @@ const PER_YEAR: [(Intent, u32); 22] = [
     (Intent::Import, 20),
     (Intent::UndoImport, 10),
     (Intent::Correct, 35),
+    (Intent::Grant, 80),
     (Intent::ChangeProgram, 16),
     (Intent::Succeed, 3),
     (Intent::UpdateZone, 4),

@@ -5,6 +5,7 @@
 
 mod audit;
 mod corrections;
+mod grants;
 mod housekeeping;
 mod imports;
 mod policy;
@@ -122,6 +123,7 @@ impl World {
             Intent::Import => self.import(),
             Intent::UndoImport => self.undo_import(),
             Intent::Correct => self.correct(),
+            Intent::Grant => self.grant(),
             Intent::ChangeProgram => self.change_program(),
             Intent::Succeed => self.succeed(),
             Intent::UpdateZone => self.update_zone(),

@@ -39,6 +39,7 @@ fn the_ledger_agrees_with_the_model_for_years() {
     );
     for event in [
         "repairs",
+        "grants",
         "restores",
         "splits",
         "new peppers",

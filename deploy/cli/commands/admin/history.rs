@@ -6,7 +6,9 @@ use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 use quorate_client::{AdminClient, Operator};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
-    admin::{GetHolderRequest, ListCitizenSalesRequest, ListCitizenSalesResponse},
+    admin::{
+        GetHolderRequest, GetHolderResponse, ListCitizenSalesRequest, ListCitizenSalesResponse,
+    },
     time::instant,
     v1::Purchase,
 };
@@ -41,6 +43,18 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
     let holder = context.admin(request, AdminClient::get_holder).await?;
     let mut answer = json::value(&sales);
     answer["holder"] = json::value(&holder);
+    // The JSON of a holder without grants stays as it was released.
+    if holder
+        .balance
+        .as_ref()
+        .is_none_or(|it| it.grants.is_empty())
+    {
+        let released = GetHolderResponse {
+            balance: None,
+            ..holder.clone()
+        };
+        answer["holder"] = json::value(&released);
+    }
     context.output.print(&answer, |painter| {
         case_file::holder(with_lines, &holder, &sales.purchases, painter)
     })?;

@@ -155,6 +155,7 @@ impl Example {
                 entitlement,
                 ..RegisterRow::default()
             },
+            granted: Vec::new(),
             bought: self.bought.iter().map(earlier).collect::<Result<_, _>>()?,
         })
     }

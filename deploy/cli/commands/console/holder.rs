@@ -26,6 +26,9 @@ struct Lookup {
     number: String,
     /// They need the role `support`.
     with_sales: bool,
+    /// Whether the answer has what the holder can buy now.
+    #[serde(default)]
+    with_balance: bool,
 }
 
 impl Desk {
@@ -49,7 +52,10 @@ impl Desk {
         let (method, time_limit) = (AdminClient::get_holder, self.context.time_limit);
         let holder = self.operator.call(request, method, time_limit).await;
         let holder = match holder.map_err(Failure::from) {
-            Ok(holder) => Some(holder),
+            Ok(mut holder) => {
+                holder.balance.take_if(|_| !lookup.with_balance);
+                Some(holder)
+            }
             // Before cluster version 5, only the sales can be shown.
             Err(failure)
                 if lookup.with_sales && failure.reason == Some(ErrorReason::InvalidField) =>

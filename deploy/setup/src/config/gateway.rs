@@ -10,8 +10,9 @@ use std::{
 use clap::ValueEnum;
 use quorate_files::{Source, landmarks};
 use quorate_gateway::{
-    CONNECTIONS_DEFAULT, GatewayConfig, LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles,
-    PAPER_SALES_PER_DAY_DEFAULT, PublicConfig, RotatingKeys, TerminalsConfig, TillsConfig,
+    CONNECTIONS_DEFAULT, GatewayConfig, HOLDER_READS_PER_SECOND_DEFAULT, HoldersConfig,
+    LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles, PAPER_SALES_PER_DAY_DEFAULT, PublicConfig,
+    RotatingKeys, TerminalsConfig, TillsConfig,
 };
 use quorate_link::trace::Tracer;
 use quorate_proto::ids::ProductId;
@@ -74,6 +75,9 @@ pub struct GatewayFile {
     /// Tills in browsers: their page, and the services of terminals for it. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tills: Option<TillsFile>,
+    /// What holders can read about themselves, in an app or on a page. Ignored in the role `public`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub holders: Option<HoldersFile>,
     /// The public API and its page. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<PublicFile>,
@@ -103,6 +107,31 @@ pub enum RoleName {
 pub struct TillsFile {
     /// Where they are served, over plain HTTP. National IDs travel there, so it must be a loopback address, unless a
     /// proxy in front adds TLS.
+    pub listen: SocketAddr,
+    /// Whether a proxy in front adds TLS.
+    #[serde(default)]
+    pub behind_tls_proxy: bool,
+}
+
+/// What holders can read about themselves.
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct HoldersFile {
+    /// Reads that each connected system with the role `holders` may make, and so may the page, 1 to
+    /// `HOLDER_READS_PER_SECOND_MAX`. Default: [`HOLDER_READS_PER_SECOND_DEFAULT`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reads_per_second: Option<u32>,
+    /// The page on which holders scan their cards and see their balance. Default: not served.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub page: Option<CardPageFile>,
+}
+
+/// The page for cards.
+#[derive(Clone, Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub struct CardPageFile {
+    /// Where it is served, over plain HTTP. Cards travel there, so it must be a loopback address, unless a proxy in front adds
+    /// TLS.
     pub listen: SocketAddr,
     /// Whether a proxy in front adds TLS.
     #[serde(default)]
@@ -253,12 +282,21 @@ impl Loaded<GatewayFile> {
 
     fn terminals(&self) -> Result<TerminalsConfig, ConfigError> {
         let file = &self.value;
+        let holders = file.holders.clone().unwrap_or_default();
         Ok(TerminalsConfig {
             listen: file.listen.ok_or_else(|| self.missing("listen"))?,
             tills: file.tills.as_ref().map(|tills| TillsConfig {
                 listen: tills.listen,
                 behind_tls_proxy: tills.behind_tls_proxy,
             }),
+            holders: HoldersConfig {
+                reads_per_second: (holders.reads_per_second)
+                    .unwrap_or(HOLDER_READS_PER_SECOND_DEFAULT),
+                page: holders.page.map(|page| TillsConfig {
+                    listen: page.listen,
+                    behind_tls_proxy: page.behind_tls_proxy,
+                }),
+            },
             keys: self.keys()?.into(),
             session_lifetime: Duration::from_secs(file.session_lifetime_seconds),
             lookups_per_minute: file

@@ -14,6 +14,9 @@ pub struct ProxiesFile {
     /// In front of `tills.listen`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     tills: Option<ProxyLists>,
+    /// In front of `holders.page.listen`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    holders: Option<ProxyLists>,
     /// In front of `public.listen`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     public: Option<ProxyLists>,
@@ -43,6 +46,7 @@ impl ProxiesFile {
         Ok(ProxiesConfig {
             terminals: trusted("terminals", &self.terminals)?,
             tills: trusted("tills", &self.tills)?,
+            holders: trusted("holders", &self.holders)?,
             public: trusted("public", &self.public)?,
         })
     }

@@ -2,11 +2,11 @@
 //! their units; times are in the program's zone.
 
 use quorate_proto::{
-    admin::{DeniedSale, GetHolderResponse},
+    admin::{DeniedSale, GetHolderResponse, GrantRefusal, GrantResponse},
     program::Program,
     v1::{
-        DenialDetail, DenialReason, Line, LineBalance, Purchase, SettleResponse, Standing,
-        VoidRefusal, VoidResponse,
+        Decision, DenialDetail, DenialReason, HolderBalance, HolderGrant, Line, LineBalance,
+        Purchase, SettleResponse, Standing, VoidRefusal, VoidResponse,
     },
 };
 
@@ -25,7 +25,9 @@ pub fn holder(
     sales: &[Purchase],
     painter: Painter,
 ) -> String {
-    let mut about = register(program, holder);
+    let balance = holder.balance.as_ref();
+    let mut about = Vec::from_iter(balance.map(|it| ("may buy", may_buy(program, it))));
+    about.extend(register(program, holder));
     about.push(match &*holder.rule_version {
         "" => ("rule", "none is in force".to_owned()),
         rule => ("rule", rule.to_owned()),
@@ -35,6 +37,8 @@ pub fn holder(
     if holder.standings.is_empty() {
         about.push(("left", "no ration".to_owned()));
     }
+    let grants = balance.iter().flat_map(|it| &it.grants);
+    about.extend(grants.map(|it| ("grant", grant(program, it))));
     let (id, zone) = (program.id(), program.time_zone());
     let mut parts = vec![format!("program {id}, times in {zone}\n{}", facts(about))];
     parts.push(if sales.is_empty() {
@@ -86,6 +90,55 @@ pub fn settled(program: &Program, answer: &SettleResponse, painter: Painter) -> 
         ("decided", time::short(answer.decided_at, program.zone())),
     ];
     outcome(&headline, answer.repeated_answer, about, painter)
+}
+
+/// The answer to `admin grant`.
+pub fn granted(program: &Program, answer: &GrantResponse, painter: Painter) -> String {
+    let headline = if answer.granted {
+        let given = balances(program, &answer.lines, |it| &it.quantity);
+        painter.paint(Style::Good, &format!("GRANTED: {given} more"))
+    } else {
+        let why = match answer.refusal() {
+            GrantRefusal::ProgramClosed => "no rule allows sales today",
+            GrantRefusal::NotEntitled => {
+                "the holder has no ration of this to raise; check the ID, their class, and whether they are on hold"
+            }
+            GrantRefusal::TooLarge => "it is more than one sale may have; give several grants",
+            GrantRefusal::TooMany => "the holder has too many grants; give them another class",
+            GrantRefusal::Unspecified => "for a reason that this version does not know",
+        };
+        painter.paint(Style::Bad, &format!("NOT GRANTED: {why}"))
+    };
+    let about = [
+        left_now(program, &answer.lines),
+        ("request", answer.request_id.clone()),
+        ("decided", time::short(answer.decided_at, program.zone())),
+    ];
+    outcome(&headline, answer.repeated_answer, about, painter)
+}
+
+/// "yes", or why not and from when.
+fn may_buy(program: &Program, balance: &HolderBalance) -> String {
+    if balance.decision() == Decision::Granted {
+        return "yes".to_owned();
+    }
+    let why = if balance.is_held {
+        "the holder is on hold"
+    } else {
+        why(balance.reason(), balance.detail())
+    };
+    match balance.next_eligible_time {
+        Some(at) => format!("from {}: {why}", time::short(at, program.zone())),
+        None => format!("no: {why}"),
+    }
+}
+
+fn grant(program: &Program, grant: &HolderGrant) -> String {
+    let text = format!("{} on {}", lines(program, &grant.lines), grant.date);
+    match &*grant.case_number {
+        "" => text,
+        case => format!("{text}, case {case}"),
+    }
 }
 
 /// Leaves out the facts that are empty.

@@ -237,6 +237,7 @@ fn judge(
             entitlement: holder.entitlement,
             ..RegisterRow::default()
         },
+        granted: Vec::new(),
         bought: Vec::from_iter((bought > 0).then_some((at_ms, Some(product), bought))),
     };
     ledger::explain(program, &situation).ok()

@@ -469,6 +469,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn grant(
+        &self,
+        _: Request<admin::GrantRequest>,
+    ) -> Result<Response<admin::GrantResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn get_holder(
         &self,
         _: Request<admin::GetHolderRequest>,

@@ -27,7 +27,13 @@ use super::{
     card_serial::{KnownCards, may_have_lost_blocks},
     subject,
 };
-use crate::{answers, auth::Person, dispatch::Answered, errors, parse, service::Shared};
+use crate::{
+    answers,
+    auth::Person,
+    dispatch::Answered,
+    errors, parse,
+    service::{Shared, holders},
+};
 
 pub(super) async fn get(
     shared: &Shared,
@@ -38,6 +44,10 @@ pub(super) async fn get(
     let map = shared.shard_map(admitted.deadline).await?;
     let program = parse::program(&map, person.record.program.as_str())?;
     let reader = shared.reader(program.id(), None);
+    let mut balance = None;
+    if map.view().cluster_version >= ClusterVersion::SIXTH {
+        balance = Some(holders::balance(shared, person, admitted.deadline).await?);
+    }
     let denied = |denial: register::DeniedSale| {
         let lines = denial.lines.iter().copied();
         let verdict = Answered {
@@ -61,6 +71,7 @@ pub(super) async fn get(
         standings: answers::standings(&answer.standings, None, answer.rule, program),
         denials: answer.denials.into_iter().map(denied).collect(),
         read_at: Some(timestamp(answer.now_ms)),
+        balance,
     })
 }
 

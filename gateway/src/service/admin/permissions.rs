@@ -55,6 +55,7 @@ pub(super) const ISSUE_VOUCHERS: Permission = permission("issue-vouchers", &[Reg
 pub(super) const LIST_CITIZEN_SALES: Permission = permission("list-citizen-sales", &[Support]);
 pub(super) const CORRECT_SALE: Permission = permission("correct-sale", &[Support]);
 pub(super) const SETTLE_SALE: Permission = permission("settle-sale", &[Support]);
+pub(super) const GRANT: Permission = permission("grant", &[Support]);
 pub(super) const GET_HOLDER: Permission = permission("get-holder", &[Registrar, Support]);
 pub(super) const SET_REGISTER_ROW: Permission =
     permission("set-register-row", &[Registrar, Support]);

@@ -6,13 +6,13 @@ use crate::languages::{Language, Languages};
 
 /// A file of JSON at its path.
 #[derive(Hash)]
-pub(super) struct TextFile {
-    pub(super) path: String,
-    pub(super) json: String,
+pub(crate) struct TextFile {
+    pub(crate) path: String,
+    pub(crate) json: String,
 }
 
 /// `/languages.json`, and `/languages/TAG.json` for each language.
-pub(super) fn files(languages: &Languages) -> Vec<TextFile> {
+pub(crate) fn files(languages: &Languages) -> Vec<TextFile> {
     let entry = |it: &Language| json!({ "tag": it.tag, "name": it.name, "isAdded": it.is_added() });
     let list = TextFile {
         path: "/languages.json".to_owned(),

@@ -14,7 +14,7 @@ struct Icon<'a> {
 }
 
 /// The text that replaces the file at this path; `None`: the file is the same for all programs.
-pub(super) fn text(path: &str, usual: &str, program: &Program) -> Option<String> {
+pub(crate) fn text(path: &str, usual: &str, program: &Program) -> Option<String> {
     let names = program.languages();
     match path {
         "/program.json" => {

@@ -406,6 +406,7 @@ pub(crate) fn gateway_config(
         terminals: Some(TerminalsConfig {
             listen: "127.0.0.1:0".parse().unwrap(),
             tills: None,
+            holders: quorate_gateway::HoldersConfig::default(),
             keys: keys(&[4]).into(),
             session_lifetime: Duration::from_secs(3600),
             lookups_per_minute: LOOKUPS_PER_MINUTE_MAX,

@@ -273,6 +273,7 @@ fn answer_to(query: &Query) -> Answer {
             denials: Vec::new(),
             now_ms: 0,
         }),
+        Query::Balance(_) => Answer::Balance(Default::default()),
         Query::Log { .. } => Answer::Log(None),
         Query::FrozenRecord { .. } => Answer::FrozenRecord(last_page(Vec::new())),
     }

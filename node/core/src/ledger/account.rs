@@ -15,7 +15,7 @@ use super::{
     calendar::Calendar,
     errors::{Undecided, is_set_aside},
     facts::ShardFacts,
-    fifth,
+    fifth, grant,
     outside::{self, Taken},
     ration::{self, Holder},
     rebuild,
@@ -218,7 +218,8 @@ impl Account {
                 .totals
                 .iter()
                 .any(|day| !fifth::can_count(self, day.last_ms, known))
-            || first_day.is_some_and(|day| day < kept_day))
+            || first_day.is_some_and(|day| day < kept_day)
+            || (record.grants.iter()).any(|it| grant::is_due(it, kept_day, self.deleted_ms())))
     }
 
     /// The sums of earlier days are erased. It goes by the time by which the shard erases, so a wrong clock loses nothing.
@@ -287,12 +288,9 @@ impl Account {
     /// a window that ends today would then miss that day.
     pub(super) fn judged_ms(&self, known: &KnownProgram) -> Result<i64, CoreError> {
         let at_ms = self.decision_ms();
-        match self
-            .record
-            .usage
-            .as_ref()
-            .and_then(|it| it.days().next_back())
-        {
+        let usage = self.record.usage.as_ref();
+        let last_sale = usage.and_then(|it| it.days().next_back());
+        match last_sale.max(self.record.grants.last().map(|it| it.day)) {
             Some(last) if last > known.calendar.day(at_ms)?.number => {
                 known.calendar.days_after(last.date(), 0, at_ms)
             }
@@ -362,6 +360,7 @@ impl Account {
                 Some(usage) => Cow::Borrowed(usage),
                 None => Cow::Owned(fifth::usage(self, known, None)?),
             },
+            grants: &self.record.grants,
         })
     }
 
@@ -419,6 +418,7 @@ impl Account {
         if let Some(usage) = &mut self.record.usage {
             usage.erase_before(kept_day);
         }
+        grant::erase(&mut self.record.grants, kept_day, deleted_ms);
         let denials = &mut self.record.denials;
         denials.drain(..denials.partition_point(|denial| denial.decided_at_ms <= deleted_ms));
         let young_from = first_kept(&self.record.sales, deleted_ms);

@@ -16,6 +16,7 @@ use quorate_proto::{
 
 use super::{
     account::Account,
+    balance,
     check_counter::CheckCounter,
     decide::{self, Decision},
     earlier,
@@ -114,6 +115,12 @@ impl<'v> Answerer<'v> {
                 account.open(state, &self.facts, &known, &[])?;
                 outside::take_denials(state, &mut account)?;
                 Answer::Holder(register::holder(&account, &known, *claims)?)
+            }
+            Query::Balance(holder) => {
+                let (mut account, known) =
+                    self.account(&holder.citizen, &holder.program, now_ms)?;
+                account.open(state, &self.facts, &known, &[])?;
+                Answer::Balance(balance::of(&account, &known, holder)?)
             }
             Query::Sales {
                 citizen,

@@ -13,7 +13,7 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
-    fleet, imports, pepper, register, repair, restore,
+    fleet, grant, imports, pepper, register, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
@@ -141,6 +141,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::BlockCards(command) => register::block_cards(step, command),
         CommandBody::CorrectRow(command) => register::correct(step, command),
         CommandBody::SetHold(command) => register::set_hold(step, command),
+        CommandBody::GiveGrant(command) => grant::give(step, command),
         CommandBody::ImportRows(command) => register::numbered::write(step, command),
         CommandBody::ScanRegister(scan) => register::scan::change(step, scan),
         CommandBody::AdvanceImport(command) => imports::advance(step, command),

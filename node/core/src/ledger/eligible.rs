@@ -162,7 +162,8 @@ fn relief(
                     let used = ration::used(limit, &known.program, &holder.usage, &days);
                     share.allowed.minus(used) < needed
                 };
-                // The window only loses sales as the days pass, and has none after all of its days.
+                // The window only loses sales as the days pass, and has none after all of its days. It may lose grants too: the
+                // result is then too early, and the caller goes on from there.
                 let (mut full, mut with_room) = (0, i32::from(days));
                 while full + 1 < with_room {
                     let middle = full.midpoint(with_room);

@@ -2,9 +2,11 @@
 
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
+    grant::Grant,
     id_scheme::IdScheme,
     ids::{GroundId, ProductId, RuleId, SiteType},
     program::{BirthYears, Digits, Program, Rotation, RotationDigit, Rule, WindowKind},
+    quantity::Amount,
     register::RegisterRow,
     sale::{Balance, Claims, DenialDetail, DenialReason, Goods, Proxy, Window},
 };
@@ -52,6 +54,8 @@ pub struct Situation {
     pub row: RegisterRow,
     /// Earlier sales that were not undone: time in Unix milliseconds, product and steps. `None`: the first product.
     pub bought: Vec<(i64, Option<ProductId>, u32)>,
+    /// Grants, in the same form.
+    pub granted: Vec<(i64, Option<ProductId>, u32)>,
 }
 
 /// What would be decided, and why.
@@ -93,7 +97,7 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
     let asked = Asked {
         id_scheme: situation.id_scheme,
         card_serial: situation.card_serial,
-        site_type: situation.site_type,
+        site_type: Some(situation.site_type),
         site_suspended: false,
         proxy: situation.proxy,
         lines: lines
@@ -102,7 +106,14 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
         or_less: situation.or_less,
         lifts_limits: exception.is_some_and(|it| it.lifts_limits),
     };
+    let mut grants = Vec::new();
+    for &(at_ms, product, steps) in &situation.granted {
+        let product = product.unwrap_or_else(|| program.first_product());
+        let day = known.calendar.day(at_ms)?.number;
+        grants.push(Grant::new(day, vec![(product, steps)]));
+    }
     let mut holder = Holder {
+        grants: &grants,
         claims: situation.claims,
         row: situation.row,
         ..Holder::default()
@@ -128,7 +139,7 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
         detail: judged.detail,
         balance: judged.ration.as_ref().map(|it| it.balance(&judged.lines)),
         next_eligible_ms,
-        clause: clause(program, &judged, &asked, situation.claims, date),
+        clause: clause(program, &judged, &asked, situation, date),
     })
 }
 
@@ -136,9 +147,10 @@ fn clause(
     program: &Program,
     judged: &Judgement<'_>,
     asked: &Asked,
-    claims: Claims,
+    situation: &Situation,
     date: Date,
 ) -> String {
+    let claims = situation.claims;
     let Some(rule) = judged.rule else {
         return "program: no rule is in force yet".to_owned();
     };
@@ -171,7 +183,7 @@ fn clause(
             format!(
                 "site types: {} may sell, and this is {}",
                 allowed.join(", "),
-                asked.site_type
+                situation.site_type
             )
         }
         Some(DenialReason::ProxyNotAllowed) => proxy(rule, asked, claims),
@@ -212,7 +224,10 @@ fn limit(program: &Program, rule: &Rule, ration: &Ration<'_>, judged: &Judgement
         share.allowed.minus(share.left).to_amount(),
     );
     let name = match (rule.allow.is_empty(), limit.counts_visits()) {
-        (true, true) => return format!("visits: one in a window, and it was made{during}"),
+        (true, true) if allowed == Amount::ONE => {
+            return format!("visits: one in a window, and it was made{during}");
+        }
+        (true, true) => "visits".to_owned(),
         (true, false) => "limit".to_owned(),
         (false, _) => format!("entry {} of allow", share.index + 1),
     };

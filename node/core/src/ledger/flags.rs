@@ -10,6 +10,7 @@
 use std::rc::Rc;
 
 use quorate_proto::{
+    grant::Grant,
     program::Program,
     quantity::Counted,
     sale::{Claims, Excess, Flags, Sale},
@@ -98,7 +99,7 @@ impl<'a> Measure<'a> {
             Over::of(
                 entitled,
                 (program, &then.known.program),
-                others,
+                (others, &self.account.record.grants),
                 &lines,
                 (sold_on, day),
             )
@@ -285,11 +286,11 @@ impl Over {
         }
     }
 
-    /// Of lines that were sold on the first day, in the windows of the second one, beside the purchases up to then.
+    /// Of lines that were sold on the first day, in the windows of the second one, beside the purchases and grants up to then.
     fn of(
         entitled: &Entitled<'_>,
         (program, sold_under): (&Program, &Program),
-        others: &Usage,
+        (others, grants): (&Usage, &[Grant]),
         lines: &[Line],
         (sold_on, day): (LocalDay, LocalDay),
     ) -> Self {
@@ -306,8 +307,9 @@ impl Over {
                 .days_around(day.date())
                 .map(|(first, _)| first.into());
             if let Some(first) = first.filter(|first| *first <= sold_on) {
-                let used = ration::used(limit, program, others, &(first..=day));
-                let left = Counted::from(limit.allowed(entitled.members)).minus(used);
+                let days = first..=day;
+                let used = ration::used(limit, program, others, &days);
+                let left = entitled.allowed(limit, program, grants, &days).minus(used);
                 let counts = |line: &Line| limit.counts_visits() || limit.covers(line.product);
                 let total = ration::excess_over(limit, left, lines);
                 over.combine(&Self::spread(total, lines, counts), Ord::max);

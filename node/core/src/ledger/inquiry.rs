@@ -74,7 +74,7 @@ impl Inquiry {
         let asked = Asked {
             id_scheme: question.id_scheme,
             card_serial: question.has_card.then_some(0),
-            site_type: question.site_type,
+            site_type: Some(question.site_type),
             site_suspended: false,
             proxy: question.proxy,
             lines: vec![Line::new(self.program(), Some(question.product), 0)],

@@ -23,7 +23,8 @@ pub(super) struct Asked {
     pub(super) id_scheme: IdScheme,
     /// `None`: the ID was typed.
     pub(super) card_serial: Option<u32>,
-    pub(super) site_type: SiteType,
+    /// `None`: any site that may sell.
+    pub(super) site_type: Option<SiteType>,
     pub(super) site_suspended: bool,
     pub(super) proxy: Option<Proxy>,
     /// One or more.
@@ -58,7 +59,7 @@ impl Asked {
         Self {
             id_scheme: sale.id_scheme,
             card_serial: terms.and_then(|terms| terms.card_serial),
-            site_type: sale.site.site_type,
+            site_type: Some(sale.site.site_type),
             site_suspended: sale.site_suspended,
             proxy: sale.proxy,
             lines: lines
@@ -66,6 +67,25 @@ impl Asked {
                 .collect(),
             or_less: terms.is_some_and(|terms| terms.or_less),
             lifts_limits: exception.is_some_and(|it| it.lifts_limits),
+        }
+    }
+
+    /// The holder asks in person, with a valid card, at any site that may sell.
+    pub(super) fn in_person(
+        program: &Program,
+        id_scheme: IdScheme,
+        holder: &Holder<'_>,
+        lines: Vec<Line>,
+    ) -> Self {
+        Self {
+            id_scheme,
+            card_serial: program.cards().map(|_| holder.row.card_serial),
+            site_type: None,
+            site_suspended: false,
+            proxy: None,
+            lines,
+            or_less: false,
+            lifts_limits: false,
         }
     }
 
@@ -159,7 +179,7 @@ pub(super) fn judge_by<'p>(
         Some(DenialReason::QuantityTooLarge)
     } else if asked.site_suspended {
         Some(DenialReason::SiteSuspended)
-    } else if !in_force.site_types.is_empty() && !in_force.site_types.contains(&asked.site_type) {
+    } else if !asked.site_type.is_none_or(|it| admits_site(in_force, it)) {
         Some(DenialReason::SiteTypeNotAllowed)
     } else if !admits_proxy(in_force, asked, holder.claims) {
         Some(DenialReason::ProxyNotAllowed)
@@ -202,6 +222,10 @@ pub(super) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder<'
         Some(serial) => program.cards().is_some() && serial >= holder.row.card_serial,
         None => program.cards() != Some(CardUse::Required),
     }
+}
+
+fn admits_site(rule: &Rule, site_type: SiteType) -> bool {
+    rule.site_types.is_empty() || rule.site_types.contains(&site_type)
 }
 
 fn admits_proxy(rule: &Rule, asked: &Asked, claims: Claims) -> bool {

@@ -162,6 +162,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.import = frozen.import;
                 record.totals = frozen.totals;
                 record.usage = frozen.usage;
+                record.grants = frozen.grants;
                 record.was_cut = frozen.was_cut;
                 record.earlier = frozen.earlier;
                 record.outside = frozen.outside.map(|it| Box::new(it.without_rows()));

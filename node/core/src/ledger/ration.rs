@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use jiff::civil::Date;
 use quorate_proto::{
+    grant::Grant,
     ids::{ClassId, ProductId},
     program::{Limit, Program, Rule},
     quantity::{Amount, Counted},
@@ -26,6 +27,8 @@ pub(super) struct Holder<'u> {
     pub(super) row: RegisterRow,
     /// Under whatever rule and class.
     pub(super) usage: Cow<'u, Usage>,
+    /// What operators have given beyond the ration.
+    pub(super) grants: &'u [Grant],
 }
 
 /// A quantity of a product, as limits count it.
@@ -60,6 +63,9 @@ pub(super) struct Share {
     pub(super) index: usize,
     pub(super) window: Window,
     pub(super) days: Days,
+    /// By the rule alone.
+    usual: Counted,
+    /// With the grants of these days.
     pub(super) allowed: Counted,
     pub(super) left: Counted,
 }
@@ -121,6 +127,20 @@ impl<'p> Entitled<'p> {
         let all = self.limits.iter().enumerate();
         all.filter(|(_, limit)| limit.is_for(self.class))
     }
+
+    /// What a limit allows on these days. A grant adds what a sale of the same lines would take.
+    pub(super) fn allowed(
+        &self,
+        limit: &Limit,
+        program: &Program,
+        grants: &[Grant],
+        days: &Days,
+    ) -> Counted {
+        let line = |&(product, steps): &(_, u32)| Line::new(program, Some(product), steps.into());
+        let of_days = grants.iter().filter(|grant| days.contains(&grant.day));
+        let added = of_days.map(|it| needed(limit, &Vec::from_iter(it.lines.iter().map(line))));
+        added.chain([limit.allowed(self.members).into()]).sum()
+    }
 }
 
 impl<'p> Ration<'p> {
@@ -141,10 +161,11 @@ impl<'p> Ration<'p> {
         let mut shares = Vec::new();
         for (index, limit) in entitled.limits() {
             let (window, days) = known.calendar.window_and_days(limit.per, at_ms)?;
-            let allowed = Counted::from(limit.allowed(entitled.members));
+            let allowed = entitled.allowed(limit, &known.program, holder.grants, &days);
             shares.push(Share {
                 index,
                 window,
+                usual: limit.allowed(entitled.members).into(),
                 allowed,
                 left: allowed.minus(used(limit, &known.program, &holder.usage, &days)),
                 days,
@@ -197,9 +218,9 @@ impl<'p> Ration<'p> {
         tightest.map_or(0, |share| share.allowed.steps_down(line.step))
     }
 
-    /// Steps of the line's product that the amounts would leave if nothing had been bought.
+    /// Steps of the line's product that the amounts would leave if nothing had been bought or granted.
     pub(super) fn unused(&self, line: Line) -> u32 {
-        let allowed = self.amounts(line.product).map(|share| share.allowed).min();
+        let allowed = self.amounts(line.product).map(|share| share.usual).min();
         allowed.map_or(0, |allowed| allowed.steps_down(line.step))
     }
 

@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode, bytes::ByteVec};
 use quorate_proto::{
     encoding::{DecodeError, added_list, sized_list},
+    grant::Grant,
     ids::{DeviceId, GroundId, ProductId, RequestId, RuleId, SiteCode},
     register::RegisterRow,
     sale::{DenialReason, Goods, Sale, Terms, VerdictDetails},
@@ -67,6 +68,9 @@ pub struct CitizenRecord {
     /// Set beside `copied_serial` if the holder was on hold at that time. Never `Some(false)`.
     #[n(14)]
     pub copied_hold: Option<bool>,
+    /// What operators have given beyond the ration, oldest first. From cluster version 6 on.
+    #[cbor(n(15), with = "added_list", has_nil)]
+    pub grants: Vec<Grant>,
 }
 
 impl CitizenRecord {
@@ -79,6 +83,7 @@ impl CitizenRecord {
             && self.early_voids.is_none()
             && self.row.is_none()
             && self.totals.is_empty()
+            && self.grants.is_empty()
             && self.usage.as_ref().is_none_or(Usage::is_empty)
             && self.earlier.is_none()
             && self.outside.is_none()

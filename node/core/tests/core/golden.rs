@@ -205,6 +205,7 @@ fn values_of_the_sixth_version_are_unchanged() {
     vectors.push(("system-expect-archive", codec::encode(&expect)));
     check("values-sixth.hex", &vectors);
     check("values-sixth-imports.hex", &Story::of_imports().encoded());
+    check("values-sixth-grants.hex", &Story::of_grants().encoded());
 }
 
 #[test]

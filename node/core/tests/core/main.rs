@@ -16,6 +16,7 @@ mod fifth;
 mod flags;
 mod fleet;
 mod golden;
+mod grants;
 mod id_schemes;
 mod imports;
 mod in_flight;

@@ -550,6 +550,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         row: None,
         copied_serial: None,
         copied_hold: None,
+        grants: Vec::new(),
         import: None,
         totals: Vec::new(),
         earlier: None,

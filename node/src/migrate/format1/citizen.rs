@@ -18,6 +18,7 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         row: None,
         copied_serial: None,
         copied_hold: None,
+        grants: Vec::new(),
         import: None,
         totals: Vec::new(),
         earlier: None,

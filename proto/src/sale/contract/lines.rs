@@ -174,6 +174,25 @@ pub fn settled_lines(
     if !program.takes_lines() {
         return Err(LinesError::NotExtended);
     }
+    read_lines(program, lines)
+}
+
+/// The products and steps of the lines of a grant, under any program.
+///
+/// # Errors
+/// See [`LinesError`].
+pub fn granted_lines(
+    program: &Program,
+    lines: &[v1::Line],
+) -> Result<Vec<(ProductId, u32)>, LinesError> {
+    let read = read_lines(program, lines)?;
+    if read.iter().any(|(_, steps)| *steps == 0) {
+        return Err(LinesError::Zero);
+    }
+    Ok(read)
+}
+
+fn read_lines(program: &Program, lines: &[v1::Line]) -> Result<Vec<(ProductId, u32)>, LinesError> {
     if !(1..=limits::LINES_MAX).contains(&lines.len()) {
         return Err(LinesError::Count);
     }

@@ -1,7 +1,7 @@
 //! Everything that has happened to one holder in one program.
 
 use super::{
-    RequestNumber,
+    Grant, RequestNumber,
     scheme::{Class, Limit, OTHER},
     verdict::{Denial, Request},
     zone::Day,
@@ -12,6 +12,7 @@ pub(crate) struct Holder {
     /// In the order in which they were recorded.
     pub(crate) sales: Vec<Sale>,
     pub(crate) denials: Vec<Denied>,
+    pub(crate) grants: Vec<Grant>,
     /// Requests that their sites have undone although they were not granted, each with the time of that.
     pub(crate) undone_early: Vec<(RequestNumber, Request, i64)>,
     /// Slips that await an operator's decision.

@@ -1,4 +1,4 @@
-//! A holder's sales, added up by day for one decision.
+//! A holder's sales and grants, added up by day for one decision.
 
 use std::{cell::Cell, ops::RangeInclusive};
 
@@ -31,6 +31,9 @@ pub(super) struct Purchases<'m> {
 struct Sum {
     counted: [u64; PRODUCTS_MAX],
     visits: u64,
+    /// What grants have added to these two.
+    granted: [u64; PRODUCTS_MAX],
+    granted_visits: u64,
     is_in_doubt: bool,
 }
 
@@ -57,6 +60,16 @@ impl<'m> Purchases<'m> {
                 }
             }
         }
+        for grant in &holder.grants {
+            if let Some(sum) = purchases.on(grant.day) {
+                for line in &grant.lines {
+                    let step = program.scheme().products[line.product].step();
+                    sum.granted[line.product] += step * u64::from(line.steps);
+                }
+                sum.granted_visits += 1;
+                sum.is_in_doubt |= grant.is_in_doubt || grant.at_ms <= program.uncounted_before_ms;
+            }
+        }
         purchases
     }
 
@@ -77,19 +90,26 @@ impl<'m> Purchases<'m> {
     pub(super) fn left(&self, limit: &Limit, members: u16, days: RangeInclusive<Day>) -> u64 {
         let index = |day: Day| (day - self.first_day).clamp(0, self.days.len() as Day) as usize;
         let sums = self.days[index(*days.start())..index(*days.end() + 1)].iter();
-        let used = sums.map(|sum| self.read(sum)).map(|sum| match limit.kind {
-            Kind::Visits => sum.visits * UNIT,
-            _ => (0..PRODUCTS_MAX)
-                .filter(|it| limit.covers(*it))
-                .map(|it| sum.counted[it])
-                .sum(),
-        });
+        let towards = |counted: [u64; PRODUCTS_MAX], visits: u64| -> u64 {
+            let covered = (0..PRODUCTS_MAX).filter(|it| limit.covers(*it));
+            match limit.kind {
+                Kind::Visits => visits * UNIT,
+                _ => covered.map(|it| counted[it]).sum(),
+            }
+        };
+        let granted: u64 = sums
+            .clone()
+            .map(|it| towards(it.granted, it.granted_visits))
+            .sum();
+        let used = sums
+            .map(|sum| self.read(sum))
+            .map(|it| towards(it.counted, it.visits));
         let is_shared = limit.kind == Kind::AmountPerMember && members > 1;
         if is_shared && self.is_row_in_doubt && limit.is_for(OTHER) {
             self.is_in_doubt.set(true);
         }
         let shares = if is_shared { members } else { 1 };
-        (u64::from(limit.number) * u64::from(shares) * UNIT).saturating_sub(used.sum())
+        (u64::from(limit.number) * u64::from(shares) * UNIT + granted).saturating_sub(used.sum())
     }
 
     /// What one step of a line counts.

@@ -193,6 +193,7 @@ impl World {
                     .sales
                     .iter_mut()
                     .for_each(|sale| sale.is_in_doubt = true);
+                (holder.grants.iter_mut()).for_each(|grant| grant.is_in_doubt = true);
             }
         }
         self.cluster.catch_up()

@@ -51,6 +51,7 @@ impl World {
                     .chain(denials)
                     .chain(undone)
                     .chain(awaited)
+                    .chain(holder.grants.iter().map(|it| (it.number, it.at_ms)))
                     .chain(holder.decided.iter().copied())
                 {
                     let orphaned_ms = self.orphans.get(&number).copied().unwrap_or(0);

@@ -244,7 +244,9 @@ impl RowArgs {
 pub(super) async fn show(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.read(context).await?;
     let program = with_register(program, context).await?;
-    let answer = holder(&id, &program, context).await?;
+    let mut answer = holder(&id, &program, context).await?;
+    // It is about the row; `admin history` shows the rest.
+    answer.balance = None;
     context.output.print_message(&answer, |_| {
         let row = answer.row.as_ref();
         let is_listed = row.is_some_and(|row| row.dated_at.is_some());

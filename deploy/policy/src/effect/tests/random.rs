@@ -279,6 +279,7 @@ impl Random {
                 ..RegisterRow::default()
             },
             bought,
+            granted: Vec::new(),
         }
     }
 }

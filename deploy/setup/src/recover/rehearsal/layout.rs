@@ -69,6 +69,8 @@ impl Layout {
         bundles.push(moved(gateway, "gateway", GATEWAY_FILE, |table| {
             set(table, "listen", listen);
             set(table, "role", "terminals");
+            // Its page would listen on an address of production.
+            table.remove("holders");
             if let Some(Value::Table(own)) = table.get_mut("tills") {
                 set(own, "listen", tills);
                 layout.tills = Some(tills);

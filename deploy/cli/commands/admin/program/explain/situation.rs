@@ -54,6 +54,9 @@ pub(super) struct SituationArgs {
     /// An earlier sale, which counts as one visit: 2020-03-09T10:00=2, or 2020-03-09T10:00=rice=2.5
     #[arg(long, value_parser = parse_bought)]
     bought: Vec<(Moment, Line)>,
+    /// A grant to the holder, written like an earlier sale
+    #[arg(long, value_parser = parse_bought)]
+    granted: Vec<(Moment, Line)>,
     /// The ground on which another person buys
     #[arg(long)]
     proxy: Option<GroundId>,
@@ -125,7 +128,7 @@ fn parse_bought(text: &str) -> Result<(Moment, Line), &'static str> {
         });
         Moment::parse(at).ok().zip(line)
     });
-    read.ok_or("an earlier sale is written as 2020-03-09T10:00=2, or as 2020-03-09T10:00=rice=2.5")
+    read.ok_or("an earlier sale or grant is written as 2020-03-09T10:00=2, or as 2020-03-09T10:00=rice=2.5")
 }
 
 impl Line {
@@ -164,10 +167,11 @@ impl SituationArgs {
             let at = at.instant(program.zone()).map_err(Failure::usage)?;
             Ok::<_, Failure>(at.as_millisecond())
         };
-        let bought = self.bought.iter().map(|(at, line)| {
+        let earlier = |(at, line): &(Moment, Line)| {
             let goods = line.goods(program)?;
             Ok((instant(at)?, goods.product, goods.quantity.get()))
-        });
+        };
+        let (bought, granted) = (self.bought.iter(), self.granted.iter());
         let buyer = self.buyer_birth_year.map(|year| Claims {
             birth_year: Some(year),
             id_digit: None,
@@ -198,7 +202,8 @@ impl SituationArgs {
                 card_serial: u32::from(card == Card::Blocked),
                 ..RegisterRow::default()
             },
-            bought: bought.collect::<Result<_, Failure>>()?,
+            bought: bought.map(earlier).collect::<Result<_, Failure>>()?,
+            granted: granted.map(earlier).collect::<Result<_, Failure>>()?,
         })
     }
 

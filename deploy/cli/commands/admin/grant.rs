@@ -1,0 +1,60 @@
+//! `quorate admin grant`: gives one holder more than the ration, once.
+
+use clap::Args;
+use quorate_client::{AdminClient, SaleLine};
+use quorate_policy::stored::Stored;
+use quorate_proto::admin::GrantRequest;
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::case_file,
+};
+
+use crate::counter::{
+    args::{NewRequest, PersonArgs},
+    order::parse_line,
+};
+
+#[derive(Args, Debug)]
+pub(crate) struct GrantArgs {
+    #[command(flatten)]
+    holder: PersonArgs,
+
+    /// What the holder gets, such as `rice=30`; repeat it for each product. Together at most what one sale may have
+    #[arg(long, value_name = "PRODUCT=N", value_parser = parse_line, required = true)]
+    line: Vec<SaleLine>,
+
+    /// Why; stays in the audit log
+    #[arg(long, value_name = "TEXT")]
+    reason: String,
+
+    /// The case number; stays on record, and the holder's app can show it
+    #[arg(long, value_name = "NO")]
+    case: String,
+
+    #[command(flatten)]
+    request: NewRequest,
+}
+
+pub(super) async fn run(args: GrantArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (citizen, program) = args.holder.read(context).await?;
+    let stored = Stored::read(context).await?;
+    let program = stored.get(program)?;
+    let id = args.request.id(&context.env);
+    let request = GrantRequest {
+        request_id: id.to_string(),
+        citizen: Some(citizen.to_message()),
+        program: program.id().to_string(),
+        lines: args.line.into_iter().map(SaleLine::to_message).collect(),
+        reason: args.reason,
+        case_number: args.case,
+    };
+    let answer = context
+        .operator()?
+        .write(id, request, AdminClient::grant, context.time_limit)
+        .await?;
+    context.output.print_message(&answer, |painter| {
+        case_file::granted(program, &answer, painter)
+    })?;
+    Ok(Exit::granted(answer.granted))
+}

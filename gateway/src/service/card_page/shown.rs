@@ -1,0 +1,69 @@
+//! What the page for cards gets to know. Anybody with a picture of the card can ask, so it is what a clerk at any shop would see.
+
+use prost_types::Timestamp;
+use quorate_proto::{
+    program::Program,
+    sale::Sale,
+    time::unix_ms,
+    v1::{self, HolderBalance},
+};
+use serde_json::{Value, json};
+
+use crate::limits;
+
+/// `gateway/web/card/balance.js` describes it. Times are Unix milliseconds.
+pub(super) fn json(balance: &HolderBalance, sales: &[Sale], program: &Program) -> Value {
+    let products = balance.products.iter().map(|it| {
+        let listed = program
+            .products()
+            .iter()
+            .find(|listed| listed.id.as_str() == it.product);
+        json!({
+            "id": it.product,
+            "name": listed.map(|listed| &listed.name),
+            "unit": it.unit,
+            "remaining": it.remaining,
+            "isEntitled": it.detail() == v1::DenialDetail::Unspecified,
+        })
+    });
+    let limits = balance.standings.iter().map(|it| {
+        let limit = it.limit.clone().unwrap_or_default();
+        json!({
+            "remaining": it.remaining,
+            "allowed": it.allowed,
+            "countsVisits": limit.sales > 0,
+            "products": limit.products,
+            "start": ms(it.window_start),
+            "end": ms(it.window_end),
+        })
+    });
+    let counted = sales.iter().filter(|it| it.void().is_none());
+    let counted = counted.take(limits::CARD_PAGE_SALES_MAX);
+    let names = program.languages().iter().map(|it| {
+        json!({ "language": it.language, "products": it.products, "classes": it.classes, "units": it.units })
+    });
+    json!({
+        "reason": balance.reason,
+        "detail": balance.detail,
+        "next": ms(balance.next_eligible_time),
+        "class": balance.holder_class,
+        "unit": balance.unit,
+        "timeZone": balance.time_zone,
+        "products": Value::from_iter(products),
+        "limits": Value::from_iter(limits),
+        "sales": Value::from_iter(counted.map(|it| sale(it, program))),
+        "names": Value::from_iter(names),
+    })
+}
+
+/// Its day and its lines.
+fn sale(sale: &Sale, program: &Program) -> Value {
+    let purchase = sale.to_purchase_elsewhere(Some(program.first_product()), program.zone());
+    let lines = sale.lines().map(|it| program.line(it.product, it.kept));
+    let lines = lines.map(|it| json!({ "product": it.product, "quantity": it.quantity }));
+    json!({ "day": ms(purchase.sold_at), "lines": Value::from_iter(lines) })
+}
+
+fn ms(time: Option<Timestamp>) -> Option<i64> {
+    time.as_ref().and_then(unix_ms)
+}

@@ -1,0 +1,103 @@
+// A holder's balance in their language.
+
+/** @typedef {{ id: string, name: string | null, unit: string, remaining: string, isEntitled: boolean }} Product */
+/** @typedef {{ remaining: string, allowed: string, countsVisits: boolean, products: string[], start: number, end: number }} Limit */
+/** @typedef {"products" | "classes" | "units"} Kind */
+
+/**
+ * The gateway's answer. Times are Unix milliseconds, and quantities are exact.
+ * @typedef {object} Balance
+ * @property {number} reason a `quorate.v1.DenialReason`; 0: the holder may buy
+ * @property {number} detail a `quorate.v1.DenialDetail`
+ * @property {number | null} next when a sale can be granted
+ * @property {string} class
+ * @property {string} unit of the limits
+ * @property {string} timeZone
+ * @property {Product[]} products
+ * @property {Limit[]} limits
+ * @property {{ day: number, lines: { product: string, quantity: string }[] }[]} sales the last few, newest first
+ * @property {({ language: string } & Record<Kind, Record<string, string>>)[]} names
+ */
+
+/** @typedef {{ words: Record<string, any>, language: string, locale: string, plurals: Intl.PluralRules }} Tongue */
+
+/**
+ * @param {string} tag
+ * @param {(Node | string)[]} children
+ */
+function element(tag, children, className = "") {
+  const made = Object.assign(document.createElement(tag), { className });
+  made.append(...children);
+  return made;
+}
+
+/** @param {[string, string][]} pairs each a name and its value */
+const list = (pairs) =>
+  element(
+    "ul",
+    pairs.map(([name, value]) => element("li", [element("span", [name]), " ", element("strong", [value])])),
+  );
+
+/**
+ * @param {Balance} balance
+ * @param {Record<string, any>} words
+ * @returns {string}
+ */
+function headline({ reason, detail }, words) {
+  const { notEntitled, cardBlocked, usedUp, notToday, noVisitLeft } = words.ration;
+  return (
+    [null, notEntitled, cardBlocked][detail] ??
+    [words.visit.mayBuy, usedUp, notToday, noVisitLeft][reason] ??
+    words.reasons[reason]
+  );
+}
+
+/**
+ * The verdict, what is left of each product and each limit, and the last sales.
+ * @param {Balance} balance
+ * @param {Tongue} tongue
+ */
+export function describe(balance, { words, language, locale, plurals }) {
+  const names = balance.names.find((it) => it.language === language);
+  /** @type {(kind: Kind, id: string) => string | undefined} */
+  const named = (kind, id) => (names && Object.hasOwn(names[kind], id) ? names[kind][id] : undefined);
+  /** @param {string} id */
+  const productOf = (id) => balance.products.find((it) => it.id === id);
+  /** @param {string} id */
+  const productName = (id) => named("products", id) ?? (productOf(id)?.name || id);
+
+  // A browser may know a language without its calendar: Chromium calls April "M04" in Sinhala.
+  const hasMonths = !/^M\d\d$/.test(new Intl.DateTimeFormat(locale, { month: "long" }).format(0));
+  const [style, numberingSystem, timeZone] = [hasMonths ? locale : "en-GB", "latn", balance.timeZone];
+  const days = new Intl.DateTimeFormat(style, { weekday: "short", month: "long", day: "numeric", numberingSystem, timeZone });
+  const times = new Intl.DateTimeFormat("en-GB", { timeStyle: "short", timeZone });
+  /** @param {number} ms */
+  const moment = (ms) => `${days.format(ms)} ${times.format(ms).replace("00:00", "")}`.trim();
+  const decimalMark = new Intl.NumberFormat(style, { numberingSystem }).format(0.5).replace(/\d/g, "");
+  /** @type {(text: string, unit?: string) => string} */
+  const amount = (text, unit) => {
+    const number = text.replace(".", decimalMark);
+    if (!unit) return words.units(number);
+    return `${number}\u00a0${named("units", `${unit}.${plurals.select(Number(text))}`) ?? named("units", unit) ?? unit}`;
+  };
+
+  /** @type {(limit: Limit) => [string, string]} */
+  const limitRow = ({ remaining, allowed, countsVisits, products, start, end }) => {
+    const [left, all] = [remaining, allowed].map((it) => (countsVisits ? words.ration.visits(it) : amount(it, balance.unit)));
+    return [[...products.map(productName), days.formatRange(start, end - 1)].join(" · "), words.ration.standing(left, all)];
+  };
+  /** @type {(sale: Balance["sales"][number]) => [string, string]} */
+  const saleRow = ({ day, lines }) => {
+    const goods = lines.map(({ product, quantity }) => `${productName(product)} ${amount(quantity, productOf(product)?.unit)}`);
+    return [days.format(day), words.ration.sold(goods.join(" + "))];
+  };
+  const facts = [balance.next !== null && words.nextTime(moment(balance.next)), named("classes", balance.class) ?? balance.class];
+  const verdict = [element("h2", [headline(balance, words)]), ...facts.filter(Boolean).map((it) => element("p", [it]))];
+  const rationed = balance.products.filter((it) => it.isEntitled && balance.limits.length > 0);
+  return [
+    element("div", verdict, balance.reason === 0 ? "verdict good" : "verdict"),
+    list(rationed.map(({ id, remaining, unit }) => [productName(id), words.visit.left(amount(remaining, unit))])),
+    list(balance.limits.map(limitRow)),
+    list(balance.sales.map(saleRow)),
+  ].filter((part) => part.hasChildNodes());
+}

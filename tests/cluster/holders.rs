@@ -1,0 +1,122 @@
+//! A theft in a demo of fuel: what the holder's app shows, and the grant that makes up for it.
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_client::Context;
+use quorate_link::{ChannelOptions, Env, TlsClient, certs::GATEWAY_SERVER_NAME};
+use quorate_proto::{
+    status::{ErrorReason, reason_of},
+    v1::{
+        CitizenId, Decision, DenialDetail, DenialReason, GetBalanceRequest, HolderBalance,
+        ListPurchasesRequest, ListPurchasesResponse, holders_client::HoldersClient,
+    },
+};
+use tokio::runtime::Runtime;
+use tonic::{Status, transport::Channel};
+
+use crate::cards::{FUEL, Place};
+
+/// Monday 23 March 2026, 00:00 in Colombo, Unix seconds.
+const NEXT_WEEK: i64 = 1_774_204_200;
+
+/// An app with the demo's certificate for the role `holders`.
+struct App {
+    runtime: Runtime,
+    client: HoldersClient<Channel>,
+}
+
+impl App {
+    fn connect(place: &Place) -> Result<Self> {
+        let runtime = Runtime::new()?;
+        let context = Context::read(place.path("demo/integrations/holders/context.toml"))?;
+        let channel = runtime.block_on(async {
+            let tls = TlsClient::new(&context.operator()?, &Env::system())?;
+            let (gateway, options) = (&context.value.gateways[0], ChannelOptions::default());
+            anyhow::Ok(tls.connect(gateway, GATEWAY_SERVER_NAME, options).await?)
+        })?;
+        let client = HoldersClient::new(channel);
+        Ok(Self { runtime, client })
+    }
+
+    fn balance(&mut self, scheme: &str, number: &str) -> Result<HolderBalance> {
+        let (citizen, program) = (id(scheme, number), FUEL[1].to_owned());
+        let call = self
+            .client
+            .get_balance(GetBalanceRequest { citizen, program });
+        let answer = self.runtime.block_on(call)?.into_inner();
+        answer.balance.context("no balance")
+    }
+
+    fn purchases(&mut self, scheme: &str, number: &str) -> Result<ListPurchasesResponse, Status> {
+        let (citizen, program) = (id(scheme, number), FUEL[1].to_owned());
+        let call = self
+            .client
+            .list_purchases(ListPurchasesRequest { citizen, program });
+        Ok(self.runtime.block_on(call)?.into_inner())
+    }
+}
+
+fn id(scheme: &str, number: &str) -> Option<CitizenId> {
+    let (scheme, number) = (scheme.to_owned(), number.to_owned());
+    Some(CitizenId { scheme, number })
+}
+
+#[test]
+fn a_holder_sees_a_theft_and_a_grant_gives_the_ration_back_without_moving_stock() -> Result<()> {
+    let place = Place::new()?;
+    let demo = place.start(&FUEL)?;
+    let ((plate, copied), mut app) = (place.car()?, App::connect(&place)?);
+    ensure!(app.balance("LK-PLATE", &plate)?.decision() == Decision::Granted);
+    place.run(0, &format!("sell {copied} --qty 15"))?;
+
+    let robbed = app.balance("CARD", &copied)?;
+    ensure!(robbed.reason() == DenialReason::OverLimit, "{robbed:?}");
+    // From then on, plates take turns.
+    let next = robbed.next_eligible_time.context("no date")?.seconds;
+    ensure!([NEXT_WEEK, NEXT_WEEK + 86_400].contains(&next), "{next}");
+    let listed = app.purchases("LK-PLATE", &plate)?;
+    ensure!(listed.purchases[0].lines[0].quantity == "15", "{listed:?}");
+    ensure!(
+        listed
+            .site_names
+            .contains_key(&listed.purchases[0].site_code)
+    );
+    let audit = place.run(0, "admin audit list")?.to_string();
+    ensure!(!audit.contains("get-holder") && !audit.contains("list-citizen-sales"));
+
+    let replaced = place.run(
+        0,
+        &format!("admin card block {plate} --reason=copied --replace"),
+    )?;
+    let card = replaced["card"]["text"].as_str().context("no card")?;
+    let blocked = app.balance("CARD", &copied)?;
+    ensure!(blocked.detail() == DenialDetail::CardNotValid && blocked.standings.is_empty());
+    let refused = app.purchases("CARD", &copied).err();
+    ensure!(refused.as_ref().and_then(reason_of) == Some(ErrorReason::InvalidCitizenId));
+
+    let grant = |code, line: &str, id: u8| {
+        let request = format!("--request-id 01890a5d-ac96-774b-bcce-b302099a870{id}");
+        let about = "--reason=theft --case=T-1";
+        place.run(
+            code,
+            &format!("admin grant {plate} --line {line} {about} {request}"),
+        )
+    };
+    ensure!(grant(3, "petrol=1500", 1)?["refusal"] == "GRANT_REFUSAL_TOO_LARGE");
+    for wrong in ["petrol=0", "petrol=1.0001", "rice=1"] {
+        grant(2, wrong, 1)?;
+    }
+    ensure!(grant(0, "petrol=15", 2)?["repeated_answer"] == false);
+    ensure!(grant(0, "petrol=15", 2)?["repeated_answer"] == true);
+    grant(2, "petrol=16", 2)?;
+    place.ensure_litres_left(card, 15)?;
+    let audit = place.run(0, "admin audit list")?.to_string();
+    ensure!(audit.contains("of petrol=15, case T-1: theft"), "{audit}");
+
+    let restored = app.balance("CARD", card)?;
+    ensure!(restored.decision() == Decision::Granted && restored.products[0].remaining == "15");
+    ensure!(restored.standings[0].allowed == "30" && restored.grants[0].case_number == "T-1");
+    place.run(0, &format!("sell {card} --qty 15"))?;
+    // It compares the stock with the sales, and each sale with its limits.
+    place.run(0, "admin verify")?;
+    demo.end()
+}

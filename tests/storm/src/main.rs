@@ -178,6 +178,7 @@ impl Run<'_> {
             Scenario::Overload,
             Scenario::Flood,
             Scenario::OneSite,
+            Scenario::Balances,
             Scenario::Recovery,
             Scenario::Retries,
         ];
@@ -203,6 +204,7 @@ impl Run<'_> {
                 Scenario::Overload => scenarios::overload(&mut stage, plan).await,
                 Scenario::Flood => scenarios::flood(&mut stage, plan, FLOOD).await,
                 Scenario::OneSite => scenarios::one_site(&mut stage, plan).await,
+                Scenario::Balances => scenarios::balances(&mut stage, plan).await,
                 Scenario::Recovery => scenarios::recovery(&mut stage, plan).await,
                 _ => scenarios::retries(&mut stage, plan).await,
             };

@@ -1,5 +1,6 @@
 //! What is played. Each scenario has a file of its own.
 
+mod balances;
 mod capacity;
 mod flood;
 mod logins;
@@ -14,6 +15,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use balances::balances;
 pub(crate) use capacity::capacity;
 pub(crate) use flood::flood;
 pub(crate) use logins::{GATEWAYS as LOGIN_GATEWAYS, logins};
@@ -35,6 +37,8 @@ pub(crate) enum Scenario {
     Flood,
     /// One site with 50 terminals beside 50 sites with one
     OneSite,
+    /// Holders ask for their balance at 10 times the capacity while pharmacies sell
+    Balances,
     /// A minute at 5 times the capacity, and the time until service is normal
     Recovery,
     /// Clients that send rejected requests again at once, after a storm, the pause of a leader, and a cold start
@@ -63,6 +67,7 @@ impl Scenario {
             Self::Overload => "Overload",
             Self::Flood => "A flood from one type of site",
             Self::OneSite => "One site with many terminals",
+            Self::Balances => "A flood of requests for balances",
             Self::Recovery => "Recovery after a storm",
             Self::Retries => "Clients that retry at once",
             Self::Pushback => "A site that ignores delays",
@@ -77,6 +82,7 @@ impl Scenario {
             Self::Overload => "storm-overload.svg",
             Self::Flood => "storm-flood.svg",
             Self::OneSite => "storm-one-site.svg",
+            Self::Balances => "storm-balances.svg",
             Self::Recovery => "storm-recovery.svg",
             Self::Retries => "storm-retries.svg",
             Self::Pushback => "storm-pushback.svg",

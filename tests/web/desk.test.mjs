@@ -198,6 +198,21 @@ test("fuel: a vehicle's class is corrected, it is held and released, its sale is
   }
 });
 
+test("the desk opens with whether the holder may buy, and gives a grant after a theft", async () => {
+  const [, odd] = /^([^,\n]*[13579]),car,/m.exec(readFileSync(join(demo.directory, "cards.csv"), "utf8"));
+  await lookUp("lk-fuel-2026", odd);
+  await says("may-buy", /^No, from Mar 21, 2026/);
+  await says("may-buy", "Today is not this holder's day.");
+  await correct("Give a grant", "T-1", [["Diesel", "7.5"]]);
+  await says("may-buy", /Diesel 7\.5\sL · Mar 20, 2026 · case T-1/);
+  await says("limits", "22.5 L of 22.5 L left");
+  assert.deepEqual(await barriers(page), []);
+  assert.match(
+    run("admin", "history", odd, ...FUEL).text,
+    /may buy +from .*21 Mar.*grant +diesel 7\.5 L on 2026-03-20, case T-1/s,
+  );
+});
+
 test("grain: the limit that denied a basket is named, and commands lower and undo baskets", async () => {
   await lookUp("in-ration-card", HOUSEHOLD);
   await says("register", "Not in the register");
@@ -223,21 +238,6 @@ test("grain: the limit that denied a basket is named, and commands lower and und
   await page.setViewportSize({ width: 320, height: 900 });
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it scrolls sideways");
   await page.setViewportSize({ width: 1280, height: 1000 });
-});
-
-test("the desk opens with whether the holder may buy, and gives a grant after a theft", async () => {
-  const [, odd] = /^([^,\n]*[13579]),car,/m.exec(readFileSync(join(demo.directory, "cards.csv"), "utf8"));
-  await lookUp("lk-fuel-2026", odd);
-  await says("may-buy", /^No, from Mar 21, 2026/);
-  await says("may-buy", "Today is not this holder's day.");
-  await correct("Give a grant", "T-1", [["Diesel", "7.5"]]);
-  await says("may-buy", /Diesel 7\.5\sL · Mar 20, 2026 · case T-1/);
-  await says("limits", "22.5 L of 22.5 L left");
-  assert.deepEqual(await barriers(page), []);
-  assert.match(
-    run("admin", "history", odd, ...FUEL).text,
-    /may buy +from .*21 Mar.*grant +diesel 7\.5 L on 2026-03-20, case T-1/s,
-  );
 });
 
 test("the report has exact quantities in its charts, and the CSV file of the command", async () => {

@@ -6,6 +6,7 @@ use prost::Message as _;
 
 const FILES: &[&str] = &[
     "quorate/v1/feed.proto",
+    "quorate/v1/holders.proto",
     "quorate/v1/ration.proto",
     "quorate/v1/slips.proto",
     "quorate/v1/stock.proto",
@@ -31,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     tonic_prost_build::configure()
         .bytes(".")
         .btree_map(".quorate.v1.Names")
+        .btree_map(".quorate.v1.ListPurchasesResponse")
         // A derived `Debug` would print the national ID.
         .skip_debug(["quorate.v1.CitizenId"])
         .compile_fds_with_config(descriptors, config)?;

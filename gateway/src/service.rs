@@ -5,8 +5,10 @@
 //! about a ration.
 
 mod admin;
+pub(crate) mod card_page;
 mod enrollment;
 mod feed;
+mod holders;
 mod pepper;
 mod ration;
 mod server;

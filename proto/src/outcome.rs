@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     encoding::added_list,
     fleet::IssuedCodes,
+    grant::GrantOutcome,
     ids::{DeviceId, ProductId},
     register::{
         ImportOutcome, RowOutcome,
@@ -82,6 +83,9 @@ pub enum Outcome {
     /// Of a change of the guards of imports.
     #[n(19)]
     ImportGuards(#[n(0)] Guards),
+    /// Of a grant.
+    #[n(20)]
+    Grant(#[n(0)] GrantOutcome),
 }
 
 /// The result of a sale.
@@ -403,6 +407,7 @@ variants!(Outcome {
     Revocation(RevocationOutcome),
     Copy(CopyOutcome),
     Settle(SettleOutcome),
+    Grant(GrantOutcome),
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
     Codes(Option<IssuedCodes>),

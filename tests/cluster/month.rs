@@ -158,11 +158,16 @@ async fn trade(cluster: &Cluster, stations: &mut [Station], time: Duration) -> R
     Ok(())
 }
 
-/// A thief takes the whole ration at one station. Both stations have handed over fuel, and both are paid for it.
+/// A thief takes the whole ration at one station, and the holder gets a grant. Both stations have handed over fuel, and both are paid for it.
 async fn theft(cluster: &Cluster, stations: &mut [Station]) -> Result<()> {
     ensure!(stations[0].fill_up(VICTIM.0, 60_000).await? == 60_000);
     ensure!(stations[1].fill_up(VICTIM.0, 60_000).await? == 0);
-    let _ = cluster; // GRANT
+    let grant = format!(
+        "admin grant {} --program fuel --line petrol=40 --reason theft --case 1",
+        VICTIM.0
+    );
+    run(&cluster.cli(), 0, &grant)?;
+    ensure!(stations[1].fill_up(VICTIM.0, 60_000).await? == 40_000);
     Ok(())
 }
 

@@ -15,6 +15,7 @@ use quorate_proto::{
     admin::admin_server::{AdminServer, SERVICE_NAME as ADMIN},
     v1::{
         feed_server::{FeedServer, SERVICE_NAME as FEED},
+        holders_server::{HoldersServer, SERVICE_NAME as HOLDERS},
         ration_server::{RationServer, SERVICE_NAME as RATION},
         sessions_server::{SERVICE_NAME as SESSIONS, SessionsServer},
         slips_server::{SERVICE_NAME as SLIPS, SlipsServer},
@@ -34,7 +35,7 @@ use crate::{
 };
 
 /// Names that the health service knows: the process as a whole, and each service.
-const HEALTH_NAMES: [&str; 7] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, ADMIN];
+const HEALTH_NAMES: [&str; 8] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, HOLDERS, ADMIN];
 
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve(
@@ -63,6 +64,7 @@ pub(crate) async fn serve(
             .with_service_name(STOCK)
             .with_service_name(SLIPS)
             .with_service_name(FEED)
+            .with_service_name(HOLDERS)
             .with_service_name(ADMIN)
             .with_service_name("grpc.health.v1.Health")
     };
@@ -93,6 +95,7 @@ pub(crate) async fn serve(
     let ration = RationServer::new(services.clone()).max_decoding_message_size(small);
     let sessions = SessionsServer::new(services.clone()).max_decoding_message_size(small);
     let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
+    let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
     let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
     let feed = FeedServer::new(services.clone()).max_decoding_message_size(large);
     let admin = AdminServer::new(services).max_decoding_message_size(large);
@@ -115,6 +118,7 @@ pub(crate) async fn serve(
             .add_service(ration.clone())
             .add_service(sessions.clone())
             .add_service(stock.clone())
+            .add_service(holders.clone())
             .add_service(slips.clone())
             .add_service(feed.clone())
             .add_service(admin.clone())

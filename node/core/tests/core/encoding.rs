@@ -225,6 +225,16 @@ fn check_variants<T: Value>(samples: &[T]) {
     assert!(error.contains("unknown enum variant"), "{next}: {error}");
 }
 
+fn stories() -> [Story; 5] {
+    [
+        Story::of_fifth(),
+        Story::of_sixth(),
+        Story::of_imports(),
+        Story::of_feed(),
+        Story::of_grants(),
+    ]
+}
+
 /// Of all cluster versions.
 fn every_command() -> Vec<CommandBody> {
     let later = samples::third_batches().into_iter();
@@ -235,9 +245,7 @@ fn every_command() -> Vec<CommandBody> {
     samples::commands()
         .into_iter()
         .chain(later)
-        .chain(Story::of_fifth().commands)
-        .chain(Story::of_sixth().commands)
-        .chain(Story::of_imports().commands)
+        .chain(stories().into_iter().flat_map(|it| it.commands))
         .collect()
 }
 
@@ -306,34 +314,16 @@ fn stored_values_are_decoded_strictly() {
 
 #[test]
 fn queries_answers_and_outcomes_survive_encoding() {
-    let (fifth, sixth, imports) = (Story::of_fifth(), Story::of_sixth(), Story::of_imports());
-    check_variants(
-        &[
-            samples::queries(),
-            fifth.queries,
-            sixth.queries,
-            imports.queries,
-        ]
-        .concat(),
-    );
-    check_variants(
-        &[
-            samples::answers(),
-            fifth.answers,
-            sixth.answers,
-            imports.answers,
-        ]
-        .concat(),
-    );
-    check_variants(
-        &[
-            samples::outcomes(),
-            fifth.outcomes,
-            sixth.outcomes,
-            imports.outcomes,
-        ]
-        .concat(),
-    );
+    let (mut queries, mut answers, mut outcomes) =
+        (samples::queries(), samples::answers(), samples::outcomes());
+    for story in stories() {
+        queries.extend(story.queries);
+        answers.extend(story.answers);
+        outcomes.extend(story.outcomes);
+    }
+    check_variants(&queries);
+    check_variants(&answers);
+    check_variants(&outcomes);
 }
 
 #[test]

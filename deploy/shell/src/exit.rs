@@ -54,7 +54,7 @@ Exit codes:
   6  a verification found a difference";
 
 /// Why a command failed.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Failure {
     /// The exit code of the process.
     pub exit: Exit,
@@ -107,6 +107,11 @@ impl Failure {
         let refused = RefusedCertificate::named_in(&self.what);
         matches!(refused, Some(Ours | OursOutOfDate | OursRevoked))
             || self.reason == Some(ErrorReason::RoleRequired)
+    }
+
+    /// Whether the gateway is of a release that lacks the call.
+    pub fn is_unknown_call(&self) -> bool {
+        self.what.contains(UNKNOWN_CALL)
     }
 
     /// As `-o json` prints it.

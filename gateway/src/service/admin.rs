@@ -101,7 +101,7 @@ type Reply<T> = Result<Response<T>, Status>;
 
 /// An operator's call that was admitted.
 struct Admitted {
-    /// Name in the caller's certificate.
+    /// The name in the caller's certificate, or of the person for whom a console calls.
     operator: String,
     /// By the monotonic clock.
     deadline: Duration,
@@ -842,6 +842,16 @@ impl Admin for Services {
         let subject = format!("{}: {}", subject(&person), request.reason);
         let admitted = call.record(shared, &subject).await?;
         let response = holder::block_cards(shared, &person, &request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn replace_card(
+        &self,
+        mut request: Request<admin::ReplaceCardRequest>,
+    ) -> Reply<admin::ReplaceCardResponse> {
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit(&request, &REPLACE_CARD).await?;
+        let response = cards::replace(&self.shared, id, request.into_inner(), call).await?;
         Ok(Response::new(response))
     }
 

@@ -152,6 +152,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "EndLacking",
                 "UndoImport",
                 "BlockCards",
+                "ReplaceCard",
                 "ReviewLargeSale",
                 "RebuildRecords",
                 "RepairShards",

@@ -8,7 +8,10 @@ use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, NationalId};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
-    admin::{BlockCardsRequest, GetHolderRequest, IssueCardsRequest, IssuedCard},
+    admin::{
+        BlockCardsRequest, BlockCardsResponse, GetHolderRequest, IssueCardsRequest, IssuedCard,
+        ReplaceCardRequest, ReplaceCardResponse,
+    },
     card::Card,
     ids::{ClassId, ProgramId},
     program::{CardUse, Program},
@@ -143,18 +146,15 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
         below_serial: serial(&holder, &program, context).await?.saturating_add(1),
         reason: args.reason,
     };
-    let blocked = context.change(request, AdminClient::block_cards).await?;
-    let mut card = None;
-    if args.replace {
-        let issued = issue_one(&holder, &program, files, context).await;
-        card = Some(issued.map_err(|failure| {
-            let what = format!(
-                "the cards are blocked, but none was issued: {}",
-                failure.what
-            );
-            Failure { what, ..failure }.next("run `quorate admin card issue`")
-        })?);
-    }
+    let (blocked, card) = if args.replace {
+        let (blocked, card) = replace(request, &holder, &program, files, context).await?;
+        (blocked, Some(card))
+    } else {
+        (
+            context.change(request, AdminClient::block_cards).await?,
+            None,
+        )
+    };
     let mut value = json::value(&blocked);
     value["card"] = json!(card.as_ref().map(json::value));
     let row = blocked.row.unwrap_or_default();
@@ -173,6 +173,43 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
         lines.join("\n")
     })?;
     Ok(Exit::Ok)
+}
+
+/// Blocks the holder's cards, and writes the next into `files`.
+async fn replace(
+    block: BlockCardsRequest,
+    holder: &NationalId,
+    program: &Program,
+    files: CardFiles<'_>,
+    context: &CliContext,
+) -> Result<(BlockCardsResponse, IssuedCard), Failure> {
+    let request = ReplaceCardRequest {
+        citizen: block.citizen.clone(),
+        program: block.program.clone(),
+        below_serial: block.below_serial,
+        reason: block.reason.clone(),
+    };
+    let (blocked, issued) = match context.change(request, AdminClient::replace_card).await {
+        Ok(ReplaceCardResponse { row, card }) => {
+            let card = card.ok_or_else(too_few_cards);
+            let written = card.and_then(|card| write(holder, card, files));
+            (BlockCardsResponse { row }, written)
+        }
+        // Gateways of earlier releases take two calls, and the role `registrar` for the second.
+        Err(failure) if failure.is_unknown_call() => {
+            let blocked = context.change(block, AdminClient::block_cards).await?;
+            (blocked, issue_one(holder, program, files, context).await)
+        }
+        Err(failure) => return Err(failure),
+    };
+    let card = issued.map_err(|failure| {
+        let what = format!(
+            "the cards are blocked, but none was issued: {}",
+            failure.what
+        );
+        Failure { what, ..failure }.next("run this command again")
+    })?;
+    Ok((blocked, card))
 }
 
 /// Of the card that is shown, or else of the holder's valid cards.
@@ -196,13 +233,12 @@ async fn serial(
 async fn issue_one(
     holder: &NationalId,
     program: &Program,
-    mut files: CardFiles<'_>,
+    files: CardFiles<'_>,
     context: &CliContext,
 ) -> Result<IssuedCard, Failure> {
-    let citizen = holder.to_message();
     let request = IssueCardsRequest {
         program: program.id().to_string(),
-        holders: vec![citizen.clone()],
+        holders: vec![holder.to_message()],
     };
     let mut issued = context.admin(request, AdminClient::issue_cards).await?;
     let card = issued.cards.pop().ok_or_else(too_few_cards)?;
@@ -212,6 +248,15 @@ async fn issue_one(
             ..Failure::usage(card.error)
         });
     }
+    write(holder, card, files)
+}
+
+fn write(
+    holder: &NationalId,
+    card: IssuedCard,
+    mut files: CardFiles<'_>,
+) -> Result<IssuedCard, Failure> {
+    let citizen = holder.to_message();
     // Only a gateway can read the ID on a card.
     files.add(
         if holder.is_card() {

@@ -490,6 +490,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("IssueCards"))
     }
 
+    async fn replace_card(
+        &self,
+        _: Request<admin::ReplaceCardRequest>,
+    ) -> Result<Response<admin::ReplaceCardResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn block_cards(
         &self,
         _: Request<admin::BlockCardsRequest>,

@@ -1,17 +1,24 @@
-//! Issues cards. Each holder's row is read from its shard, and nothing is stored.
+//! Issues and replaces cards. Each holder's row is read from its shard, and no card is stored.
 
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_link::ClearId;
 use quorate_proto::{
-    admin::{IssueCardsRequest, IssueCardsResponse, IssuedCard},
+    admin::{
+        BlockCardsRequest, IssueCardsRequest, IssueCardsResponse, IssuedCard, ReplaceCardRequest,
+        ReplaceCardResponse,
+    },
     program::Program,
-    status::{ErrorReason, reason_of},
+    status::{ErrorReason, reason_of, to_status},
 };
 use tonic::Status;
 
-use super::{Unrecorded, holder, subject};
+use super::{
+    Unrecorded, holder,
+    permissions::{BLOCK_CARDS, ISSUE_CARDS},
+    subject,
+};
 use crate::{
     auth::{Printed, take_id},
     errors, limits, parse,
@@ -48,13 +55,7 @@ pub(super) async fn issue(
     let _admitted = call.record(shared, &audited).await?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, program)?;
-    if program.cards().is_none() {
-        return Err(errors::invalid("program", "the program has no cards"));
-    }
-    if shared.auth.keys().cards.public_keys().next().is_none() {
-        let why = "this gateway has no card_keys: `quorate pki key add card-keys` makes the first";
-        return Err(errors::plain(ErrorReason::InvalidField, why));
-    }
+    ensure_issuable(shared, program)?;
     let cards = ids
         .into_iter()
         .map(|id| answer(shared, program, id, deadline));
@@ -63,6 +64,73 @@ pub(super) async fn issue(
     Ok(IssueCardsResponse {
         cards: cards.try_collect().await?,
     })
+}
+
+/// Blocks a holder's cards, and issues the next. Whatever would stop the second step is checked before the first.
+pub(super) async fn replace(
+    shared: &Shared,
+    id: Option<ClearId>,
+    request: ReplaceCardRequest,
+    call: Unrecorded,
+) -> Result<ReplaceCardResponse, Status> {
+    let deadline = call.admitted.deadline;
+    let person = shared.person(id.as_ref().map(copy), &request.program, deadline);
+    let person = person.await?;
+    let Some(id) = id.filter(|_| person.card_serial.is_none()) else {
+        let why =
+            "a card is replaced only for the holder's ID, because a thief could show the card";
+        return Err(errors::plain(ErrorReason::InvalidCitizenId, why));
+    };
+    // With 0, a request that arrives twice would block the new card.
+    if request.below_serial == 0 {
+        let why = "it is one more than the serial of the holder's row";
+        return Err(errors::invalid("below_serial", why));
+    }
+    let map = shared.shard_map(deadline).await?;
+    let program = parse::program(&map, &request.program)?;
+    ensure_issuable(shared, program)?;
+
+    // The log has the same entries as for two calls, so a search for either action finds every card.
+    let (holder, mut admitted) = (subject(&person), call.admitted);
+    for (action, subject) in [
+        (BLOCK_CARDS.action, format!("{holder}: {}", request.reason)),
+        (ISSUE_CARDS.action, holder),
+    ] {
+        let call = Unrecorded { admitted, action };
+        admitted = call.record(shared, &subject).await?;
+    }
+    let block = BlockCardsRequest {
+        citizen: None,
+        program: request.program,
+        below_serial: request.below_serial,
+        reason: request.reason,
+    };
+    let blocked = holder::block_cards(shared, &person, &block, &admitted).await?;
+    let issued = card(shared, program, id, deadline)
+        .await
+        .map_err(|status| {
+            // Any other error would say that nothing was done.
+            let why = format!(
+                "the cards are blocked, but none was issued: {}",
+                status.message()
+            );
+            to_status(ErrorReason::OutcomeUnknown, why, &[], None)
+        })?;
+    Ok(ReplaceCardResponse {
+        row: blocked.row,
+        card: Some(issued),
+    })
+}
+
+fn ensure_issuable(shared: &Shared, program: &Program) -> Result<(), Status> {
+    if program.cards().is_none() {
+        return Err(errors::invalid("program", "the program has no cards"));
+    }
+    if shared.auth.keys().cards.public_keys().next().is_none() {
+        let why = "this gateway has no card_keys: `quorate pki key add card-keys` makes the first";
+        return Err(errors::plain(ErrorReason::InvalidField, why));
+    }
+    Ok(())
 }
 
 /// The card, or what is wrong with the ID. An error is not the fault of the ID.

@@ -60,6 +60,7 @@ pub(super) const SET_REGISTER_ROW: Permission =
     permission("set-register-row", &[Registrar, Support]);
 pub(super) const SET_HOLD: Permission = permission("set-hold", &[Registrar, Support]);
 pub(super) const BLOCK_CARDS: Permission = permission("block-cards", &[Registrar, Support]);
+pub(super) const REPLACE_CARD: Permission = permission("replace-card", &[Registrar, Support]);
 pub(super) const REVIEW_LARGE_SALE: Permission = permission("review-large-sale", &[Support]);
 pub(super) const REPORT_OVER_QUOTA: Permission =
     permission("report-over-quota", &[Auditor, Support]);

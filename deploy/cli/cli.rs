@@ -91,7 +91,7 @@ pub(crate) enum Command {
     /// Run the cluster; needs an operator's certificate
     #[command(subcommand)]
     Admin(AdminCommand),
-    /// Open a page in which an operator sees the cluster, and can change it
+    /// Open a page in which an operator sees the cluster, and can change it; or serve that page to staff who sign in
     Console(ConsoleArgs),
     /// Fill a new, empty cluster from a backup and its archived log
     #[command(after_help = EXIT_CODES_HELP)]
@@ -158,6 +158,7 @@ impl Cli {
             (Command::Node(_) | Command::Gateway(_) | Command::Archiver(_), LogFormat::Json) => {
                 Format::Json
             }
+            (Command::Console(args), LogFormat::Json) if args.is_for_staff() => Format::Json,
             _ => self.common.output,
         }
     }
@@ -181,6 +182,7 @@ impl Command {
     pub(crate) fn default_log(&self) -> &'static str {
         match self {
             Self::Node(_) | Self::Gateway(_) | Self::Archiver(_) => SERVER_LOG,
+            Self::Console(args) if args.is_for_staff() => SERVER_LOG,
             _ => "warn",
         }
     }
@@ -191,6 +193,7 @@ impl Command {
             Self::Node(args) => args.threads.or_one_for_each_core(),
             Self::Gateway(args) => args.threads.or_one_for_each_core(),
             Self::Archiver(_) => 2,
+            Self::Console(args) if args.is_for_staff() => 4,
             Self::Load(args) => args.threads(),
             _ => 1,
         }

@@ -104,7 +104,7 @@ async fn run(cli: Cli, output: Output, env: Env) -> Result<Exit, Failure> {
         Command::Void(args) => sale::void(args, &context()?).await,
         Command::History(args) => sale::history(args, &context()?).await,
         Command::Stock(command) => stock::run(command, &context()?).await,
-        Command::Console(args) => console::run(args, context()?).await,
+        Command::Console(args) => console::run(args, &common, output, env.clone()).await,
         Command::Admin(command) => admin::run(command, output, &env, context).await,
         Command::Restore(args) => restore::run(args, &common, output, env.clone()).await,
         Command::Recover(args) => recover::run(*args, &common, output, env.clone()).await,

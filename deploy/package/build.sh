@@ -24,7 +24,8 @@ revision=${PACKAGE_REVISION:-1}
 maintainer=${PACKAGE_MAINTAINER:-Quorate maintainers <maintainers@quorate.invalid>}
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 export SOURCE_DATE_EPOCH
-units=(quorate-node.service quorate-gateway.service quorate-public-gateway.service quorate-archiver.service)
+units=(quorate-node.service quorate-gateway.service quorate-public-gateway.service quorate-archiver.service
+  quorate-console.service)
 
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT

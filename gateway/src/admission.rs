@@ -29,7 +29,7 @@ mod traces;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
-use quorate_link::{Env, Started, TlsStream};
+use quorate_link::{Env, Started, TlsStream, identity::is_peer_name};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
@@ -52,7 +52,9 @@ pub(crate) struct Admission {
     reject_rate: RejectRateLimiter,
     lists: Arc<Lists>,
     operator_calls: Arc<Semaphore>,
-    /// By name. Only the cluster's authority makes new names.
+    /// Of these, the calls that consoles make for staff.
+    staff_calls: Arc<Semaphore>,
+    /// By name, for those who have a call under way.
     calls_by_operator: Mutex<BTreeMap<String, Arc<Semaphore>>>,
     slip_streams: Arc<Semaphore>,
     slips: Arc<Semaphore>,
@@ -76,6 +78,7 @@ pub(crate) struct SlipPermit {
 /// The permits of an operator's call.
 pub(crate) struct OperatorPlace {
     _own: OwnedSemaphorePermit,
+    _of_staff: Option<OwnedSemaphorePermit>,
     _shared: OwnedSemaphorePermit,
 }
 
@@ -118,6 +121,7 @@ impl Admission {
             reject_rate: RejectRateLimiter::new(env.clone()),
             lists: Arc::default(),
             operator_calls: Arc::new(Semaphore::new(limits::ADMIN_CALLS_MAX)),
+            staff_calls: Arc::new(Semaphore::new(limits::STAFF_CALLS_MAX)),
             calls_by_operator: Mutex::default(),
             slip_streams: Arc::new(Semaphore::new(limits::SLIP_STREAMS_MAX)),
             slips: Arc::new(Semaphore::new(limits::SLIPS_UNDER_WAY_MAX)),
@@ -223,13 +227,18 @@ impl Admission {
     pub(crate) fn admit_operator(&self, name: &str) -> Result<OperatorPlace, Status> {
         let own = {
             let mut calls = self.calls_by_operator.lock();
+            // A console can state any number of names. Each permit keeps a reference to its semaphore.
+            calls.retain(|_, own| Arc::strong_count(own) > 1);
             let own = calls.entry(name.to_owned());
             let own =
                 own.or_insert_with(|| Arc::new(Semaphore::new(limits::CALLS_PER_OPERATOR_MAX)));
             Arc::clone(own)
         };
+        // Only staff have names that no certificate can have.
+        let of_staff = (!is_peer_name(name)).then(|| self.staff_calls.clone().try_acquire_owned());
         Ok(OperatorPlace {
             _own: self.or_overloaded(own.try_acquire_owned())?,
+            _of_staff: self.or_overloaded(of_staff.transpose())?,
             _shared: self.or_overloaded(self.operator_calls.clone().try_acquire_owned())?,
         })
     }

@@ -20,7 +20,7 @@ use std::{sync::Arc, time::Duration};
 use futures_util::{StreamExt as _, stream::BoxStream};
 use http::{HeaderMap, header::AUTHORIZATION};
 use quorate_link::{
-    ClearId, Env, Integration, IntegrationRole, Operator, Role, peer_integration, peer_role,
+    ClearId, Env, Integration, IntegrationRole, Operator, Role, Staff, peer_integration, peer_role,
 };
 use quorate_proto::{
     audit,
@@ -191,8 +191,14 @@ impl Auth {
         }
     }
 
-    /// The operator who calls; refuses everybody else.
+    /// The operator who calls, or the person for whom a console does; refuses everybody else.
     pub(crate) fn operator<T>(&self, request: &Request<T>) -> Result<Operator, Status> {
+        let refused = |why: String| to_status(ErrorReason::RoleRequired, why, &[], None);
+        if let Some(staff) = Staff::stated_in(request).map_err(|it| refused(it.to_string()))? {
+            // With an operator's certificate it is refused, and not ignored: the person would get that operator's roles.
+            self.integration(request, IntegrationRole::Console)?;
+            return Ok(staff.to_operator());
+        }
         match self.in_any_cluster(|id| peer_role(request, id))? {
             Role::Operator(operator) => Ok(operator),
             Role::Node(_) | Role::Gateway(_) | Role::PublicGateway(_) => {

@@ -1,9 +1,11 @@
-//! The page of `quorate console`: HTTP for one operator, on this machine only.
+//! The page of `quorate console`: HTTP for one operator, on this machine only. [`staff`] serves the same page to an organisation.
 //!
 //! Everything that the page shows and changes goes through [`Calls`], which has the operator's certificate. So a request is
 //! answered only if it comes from the page itself: with the secret that the browser got for the token in the printed address,
 //! which works once; from the page's own origin; and to the address as it was printed, which a foreign name that leads to this
 //! machine (DNS rebinding) is not. The secret is not a cookie, because browsers send those to every port of an address.
+
+pub mod staff;
 
 use std::{io, net::Ipv4Addr, sync::Arc};
 
@@ -30,7 +32,7 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 33] = [
+const FILES: &[File] = &[
     file!("/", "console/index.html"),
     file!(
         "/console.css",
@@ -46,6 +48,7 @@ const FILES: [File; 33] = [
     file!("/format.js", "console/format.js"),
     file!("/headline.js", "console/headline.js"),
     file!("/runbook.js", "console/runbook.js"),
+    file!("/session.js", "console/session.js"),
     file!("/verdict.js", "console/verdict.js"),
     file!("/change.js", "console/change.js"),
     file!("/calls.js", "console/calls.js"),
@@ -164,16 +167,11 @@ impl Access {
 
     /// Whether the page itself makes this call.
     fn is_own_call(&self, headers: &HeaderMap) -> bool {
-        let origin = headers.get(ORIGIN).and_then(|origin| origin.to_str().ok());
-        let is_own_origin =
-            origin.and_then(|origin| origin.strip_prefix("http://")) == Some(self.host.as_str());
-        let is_json = headers
-            .get(CONTENT_TYPE)
-            .is_some_and(|it| it == "application/json");
         let secret = headers
             .get(AUTHORIZATION)
             .and_then(|secret| secret.to_str().ok());
-        is_own_origin && is_json && secret.map(digest) == Some(digest(&self.authorization))
+        is_from_page(headers, &format!("http://{}", self.host))
+            && secret.map(digest) == Some(digest(&self.authorization))
     }
 
     /// The secret for the browser that brings the token.
@@ -197,27 +195,39 @@ async fn answer(access: &Access, calls: &Calls, request: Request<Incoming>) -> A
         (&Method::POST, CALLS) if !access.is_own_call(&head.headers) => {
             Answer::empty(StatusCode::FORBIDDEN)
         }
-        (&Method::POST, CALLS) => {
-            let body = Limited::new(body, limits::CONSOLE_REQUEST_BYTES_MAX);
-            match body.collect().await {
-                Ok(body) => {
-                    let json = calls(body.to_bytes()).await;
-                    Answer::ok("application/json", json.into())
-                }
-                Err(_) => Answer::empty(StatusCode::PAYLOAD_TOO_LARGE),
-            }
-        }
+        (&Method::POST, CALLS) => answer_call(body, |body| calls(body)).await,
         (&Method::POST, LOGIN) => match access.admit(head.uri.query()) {
             Some(secret) => Answer::ok("text/plain", secret.to_owned().into()),
             None => Answer::empty(StatusCode::FORBIDDEN),
         },
-        (&Method::GET, path) => match FILES.iter().find(|file| file.path == path) {
-            Some(file) => file.answer(),
-            None => Answer::empty(StatusCode::NOT_FOUND),
-        },
+        (&Method::GET, path) => answer_file(path),
         _ => Answer::empty(StatusCode::METHOD_NOT_ALLOWED),
     };
     web::guarded(gzip::compress(answer, &head.headers), "'none'")
+}
+
+/// Whether a script of this origin has sent the request. No form can send JSON, and no script can set its origin.
+fn is_from_page(headers: &HeaderMap, origin: &str) -> bool {
+    let has = |name, value: &str| headers.get(name).is_some_and(|it| it == value);
+    has(ORIGIN, origin) && has(CONTENT_TYPE, "application/json")
+}
+
+async fn answer_call(
+    body: Incoming,
+    call: impl FnOnce(Bytes) -> BoxFuture<'static, String>,
+) -> Answer {
+    let body = Limited::new(body, limits::CONSOLE_REQUEST_BYTES_MAX);
+    let Ok(body) = body.collect().await else {
+        return Answer::empty(StatusCode::PAYLOAD_TOO_LARGE);
+    };
+    Answer::ok("application/json", call(body.to_bytes()).await.into())
+}
+
+fn answer_file(path: &str) -> Answer {
+    match FILES.iter().find(|file| file.path == path) {
+        Some(file) => file.answer(),
+        None => Answer::empty(StatusCode::NOT_FOUND),
+    }
 }
 
 #[cfg(test)]

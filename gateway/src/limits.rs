@@ -225,6 +225,9 @@ pub(crate) const ADMIN_CALLS_MAX: usize = 32;
 /// Of these, calls of one operator, so that nobody keeps others from revoking a stolen terminal.
 pub(crate) const CALLS_PER_OPERATOR_MAX: usize = 8;
 
+/// Of these, calls of all staff who have signed in to consoles. The rest is kept for operators with certificates.
+pub(crate) const STAFF_CALLS_MAX: usize = ADMIN_CALLS_MAX - CALLS_PER_OPERATOR_MAX;
+
 /// Mean age at which a connection ends once its calls are finished: new gateways behind a load balancer get their share
 /// of the terminals after this time. 20,000 terminals then make eleven handshakes a second, a hundredth of a core.
 pub(crate) const CONNECTION_AGE_MEAN: Duration = Duration::from_secs(30 * 60);
@@ -270,6 +273,9 @@ pub(crate) const TILLS_CONNECTIONS_MAX: usize = 4096;
 
 /// Open connections of an operator's browser: each window has up to six.
 pub(crate) const CONSOLE_CONNECTIONS_MAX: usize = 64;
+
+/// Open connections of a console that is served to staff: 150 browsers with six each, within the usual limit of 1,024 open files.
+pub(crate) const STAFF_CONNECTIONS_MAX: usize = 900;
 
 /// Largest request of the console's page, bytes: it sends whole program files.
 pub(crate) const CONSOLE_REQUEST_BYTES_MAX: usize = 4 << 20;

@@ -16,7 +16,7 @@ struct File {
     purpose: &'static str,
 }
 
-const FILES: [File; 6] = [
+const FILES: [File; 7] = [
     File {
         name: "inventory",
         root: "InventoryFile",
@@ -46,6 +46,12 @@ const FILES: [File; 6] = [
         root: "ArchiverFile",
         constants: &[],
         purpose: "The archiver: `quorate archiver --config archiver.toml`.",
+    },
+    File {
+        name: "console",
+        root: "ConsoleFile",
+        constants: &[],
+        purpose: "The console for staff who sign in: `quorate console --config console.toml`.",
     },
     File {
         name: "context",

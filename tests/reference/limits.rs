@@ -18,6 +18,7 @@ const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
 const LINK: &str = "proto/link/src/limits.rs";
 const CONSOLE: &str = "deploy/cli/commands/console/limits.rs";
+const SIGN_IN: &str = "deploy/signin/src/limits.rs";
 const TABLES: &str = "deploy/files/src/limits.rs";
 
 /// What a limit bounds, its file and its name.
@@ -128,6 +129,10 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Longest deadline", GATEWAY, "ADMIN_TIMEOUT_MAX"),
         ("Message", GATEWAY, "OPERATOR_MESSAGE_BYTES_MAX"),
         ("Open calls of one operator at a gateway", GATEWAY, "CALLS_PER_OPERATOR_MAX"),
+        ("Open calls of all staff at a gateway", GATEWAY, "STAFF_CALLS_MAX"),
+        ("Name of a person who signs in", LINK, "STAFF_NAME_BYTES_MAX"),
+        ("Sessions of a console for staff", SIGN_IN, "SESSIONS_MAX"),
+        ("Sessions of one person there", SIGN_IN, "SESSIONS_PER_PERSON_MAX"),
         ("Sites in one batch of an import", GATEWAY, "IMPORT_BATCH_SITES_MAX"),
         ("Rows of a register in one request", PROTO, "REGISTER_ROWS_PER_REQUEST_MAX"),
         ("Cards in one request", GATEWAY, "CARDS_PER_REQUEST_MAX"),

@@ -103,8 +103,14 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-signin",
+        may_use: &["quorate-gateway", "quorate-link"],
+        never: &["openraft", "rocksdb", "clap"],
+    },
+    Layer {
         name: "quorate-setup",
         may_use: &[
+            "quorate-signin",
             "quorate-archive",
             "quorate-backup",
             "quorate-client",
@@ -287,6 +293,7 @@ const LAYERS: &[Layer] = &[
             "quorate-shell",
             "quorate-policy",
             "quorate-archive",
+            "quorate-signin",
             "quorate-setup",
             "quorate-trial",
             "quorate-workload",

@@ -66,11 +66,16 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "rustls",
-        places: &["proto/link/", "deploy/archive/src/place/connection.rs"],
+        places: &[
+            "proto/link/",
+            "deploy/archive/src/place/connection.rs",
+            "deploy/signin/src/https.rs",
+            "deploy/signin/src/provider/connection.rs",
+        ],
     },
     ForeignCrate {
         name: "tokio_rustls",
-        places: &["proto/link/"],
+        places: &["proto/link/", "deploy/signin/src/https.rs"],
     },
     ForeignCrate {
         name: "rcgen",
@@ -114,7 +119,14 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "reqwest",
-        places: &["deploy/archive/src/place/"],
+        places: &[
+            "deploy/archive/src/place/",
+            "deploy/signin/src/provider/connection.rs",
+        ],
+    },
+    ForeignCrate {
+        name: "openidconnect",
+        places: &["deploy/signin/"],
     },
     ForeignCrate {
         name: "crossterm",

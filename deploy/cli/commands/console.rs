@@ -1,9 +1,10 @@
 //! `quorate console`: a page on this machine in which an operator sees the cluster, and can change it.
 //!
 //! The page calls the methods of the operators' contract, in JSON; this program adds the operator's certificate. Without
-//! `--allow-changes`, it calls only methods that change nothing.
+//! `--allow-changes`, it calls only methods that change nothing. With `--config`, it serves the page to staff instead ([`staff`]).
 
 mod audit_log;
+mod card;
 mod examples;
 mod holder;
 mod limits;
@@ -12,26 +13,31 @@ mod programs;
 mod report;
 mod runbooks;
 mod sites;
+mod staff;
 
-use std::{collections::BTreeMap, io, sync::Arc};
+use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
 use clap::Args;
 use futures_util::FutureExt as _;
 use prost::Name;
 use quorate_client::{AdminClient, Operator, Rpc};
 use quorate_gateway::console::{Calls, Console};
-use quorate_link::TlsMaterial;
+use quorate_link::{Env, Role, Staff, TlsMaterial, certs::Certificate};
 use quorate_shell::{
-    context::CliContext,
+    context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     process,
-    ui::{json, output::Style},
+    ui::{
+        json,
+        output::{Output, Style},
+    },
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use audit_log::AuditLog;
+use overview::Recent;
 
 #[derive(Args, Debug)]
 pub(crate) struct ConsoleArgs {
@@ -48,24 +54,35 @@ pub(crate) struct ConsoleArgs {
     )]
     port: u16,
 
+    /// Serve the page to staff who sign in at the organisation's OpenID Connect provider, as this file says
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["allow_changes", "port"])]
+    config: Option<PathBuf>,
+
     /// End when this process, which must be the parent, ends
     #[arg(long, value_name = "PID", hide = true)]
     parent: Option<u32>,
 }
 
-pub(crate) async fn run(args: ConsoleArgs, context: CliContext) -> Result<Exit, Failure> {
+impl ConsoleArgs {
+    /// Whether it runs as a server for many people.
+    pub(crate) const fn is_for_staff(&self) -> bool {
+        self.config.is_some()
+    }
+}
+
+pub(crate) async fn run(
+    args: ConsoleArgs,
+    common: &CommonOptions,
+    output: Output,
+    env: Env,
+) -> Result<Exit, Failure> {
     process::end_with_parent(args.parent)?;
     let shutdown = process::shutdown_signal()?;
-    let (output, env) = (context.output, context.env.clone());
-    let desk = Arc::new(Desk {
-        operator: context.operator()?,
-        at_each_gateway: context.operator_at_each()?,
-        certificate: context.file.operator()?,
-        site_names: Mutex::default(),
-        allows_changes: args.allow_changes,
-        audit: Mutex::new(AuditLog::default()),
-        context,
-    });
+    if let Some(config) = &args.config {
+        return staff::run(config, common, output, env, shutdown).await;
+    }
+    let context = CliContext::new(common, output, env.clone())?;
+    let desk = Arc::new(Desk::new(context, args.allow_changes)?);
     let opened = Console::open(args.port, env).await;
     let console = opened.map_err(|error| cannot_listen(args.port, &error))?;
     let address = console.address();
@@ -98,23 +115,54 @@ struct Call {
     request: Value,
 }
 
-/// What answers the page.
+/// What answers the page. Clones share what it remembers.
+#[derive(Clone)]
 struct Desk {
     operator: Operator,
     at_each_gateway: Vec<Operator>,
-    /// Its roles decide which views the page shows.
-    certificate: TlsMaterial,
+    certificate: Arc<TlsMaterial>,
+    /// The person who has signed in. `None`: the certificate is the operator's own.
+    staff: Option<Staff>,
     /// By code.
-    site_names: Mutex<BTreeMap<String, String>>,
+    site_names: Arc<Mutex<BTreeMap<String, String>>>,
     allows_changes: bool,
-    audit: Mutex<AuditLog>,
-    context: CliContext,
+    audit: Arc<Mutex<AuditLog>>,
+    recent: Arc<Mutex<Option<Recent>>>,
+    context: Arc<CliContext>,
 }
 
 impl Desk {
+    fn new(context: CliContext, allows_changes: bool) -> Result<Self, Failure> {
+        Ok(Self {
+            operator: context.operator()?,
+            at_each_gateway: context.operator_at_each()?,
+            certificate: Arc::new(context.file.operator()?),
+            staff: None,
+            site_names: Arc::default(),
+            allows_changes,
+            audit: Arc::default(),
+            recent: Arc::default(),
+            context: Arc::new(context),
+        })
+    }
+
+    /// Who uses the page. Their roles decide what it shows.
+    fn user(&self) -> Option<quorate_link::Operator> {
+        if let Some(staff) = &self.staff {
+            return Some(staff.to_operator());
+        }
+        // A restored cluster also accepts the certificates of the old one.
+        let certificate = Certificate::from_pem(&self.certificate.cert_pem).ok()?;
+        match certificate.role(certificate.holder().split('/').next()?) {
+            Ok(Role::Operator(operator)) => Some(operator),
+            _ => None,
+        }
+    }
+
     /// `{"answer": …}` or `{"error": …}`.
     async fn answer(&self, body: &[u8]) -> Value {
         let answered = match serde_json::from_slice(body) {
+            Ok(call) if self.staff.is_some() => self.dispatch_for_staff(call).await,
             Ok(call) => self.dispatch(call).await,
             Err(error) => Err(Failure::usage(format!("the call cannot be read: {error}"))),
         };
@@ -180,6 +228,7 @@ impl Desk {
             }
             "SetHold" => self.change(request, AdminClient::set_hold).await,
             "BlockCards" => self.change(request, AdminClient::block_cards).await,
+            "ReplaceCard" => self.replace_card(request).await,
             "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
             "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,
             "IssueEnrollmentCode" => {

@@ -23,7 +23,7 @@ const SERVICE_USER: &str = "quorate";
 
 #[derive(Args, Debug)]
 pub(crate) struct DoctorArgs {
-    /// The configuration of a node, a gateway or an archiver; may be repeated [default: those in /etc/quorate]
+    /// The configuration of a node, a gateway, an archiver or a console; may be repeated [default: those in /etc/quorate]
     #[arg(long, value_name = "FILE")]
     config: Vec<PathBuf>,
 

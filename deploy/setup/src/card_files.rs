@@ -7,7 +7,12 @@ use std::path::Path;
 use quorate_proto::{admin::IssuedCard, program::Program};
 use quorate_shell::exit::Failure;
 
-use crate::print_files::PrintFiles;
+use crate::print_files::{PAGE_END, PrintFiles};
+
+/// A page with one card, for a browser to print. `id` is what a person reads on the card.
+pub fn page(program: &Program, id: &str, card: &IssuedCard) -> Result<String, Failure> {
+    Ok(sheet::start(program) + &sheet::card(program, id, card)? + PAGE_END)
+}
 
 /// The files of one print run. Unless it is finished, it leaves none.
 pub struct CardFiles<'p> {

@@ -7,6 +7,7 @@
 pub mod address;
 pub mod archiver;
 pub mod cluster;
+pub mod console;
 pub mod gateway;
 pub(crate) mod inventory;
 pub mod join_token;

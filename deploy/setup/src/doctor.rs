@@ -1,9 +1,10 @@
-//! Examines the configuration of a node, a gateway or an archiver, and the machine on which it is to run.
+//! Examines the configuration of a node, a gateway, an archiver or a console, and the machine on which it is to run.
 //!
 //! Invariants: nothing is left changed; every check has a time limit; what cannot be checked is unknown, not failed.
 
 mod archiver;
 mod clock;
+mod console;
 mod disk;
 mod languages;
 mod peers;
@@ -93,6 +94,8 @@ pub enum Check {
     BackupKey,
     /// Whether the archiver can use its directory or bucket.
     Place,
+    /// Whether the console's identity provider answers.
+    Provider,
 }
 
 /// The result of a check.
@@ -127,6 +130,7 @@ impl Check {
             Self::Gateways => "gateways",
             Self::BackupKey => "backup key",
             Self::Place => "place",
+            Self::Provider => "provider",
         }
     }
 
@@ -158,6 +162,7 @@ pub async fn examine(configs: Vec<Prepared>, env: &Env) -> Vec<Examination> {
             Ok(ServerFile::Archiver(file)) => {
                 Ok(archiver::examine(&file, variables, &mut ports, env).await)
             }
+            Ok(ServerFile::Console(file)) => console::examine(&file, &mut ports, env).await,
             Err(error) => Err(error.into()),
         };
         let unusable = |failure| vec![Check::Configuration.found(Verdict::Failed, failure)];

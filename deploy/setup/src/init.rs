@@ -3,6 +3,7 @@
 //! Everything is checked and made in memory, and then written at once. No file is overwritten.
 
 mod archiver;
+mod console;
 mod machines;
 mod opening;
 mod operators;
@@ -144,6 +145,12 @@ fn new_cluster(
                 archiver::bundle(file, &context, key, &mut issuer)?,
             );
         }
+        if let Some(console) = &machine.console {
+            bundle.add_tree(
+                Path::new(""),
+                console::bundle(console, &context, &mut issuer)?,
+            );
+        }
         tree.add_tree(&Path::new(MACHINES).join(&machine.name), bundle);
     }
     if let Some(key) = &backup_key {
@@ -172,6 +179,13 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
             bundle.add_tree(
                 Path::new(""),
                 archiver::bundle(file, &context, &key, &mut issuer)?,
+            );
+        }
+        if let Some(console) = &machine.console {
+            let context = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?.value;
+            bundle.add_tree(
+                Path::new(""),
+                console::bundle(console, &context, &mut issuer)?,
             );
         }
         successor::accept_operators_of(&dir.former_ids, &mut bundle)?;

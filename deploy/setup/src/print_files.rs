@@ -11,6 +11,9 @@ use qrcode::{Color, EcLevel, QrCode};
 use quorate_link::durable::Draft;
 use quorate_shell::{exit::Failure, files, ui::spreadsheet};
 
+/// What follows the last card or letter of a page.
+pub(crate) const PAGE_END: &str = "</body>\n</html>\n";
+
 /// The white border that scanners need, in modules (ISO/IEC 18004).
 const QUIET_ZONE: usize = 4;
 
@@ -69,7 +72,7 @@ impl PrintFiles {
 
     /// Ends the page, and gives the files their names.
     pub(crate) fn finish(mut self) -> Result<(), Failure> {
-        self.markup(|| Ok("</body>\n</html>\n".to_owned()))?;
+        self.markup(|| Ok(PAGE_END.to_owned()))?;
         if let Some(table) = self.table {
             let path = table.get_ref().get_ref().target().to_owned();
             let table = table.into_inner();

@@ -27,7 +27,10 @@ pub(crate) use self::{
 };
 use crate::cluster_dir::{
     CONTEXT_FILE, ClusterDir, FORMER_IDS_FILE, INTEGRATIONS, OPERATORS, TERMINAL,
-    authority::{self, ARCHIVER, AUTHORITY_DAYS, ISSUED, KEY_FILE, OLD_KEY_FILE, TRUST_COPY},
+    authority::{
+        self, ARCHIVER, AUTHORITY_DAYS, CONSOLE, ISSUED, KEY_FILE, OLD_KEY_FILE, TRUST_COPY,
+    },
+    bundle::CONSOLE_FILE,
     secrets::{SEALING_PUBLIC_FILE, SECRETS, Secrets},
 };
 
@@ -68,10 +71,17 @@ impl<'d> Heritage<'d> {
             notes.extend(secrets.catch_up(archived, env));
             notes.extend(update_trust(&mut trust, &signing, archived)?);
         }
-        // The new archiver has a certificate of its own.
+        // The new archiver and the new console have certificates of their own.
+        let had_console = old
+            .bundles()?
+            .iter()
+            .any(|it| it.join(CONSOLE_FILE).exists());
         for certificate in old.recorded()? {
             let is_archiver = operator_name(old, &certificate).as_deref() == Some(ARCHIVER);
-            if is_archiver && signing.has_issued(&certificate) {
+            let subject = old.subject_of(&certificate);
+            let is_console =
+                had_console && subject.is_ok_and(|it| it.client() == Some((INTEGRATIONS, CONSOLE)));
+            if (is_archiver || is_console) && signing.has_issued(&certificate) {
                 let revoked = trust.revoke(&certificate, &signing, env.unix_ms());
                 revoked.map_err(unusable_trust)?;
             }

@@ -5,8 +5,9 @@
 
 use std::time::Duration;
 
+use quorate_link::Staff;
 use quorate_proto::ids::RequestId;
-use tonic::Streaming;
+use tonic::{Request, Streaming};
 
 use crate::{
     connection::Connection,
@@ -21,13 +22,27 @@ use crate::{
 #[derive(Clone)]
 pub struct Operator {
     connection: Connection,
+    staff: Option<Staff>,
 }
 
 impl Operator {
     /// Calls over `connection`.
     #[must_use]
     pub const fn new(connection: Connection) -> Self {
-        Self { connection }
+        Self {
+            connection,
+            staff: None,
+        }
+    }
+
+    /// Calls for a person who has signed in, over the same connection. That must show a certificate with the role `console`.
+    /// Imports, restores and verifications name no person, so gateways refuse them.
+    #[must_use]
+    pub fn on_behalf_of(&self, staff: Staff) -> Self {
+        Self {
+            connection: self.connection.clone(),
+            staff: Some(staff),
+        }
     }
 
     pub(crate) const fn connection(&self) -> &Connection {
@@ -77,7 +92,7 @@ impl Operator {
         let opened = self
             .connection
             .call(deadline, |channel, left| {
-                rpc::first_page(&method, channel, timed(request.clone(), left))
+                rpc::first_page(&method, channel, self.request(request.clone(), left))
             })
             .await
             .map_err(Failed::into_admin)?;
@@ -105,6 +120,14 @@ impl Operator {
         rpc::decided(request_id, answer)
     }
 
+    fn request<Message>(&self, message: Message, left: Duration) -> Request<Message> {
+        let mut request = timed(message, left);
+        if let Some(staff) = &self.staff {
+            staff.state_in(&mut request);
+        }
+        request
+    }
+
     async fn unary<Message: Clone + Send + Sync, Answer: Send>(
         &self,
         request: Message,
@@ -114,7 +137,7 @@ impl Operator {
         let deadline = Deadline::after(self.connection.env(), time_limit);
         self.connection
             .call(deadline, |channel, left| {
-                rpc::unary(&method, channel, timed(request.clone(), left))
+                rpc::unary(&method, channel, self.request(request.clone(), left))
             })
             .await
     }

@@ -128,3 +128,17 @@ fn one_operator_leaves_places_for_others() {
     drop(places);
     assert!(admission.admit_operator("kim").is_ok());
 }
+
+#[test]
+fn staff_leave_room_for_operators_with_certificates_and_are_forgotten() {
+    let admission = admission();
+    let of_staff =
+        (0..).map_while(|number| admission.admit_operator(&format!("staff:{number}")).ok());
+    let of_staff: Vec<_> = of_staff.collect();
+    assert_eq!(of_staff.len(), limits::STAFF_CALLS_MAX);
+    let own: Vec<_> = std::iter::from_fn(|| admission.admit_operator("first").ok()).collect();
+    assert_eq!(own.len(), limits::CALLS_PER_OPERATOR_MAX);
+    drop((of_staff, own));
+    assert!(admission.admit_operator("staff:late").is_ok());
+    assert_eq!(admission.calls_by_operator.lock().len(), 1);
+}

@@ -1,4 +1,4 @@
-//! A listener for browsers: HTTP/1.1 without TLS, for the public and for tills.
+//! A listener for browsers: HTTP/1.1 for the public, tills and consoles. It has no TLS, unless the caller adds a [`Handshake`].
 //!
 //! The number of connections is bounded, and the last ones are shared by address. A client that sends its request or reads
 //! its answer too slowly is disconnected. When the gateway stops, requests in progress have [`limits::DRAIN_TIMEOUT`] to
@@ -24,8 +24,9 @@ use http::{
 };
 use hyper::{body::Body, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_link::{Env, Shares, proxies::Listener};
+use quorate_link::{Env, Shares, limits::HANDSHAKE_TIMEOUT, proxies::Listener};
 use tokio::{
+    io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::{Semaphore, watch},
 };
@@ -42,6 +43,15 @@ use write_timeout::WriteTimeout;
 pub(crate) type Handler<B> =
     Arc<dyn Fn(IpAddr, Request<Incoming>) -> BoxFuture<'static, Response<B>> + Send + Sync>;
 
+/// The two halves of an encrypted connection.
+pub type Halves = (
+    Box<dyn AsyncRead + Send + Unpin>,
+    Box<dyn AsyncWrite + Send + Unpin>,
+);
+
+/// Begins TLS on a new connection.
+pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halves>> + Send + Sync>;
+
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve<B>(
     handler: Handler<B>,
@@ -53,10 +63,32 @@ pub(crate) async fn serve<B>(
     B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
+    serve_with(handler, listener, None, connections_max, env, shutdown).await;
+}
+
+/// As [`serve`], with TLS if there is a `handshake`.
+pub(crate) async fn serve_with<B>(
+    handler: Handler<B>,
+    listener: Listener,
+    handshake: Option<Handshake>,
+    connections_max: usize,
+    env: Env,
+    shutdown: impl Future<Output = ()>,
+) where
+    B: Body<Data = Bytes> + Default + Send + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
     let connections = Arc::new(Semaphore::new(connections_max));
     let (stop, stopping) = watch::channel(());
     {
-        let accepting = accept_loop(handler, listener, connections.clone(), &env, stopping);
+        let accepting = accept_loop(
+            handler,
+            listener,
+            handshake,
+            connections.clone(),
+            &env,
+            stopping,
+        );
         match select(pin!(shutdown), pin!(accepting)).await {
             Either::Left(((), _)) => {}
             Either::Right((never, _)) => match never {},
@@ -75,6 +107,7 @@ pub(crate) async fn serve<B>(
 async fn accept_loop<B>(
     handler: Handler<B>,
     mut listener: Listener,
+    handshake: Option<Handshake>,
     connections: Arc<Semaphore>,
     env: &Env,
     stopping: watch::Receiver<()>,
@@ -102,8 +135,14 @@ where
             tracing::debug!(%address, "too many connections from this network; closed");
             continue;
         };
-        let connection =
-            serve_connection(handler.clone(), peer, socket, env.clone(), stopping.clone());
+        let connection = serve_connection(
+            handler.clone(),
+            peer,
+            socket,
+            handshake.clone(),
+            env.clone(),
+            stopping.clone(),
+        );
         drop(env.spawn("browser-connection", async move {
             if let Err(error) = connection.await {
                 tracing::debug!(%address, %error, "connection ended");
@@ -117,6 +156,7 @@ async fn serve_connection<B>(
     handler: Handler<B>,
     peer: Peer,
     socket: TcpStream,
+    handshake: Option<Handshake>,
     env: Env,
     mut stopping: watch::Receiver<()>,
 ) -> Result<(), ConnectionError>
@@ -129,7 +169,16 @@ where
     peer.proxies
         .warn_of_header(&socket, peer.address, &env)
         .await;
-    let (reader, writer) = socket.into_split();
+    let (reader, writer): Halves = match handshake {
+        Some(handshake) => {
+            let made = env.timeout(HANDSHAKE_TIMEOUT, handshake(socket)).await;
+            made.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??
+        }
+        None => {
+            let (reader, writer) = socket.into_split();
+            (Box::new(reader), Box::new(writer))
+        }
+    };
     let (reader, writer) = (EscapedTargets::new(reader), WriteTimeout::new(writer, env));
     let io = TokioIo::new(tokio::io::join(reader, writer));
     let service = service_fn(move |request: Request<Incoming>| {

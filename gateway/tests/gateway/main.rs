@@ -24,6 +24,7 @@ mod roles;
 mod rotation;
 mod sessions;
 mod slips;
+mod staff;
 mod stock;
 mod support;
 mod terminals;

@@ -2,12 +2,13 @@
 
 import { html, render, signal } from "./libraries.js";
 import { Charts, Figures } from "./activity.js";
-import { call, follow, overview, tryTo, verdict, waits } from "./calls.js";
+import { call, follow, hasRole, isStaff, overview, signedOut, tryTo, verdict, waits } from "./calls.js";
 import { Button, Dialog } from "./change.js";
 import { Archives, Disks, Gateways, Tills } from "./fleet.js";
 import { clock, gibibytes, number, perSecond, time, Wide } from "./format.js";
 import { Headline, Problems } from "./headline.js";
 import { PendingChanges } from "./pending.js";
+import { Person, SignIn } from "./session.js";
 import { OtherView, Tabs, view } from "./views.js";
 import { language, words } from "./words.js";
 
@@ -100,7 +101,8 @@ function NodeButtons({ node }) {
 }
 
 function Shards() {
-  const { status, allows_changes: allowsChanges } = overview.value;
+  const { status } = overview.value;
+  const allowsChanges = overview.value.allows_changes && hasRole("cluster");
   const nodes = [...status.nodes].sort((a, b) => a.zone.localeCompare(b.zone) || a.node_id - b.node_id);
   const columns = columnsOf(status.shards);
   const hint = columns.length < status.shards.length ? words.groupsHint(SHARDS_PER_COLUMN) : words.shardsHint;
@@ -312,7 +314,7 @@ function Sites() {
   };
   const buttons = (site) => {
     const isOpen = site.name && !site.suspended;
-    return html`<div class="buttons"><button aria-label=${`${words.showDevices}: ${site.code}`} onClick=${() => showDevices(site)}>${words.showDevices}</button>
+    return html`<div class="buttons">${hasRole("auditor", "registrar") && html`<button aria-label=${`${words.showDevices}: ${site.code}`} onClick=${() => showDevices(site)}>${words.showDevices}</button>`}
       ${isOpen && change(site, words.suspend, words.willSuspend, { suspended: true })}
       ${site.name && change(site, words.closeSite, words.willClose, { suspended: true, closed: true })}
       ${!isOpen && change(site, words.resume, words.willResume, { suspended: false })}</div>`;
@@ -354,14 +356,15 @@ function Audit() {
 
 const Cluster = () => html`<main class=${verdict.value.isCurrent ? "" : "stale"}><${Headline} /><${Problems} />
   ${overview.value && html`<${Figures} /><${Charts} /><div class="fleet"><${Gateways} /><${Disks} /><${Tills} /><${Archives} /></div>
-    <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} /><${Audit} />`}</main>`;
+    <${Shards} /><${Operations} /><${Admission} /><${Programs} /><${Sites} />${hasRole("auditor") && html`<${Audit} />`}`}</main>`;
 
 function App() {
+  if (signedOut.value) return html`<${SignIn} />`;
   const state = overview.value;
   return html`<header><img src="/icon.svg" alt="" width="26" height="26" /><h1>${state?.status.cluster_id ?? "Quorate"}</h1><${Tabs} />
       ${state && !state.allows_changes && html`<span class="soft">${words.onlyShows}</span>`}
-      ${state && html`<span class="soft updated">${words.updated(clock(state.receivedAt, true))}</span>`}</header>
-    ${state?.expiries.map((one) => html`<p class="notice expiry" role="status">${words.expiry[one.kind](time(one.at_ms))}</p>`)}
+      ${state && html`<span class="soft updated">${words.updated(clock(state.receivedAt, true))}</span>`}<${Person} /></header>
+    ${state?.expiries.map((one) => html`<p class="notice expiry" role="status">${(isStaff() ? words.session.expiry : words.expiry[one.kind])(time(one.at_ms))}</p>`)}
     ${view.value === "cluster" ? html`<${Cluster} />` : html`<${OtherView} />`}
     <${Dialog} />`;
 }

@@ -27,12 +27,21 @@ export const activityProblem = signal("");
 export const runbooks = signal({});
 /** By number of operation: for how many `seconds` this page has seen it wait for the same thing. */
 export const waits = signal(new Map());
+/** Why nobody is signed in to a console for staff: a name in `words.session.why`. Null: somebody is, or it is an operator's own. */
+export const signedOut = signal(null);
+
+/** Why the last attempt to sign in has failed, if the address says so. */
+const refused = new URLSearchParams(location.search).get("refused");
+
+/** Whether there was a key or a click since the last call. Only then does a call keep a session alive. */
+let isActive = true;
+for (const type of ["keydown", "pointerdown", "wheel"]) window.addEventListener(type, () => (isActive = true), { passive: true });
 
 /** Exchanges the token in the address, which works once, for the secret of this browser. */
 async function logIn() {
   const { search, hash } = location;
   history.replaceState(null, "", `/${hash}`);
-  const response = search && (await fetch(`/login${search}`, { method: "POST" }).catch(() => null));
+  const response = search.startsWith("?token=") && (await fetch(`/login${search}`, { method: "POST" }).catch(() => null));
   if (response?.ok) localStorage.setItem("authorization", await response.text());
   return localStorage.getItem("authorization") ?? "";
 }
@@ -44,16 +53,23 @@ const authorization = logIn();
  * @param {object | string} request its message
  */
 export async function call(method, request = {}) {
+  const [secret, active] = [await authorization, isActive && { "quorate-active": "1" }];
+  isActive = false;
   const response = await fetch("/call", {
     method: "POST",
-    headers: { "content-type": "application/json", authorization: await authorization },
+    headers: { "content-type": "application/json", ...(secret && { authorization: secret }), ...active },
     body: JSON.stringify({ method, request }),
   }).catch(() => null);
-  if (!response) throw new Error(words.consoleEnded, { cause: "console" });
+  const silent = () => new Error(isStaff() ? words.session.silent : words.consoleEnded, { cause: "console" });
+  if (!response) throw silent();
+  if (response.status === 401) {
+    showSignedOut(overview.value ? "ended" : (refused ?? "first"));
+    throw new Error(words.session.why.ended, { cause: "session" });
+  }
   if (response.status === 403) throw new Error(words.noAccess, { cause: "console" });
   if (response.status === 413) throw new Error(words.tooLarge, { cause: "cluster" });
   const { answer, error } = await response.json().catch(() => {
-    throw new Error(words.consoleEnded, { cause: "console" });
+    throw silent();
   });
   if (!error) return answer;
   const cause = error.is_about_certificate ? "certificate" : "cluster";
@@ -62,11 +78,23 @@ export async function call(method, request = {}) {
 }
 
 /**
- * Whether the operator's certificate has one of these roles. The gateway checks each call itself.
+ * Whether the operator has one of these roles. The gateway checks each call itself.
  * @param {...string} roles
  * @returns {boolean}
  */
 export const hasRole = (...roles) => roles.some((role) => overview.value?.operator?.roles.includes(role));
+
+/** How the name of a person who has signed in begins. */
+export const STAFF = "staff:";
+
+/** Whether a person has signed in. Otherwise the console has an operator's own certificate. */
+export const isStaff = () => overview.value?.operator?.name.startsWith(STAFF) ?? false;
+
+/** Leaves all views, which then forget their holders. The first reason stays. */
+function showSignedOut(why) {
+  signedOut.value ??= why;
+  overview.value = null;
+}
 
 /** Runs `load`, and says why it failed. */
 export async function tryTo(load, problemOf) {
@@ -110,12 +138,19 @@ function judgeAgain() {
   if (JSON.stringify(next) !== JSON.stringify(verdict.value)) verdict.value = next;
 }
 
+/** Whose page this is. */
+let owner = null;
+
 export async function refresh() {
   try {
     const answer = await call("overview");
+    // Somebody else has signed in, in another tab. They must not see what this page remembers.
+    owner ??= answer.operator?.name;
+    if (owner !== answer.operator?.name) return location.reload();
     timeWaits(answer.operations);
     [failure, answeredAt] = [null, Date.now()];
     overview.value = { ...answer, receivedAt: answeredAt };
+    signedOut.value = null;
   } catch (error) {
     failure = error;
   }

@@ -18,6 +18,7 @@ import { words } from "./words.js";
  * @property {string} method
  * @property {(values: Values, requestId: string) => object} request
  * @property {(answer: any) => string} [refusal] why the cluster has not made it; empty if it has
+ * @property {(answer: any) => unknown} [result] what to show once it is made
  * @property {() => unknown} reload shows the state after it
  */
 
@@ -30,6 +31,7 @@ import { words } from "./words.js";
  * @property {object} request
  * @property {boolean} isSending
  * @property {string} problem
+ * @property {unknown} [result]
  */
 
 /** @type {import("./fields.js").Signal<State | null>} */
@@ -72,7 +74,7 @@ async function send({ correction, request, step, isSending }) {
   let outcome;
   try {
     const answer = await call(correction.method, request);
-    outcome = { step: "ended", problem: correction.refusal?.(answer) ?? "" };
+    outcome = { step: "ended", problem: correction.refusal?.(answer) ?? "", result: correction.result?.(answer) };
     correction.reload();
   } catch (error) {
     const isLost = reasonOf(error) === "OUTCOME_UNKNOWN" || (error instanceof Error && error.cause === "console");
@@ -112,7 +114,7 @@ function confirmation(now) {
   const back = html`<button disabled=${isSending} onClick=${() => update({ step: "form" })}>${words.task.back}</button>`;
   return html`<ul class="plan" tabindex="-1" ref=${focus}>${plan.map((line) => html`<li>${line}</li>`)}</ul>
     ${step === "unknown" && html`<p class="notice" role="alert">${words.task.unknown}</p>`}
-    <p role="status">${step === "ended" && !problem && html`<strong class="HEALTH_OK">${words.task.done}</strong>`}</p>
+    <p role="status">${step === "ended" && !problem && html`<strong class="HEALTH_OK">${words.task.done}</strong>`}</p>${now.result}
     <div class="buttons">
       ${step === "confirm" ? back : html`<button disabled=${isSending} onClick=${close}>${words.close}</button>`}
       ${

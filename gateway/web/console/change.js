@@ -1,7 +1,7 @@
 // Changes of the cluster: each shows its plan first, and is made when the operator has typed the name of what it changes.
 
 import { html, signal } from "./libraries.js";
-import { call, overview, refresh } from "./calls.js";
+import { call, hasRole, overview, refresh } from "./calls.js";
 import { words } from "./words.js";
 
 /**
@@ -55,9 +55,19 @@ async function make(event) {
   await refresh();
 }
 
-/** A button for a change, if this console makes any. */
+/** The role that the gateway demands, for the changes of the view that everybody sees. */
+const ROLES = {
+  StartOperation: "cluster",
+  CancelOperation: "cluster",
+  SuspendSite: "registrar",
+  RevokeDevice: "registrar",
+  IssueEnrollmentCode: "registrar",
+};
+
+/** A button for a change, if this console makes any and the operator may. */
 export function Button({ text, change }) {
-  if (!overview.value.allows_changes) return null;
+  const role = ROLES[change.method];
+  if (!overview.value.allows_changes || (role && !hasRole(role))) return null;
   return html`<button aria-label=${`${text}: ${change.name}`} onClick=${() => ask(change)}>${text}</button>`;
 }
 

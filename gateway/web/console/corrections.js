@@ -1,6 +1,7 @@
 // What the help desk can correct: sales, large paper sales, rows of the register, holds, and cards.
 
-import { textOf } from "./format.js";
+import { download } from "./fields.js";
+import { html, textOf } from "./format.js";
 import { className, classOptions, day, linesText, productOf } from "./programs.js";
 import { millionths, quantity, readQuantity } from "./quantity.js";
 import { words } from "./words.js";
@@ -194,4 +195,18 @@ export const blockCards = (subject, serial) =>
     plan: () => [words.task.willBlock],
     method: "BlockCards",
     request: (values) => ({ below_serial: serial + 1, ...groundsInOne(values) }),
+  });
+
+/**
+ * The page with the new card is kept only while the dialog is open.
+ * @type {(subject: Subject, serial: number) => Correction}
+ */
+export const replaceCard = (subject, serial) =>
+  about(subject, {
+    title: words.task.replace,
+    plan: () => [words.task.checkDocument, words.task.willBlock],
+    method: "ReplaceCard",
+    request: (values) => ({ below_serial: serial + 1, ...groundsInOne(values) }),
+    result: ({ page }) => html`<p>${words.task.printCard}</p>
+      <button class="make" onClick=${() => download("card.html", "text/html", page)}>${words.task.saveCard}</button>`,
   });

@@ -1,6 +1,6 @@
 // What sales depend on: gateways, disks, tills and the archive.
 
-import { activity, activityProblem, call, overview, QUIET_TIMES, quietAfter, refreshActivity, tryTo } from "./calls.js";
+import { activity, activityProblem, call, hasRole, overview, QUIET_TIMES, quietAfter, refreshActivity, tryTo } from "./calls.js";
 import { ago, clock, duration, gibibytes, html, number, perSecond, textOf, time, Wide } from "./format.js";
 import { signal } from "./libraries.js";
 import { words } from "./words.js";
@@ -127,7 +127,7 @@ export function Tills() {
       <div><dt>${words.quietTills}</dt><dd>${counts ? number(counts.quiet) : "–"}</dd></div></dl>
     <form onSubmit=${list}><label>${words.quietAfter}<select value=${quietAfter.value} onChange=${chooseQuietTime}>
       ${QUIET_TIMES.map((seconds) => html`<option value=${seconds}>${duration(seconds)}</option>`)}</select></label>
-      <button>${words.listQuiet}</button></form>
+      ${hasRole("auditor", "registrar") && html`<button>${words.listQuiet}</button>`}</form>
     <p>${words.tillsHint}</p>
     <p role="alert">${listProblem.value}</p>
     ${listed.value && quietTills(listed.value)}

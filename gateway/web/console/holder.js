@@ -2,7 +2,7 @@
 
 import { overview } from "./calls.js";
 import { begin } from "./case.js";
-import { blockCards, decidedAt, lower, review, setHold, setRow, undo } from "./corrections.js";
+import { blockCards, decidedAt, lower, replaceCard, review, setHold, setRow, undo } from "./corrections.js";
 import { denialFacts, leftText, limitText, reasonText, windowText } from "./denials.js";
 import { html } from "./format.js";
 import { className, day, linesText, listsLimits, moment, nameOf, productOf } from "./programs.js";
@@ -86,6 +86,7 @@ function Register({ found, subject, holder }) {
     ${correcting(words.task.setRow, () => setRow(subject, row, decidedAt(holder.read_at, datedAt)))}
     ${correcting(isHeld ? words.task.release : words.task.hold, () => setHold(subject, !isHeld, decidedAt(holder.read_at, heldAt)))}
     ${hasCards && correcting(words.task.block, () => blockCards(subject, serial))}
+    ${hasCards && found.card_serial === null && correcting(words.task.replace, () => replaceCard(subject, serial))}
   </section>`;
 }
 

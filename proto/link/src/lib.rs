@@ -5,6 +5,7 @@
 //! * [`identity`]: a peer's role, read from its certificate and nothing else; [`operator`]: what operators may do.
 //! * [`integration`]: the identity of a connected system.
 //! * [`certs`]: a certificate authority: it issues, renews and revokes certificates.
+//! * [`staff`]: the person on whose behalf a console calls.
 //! * [`concurrency`]: how many calls a process serves at once.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.
@@ -43,6 +44,7 @@ pub mod rotation;
 pub mod sealing;
 mod set_clock;
 pub mod shares;
+pub mod staff;
 pub mod tls;
 pub mod trace;
 
@@ -56,4 +58,5 @@ pub use rotation::{CertificateMetrics, CertificateState, Certificates, Reloadabl
 pub use sealing::{ClearId, SealError, SealingKey, SealingSecret, UnsealError};
 pub use set_clock::{CLOCK_SPEED_MAX, SetClock};
 pub use shares::{Share, Shares};
+pub use staff::{Staff, StaffError};
 pub use tls::{ClientAuth, PeerInfo, ServerLimits, TlsError, TlsMaterial, TlsServer, TlsStream};

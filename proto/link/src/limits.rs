@@ -8,6 +8,9 @@ pub const CLUSTER_ID_BYTES_MAX: usize = 64;
 /// Longest gateway or operator name, bytes.
 pub const PEER_NAME_BYTES_MAX: usize = 64;
 
+/// Longest name of a person who signs in to a console, bytes: an e-mail address, or a provider's opaque id.
+pub const STAFF_NAME_BYTES_MAX: usize = 128;
+
 /// Concurrent TLS handshakes on one listener. A handshake takes about 0.4 ms of CPU time and 30 KiB of
 /// memory, which matters when 60,000 terminals connect at once.
 pub const HANDSHAKES_MAX: usize = 256;

@@ -109,7 +109,7 @@ def check_files(machine, prefix):
     complete = "source /usr/share/bash-completion/bash_completion; _completion_loader quorate || true; complete -p quorate"
     machine.run(f"set +e; {complete}")
     assert machine.run("""zsh -c 'autoload compinit; compinit -D; echo $_comps[quorate]'""") == "_quorate"
-    units = f"{UNITS} quorate-archiver"
+    units = f"{UNITS} quorate-archiver quorate-console"
     assert machine.run(f"systemd-analyze verify {units.replace(' ', '.service ')}.service 2>&1") == ""
     assert machine.run(f"systemctl is-enabled {units}", code=1).split() == ["disabled"] * 4
 

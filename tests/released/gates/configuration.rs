@@ -11,9 +11,10 @@ use serde_json::{Map, Value, json};
 use crate::{facts::Facts, program};
 
 /// Each file, and a command that reads it.
-const FILES: [(&str, &str); 8] = [
+const FILES: [(&str, &str); 9] = [
     ("archiver.toml", "archiver --config archiver.toml"),
     ("cluster.toml", "node --config reads-cluster.toml"),
+    ("console.toml", "console --config console.toml"),
     ("context.toml", "admin status --context context.toml"),
     // If the file is accepted, the command stops because `--gateways` differs from it.
     ("demo/demo.toml", "demo --dir demo --gateways 49"),

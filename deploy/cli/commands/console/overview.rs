@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::AdminClient;
-use quorate_link::Role;
 use quorate_policy::text;
 use quorate_proto::{
     admin::{
@@ -25,8 +24,43 @@ const GATEWAY_TIME_MAX: Duration = Duration::from_secs(2);
 /// If none answers in this time, the page says so. A gateway waits two seconds for a silent node.
 const OVERVIEW_TIME_MAX: Duration = Duration::from_secs(4);
 
+/// All staff share an answer for this long, so that 40 open pages make as few calls as two.
+const SHARED_TIME: Duration = Duration::from_secs(1);
+
+/// The last look at the cluster on behalf of any member of staff. Every role may see all of it.
+pub(super) struct Recent {
+    /// By the monotonic clock.
+    ended_at: Duration,
+    cluster: Result<Value, Failure>,
+}
+
 impl Desk {
     pub(super) async fn overview(&self) -> Result<Value, Failure> {
+        let mut answer = match self.staff {
+            Some(_) => self.shared_look().await?,
+            None => self.look().await?,
+        };
+        if let Some(user) = self.user() {
+            let roles: Vec<_> = user.roles.iter().map(|role| role.name()).collect();
+            answer["operator"] = json!({ "name": user.name, "roles": roles });
+        }
+        Ok(answer)
+    }
+
+    async fn shared_look(&self) -> Result<Value, Failure> {
+        let (env, mut recent) = (&self.context.env, self.recent.lock().await);
+        if let Some(recent) = recent
+            .as_ref()
+            .filter(|it| env.monotonic() < it.ended_at + SHARED_TIME)
+        {
+            return recent.cluster.clone();
+        }
+        let cluster = self.look().await;
+        let ended_at = env.monotonic();
+        recent.insert(Recent { ended_at, cluster }).cluster.clone()
+    }
+
+    async fn look(&self) -> Result<Value, Failure> {
         let (operator, time_limit) = (
             &self.operator,
             self.context.time_limit.min(OVERVIEW_TIME_MAX),
@@ -60,13 +94,6 @@ impl Desk {
             addresses.filter_map(|(address, answer)| answer.is_err().then_some(address));
         let admission = admission.iter().flatten().map(json::value);
         let status = status?;
-        let operator = match self.certificate.role(&status.cluster_id) {
-            Ok(Role::Operator(operator)) => {
-                let roles: Vec<_> = operator.roles.iter().map(|role| role.name()).collect();
-                json!({ "name": operator.name, "roles": roles })
-            }
-            _ => Value::Null,
-        };
         let (ca_pem, cert_pem) = (&self.certificate.ca_pem, &self.certificate.cert_pem);
         let is_extended = |it: &&admin::Program| {
             Program::try_from((*it).clone()).is_ok_and(|it| it.is_extended())
@@ -75,7 +102,7 @@ impl Desk {
         let default = extended.iter().find(|it| it.id == listed.default_program);
         Ok(json!({
             "status": json::value(&status),
-            "operator": operator,
+            "operator": null,
             "expiries": self.context.expiries(ca_pem, Some(cert_pem)),
             "operations": json::value(&operations?)["operations"],
             "rules": programs.iter().flat_map(rules).collect::<Vec<_>>(),

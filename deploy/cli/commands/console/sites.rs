@@ -25,7 +25,7 @@ impl Desk {
             let published = self.public_site(text).await;
             return Ok(json!([published.unwrap_or_else(|| shown(found))]));
         }
-        if !text.contains(char::is_numeric) {
+        if !text.contains(char::is_numeric) && !self.context.file.value.public.is_empty() {
             return self.public_search(text).await;
         }
         let has_text = |(site, listed): &(&Site, &ListedSite)| {

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::context::{ContextFile, OperatorEntry};
 use quorate_link::{
-    Env, Operator, OperatorRole, Role,
+    Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
     certs::{Certificate, CertificateAuthority, Trust, Validity},
     identity::IdentityError,
 };
@@ -31,6 +31,9 @@ pub(crate) const ISSUED: &str = "ca/issued";
 
 /// The name in the archiver's certificate, and in the audit log.
 pub(crate) const ARCHIVER: &str = "archiver";
+
+/// The name in the certificate of an inventory's console.
+pub(crate) const CONSOLE: &str = "console";
 
 pub(crate) const CERTIFICATE_DAYS: u16 = 365;
 pub(crate) const AUTHORITY_DAYS: u16 = 3650;
@@ -67,6 +70,10 @@ pub(crate) fn archiver_role() -> Role {
     })
 }
 
+pub(crate) fn console_subject() -> Subject {
+    Subject::Integration(Integration::new(CONSOLE, IntegrationRole::Console))
+}
+
 /// The name of a role's certificate, key and configuration, without their extensions.
 pub(crate) const fn stem_of(role: &Role) -> &'static str {
     match role {
@@ -87,16 +94,6 @@ pub(crate) fn tls_files(role: &Role) -> TlsFiles {
     }
 }
 
-/// Issues a certificate into `files`, with its key and the authorities. Returns it for the record.
-pub(crate) fn issue(
-    authority: &CertificateAuthority,
-    role: &Role,
-    validity: Validity,
-    files: &mut Tree,
-) -> Result<Certificate, Failure> {
-    Subject::Role(role.clone()).issue_into(authority, validity, files)
-}
-
 /// Issues certificates, and keeps them for the record.
 pub(crate) struct Issuer<'a> {
     authority: &'a CertificateAuthority,
@@ -114,7 +111,11 @@ impl<'a> Issuer<'a> {
     }
 
     pub(crate) fn issue(&mut self, role: &Role, files: &mut Tree) -> Result<(), Failure> {
-        let certificate = issue(self.authority, role, self.validity, files)?;
+        self.issue_to(&Subject::Role(role.clone()), files)
+    }
+
+    pub(crate) fn issue_to(&mut self, subject: &Subject, files: &mut Tree) -> Result<(), Failure> {
+        let certificate = subject.issue_into(self.authority, self.validity, files)?;
         self.issued.push(certificate);
         Ok(())
     }

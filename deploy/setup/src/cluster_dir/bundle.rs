@@ -20,8 +20,8 @@ use zeroize::Zeroizing;
 
 use super::CLUSTER_FILE;
 use crate::config::{
-    archiver::ArchiverFile, cluster::ClusterFile, gateway::GatewayFile, languages::Source,
-    node::NodeFile,
+    archiver::ArchiverFile, cluster::ClusterFile, console::ConsoleFile, gateway::GatewayFile,
+    languages::Source, node::NodeFile,
 };
 
 pub(crate) const LABEL_FILE: &str = "bundle.toml";
@@ -31,6 +31,11 @@ pub(crate) const PUBLIC_GATEWAY_FILE: &str = "public-gateway.toml";
 pub(crate) const ARCHIVER_FILE: &str = "archiver.toml";
 /// The credentials of the object store. The operator writes it, and the unit reads it.
 pub(crate) const ARCHIVER_VARIABLES_FILE: &str = "archiver.env";
+pub(crate) const CONSOLE_FILE: &str = "console.toml";
+/// An archiver on the same machine has `context.toml`.
+pub(crate) const CONSOLE_CONTEXT_FILE: &str = "console-context.toml";
+pub(crate) const CLIENT_SECRET_FILE: &str = "console-client-secret";
+pub(crate) const PROVIDER_CA_FILE: &str = "console-provider-ca.pem";
 
 /// A bundle has some kilobytes, and perhaps files of landmarks and languages.
 const ARCHIVE_BYTES_MAX: u64 = 64 << 20;
@@ -149,6 +154,7 @@ impl Bundle {
             }
         }
         parse::<ArchiverFile>(&files, origin, ARCHIVER_FILE)?;
+        parse::<ConsoleFile>(&files, origin, CONSOLE_FILE)?;
         Ok(Self { label, files })
     }
 }

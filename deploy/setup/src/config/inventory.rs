@@ -1,13 +1,20 @@
 //! `inventory.toml`: the machines of a new cluster, from which `quorate init` writes all other files.
 
-use std::{net::IpAddr, num::NonZeroU16, path::PathBuf};
+use std::{
+    net::IpAddr,
+    num::{NonZeroU16, NonZeroU32},
+    path::PathBuf,
+};
 
 use quorate_client::context::PurposeName;
 use quorate_shell::config_file::ConfigError;
 use serde::{Deserialize, de::DeserializeOwned};
 use toml::{Table, Value};
 
-use super::Loaded;
+use super::{
+    Loaded,
+    console::{HttpsFiles, ProviderEntry, RolesEntry},
+};
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -38,6 +45,8 @@ pub(crate) struct InventoryFile {
     pub(crate) register_id_scheme: Option<String>,
     /// Tills in browsers, which every machine with the role `gateway` then serves.
     pub(crate) tills: Option<TillsEntry>,
+    /// The console at which staff sign in. One machine needs the role `console`.
+    pub(crate) console: Option<ConsoleEntry>,
     /// Language files for the public page and the till. Every gateway gets a copy.
     #[serde(default)]
     pub(crate) languages: Vec<PathBuf>,
@@ -99,6 +108,27 @@ pub(crate) struct TillsEntry {
 
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
+pub(crate) struct ConsoleEntry {
+    /// What browsers open, such as `https://console.example.org`.
+    pub(crate) url: String,
+    /// The addresses or networks from which the proxies connect. Unless all are of loopback, the console listens on the network.
+    /// Default: with `https`, none; otherwise a proxy on the console's own machine.
+    #[serde(default)]
+    pub(crate) proxies: Vec<String>,
+    /// A session ends after this long without a key or a click. Default: that of `console.toml`.
+    pub(crate) idle_seconds: Option<NonZeroU32>,
+    /// A session ends this long after it began. Default: that of `console.toml`.
+    pub(crate) session_seconds: Option<NonZeroU32>,
+    /// The certificate with which the console itself serves HTTPS. Its files are copied into the bundle.
+    pub(crate) https: Option<HttpsFiles>,
+    /// The OpenID Connect provider. Its files are copied into the bundle.
+    pub(crate) provider: ProviderEntry,
+    /// For each role, the provider's groups that have it. No group can have the role `cluster`.
+    pub(crate) roles: RolesEntry,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub(crate) struct ArchiveEntry {
     /// `s3://BUCKET/PREFIX`, or a directory of the archiver's machine, such as a mount at `/var/lib/quorate-archive`.
     pub(crate) place: String,
@@ -146,6 +176,8 @@ pub(crate) enum MachineRole {
     Public,
     /// The archiver; only this machine gets the key of the backups
     Archiver,
+    /// The console for staff who sign in
+    Console,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
@@ -167,12 +199,15 @@ pub(crate) struct PortsEntry {
     pub(crate) public_metrics: Option<u16>,
     /// For the archiver's metrics and probes. Default: [`ARCHIVER_METRICS_PORT`].
     pub(crate) archiver_metrics: Option<u16>,
+    /// For the browsers or the proxy of the console. Default: [`CONSOLE_PORT`].
+    pub(crate) console: Option<u16>,
 }
 
 pub(crate) const NODE_PORT: u16 = 7501;
 pub(crate) const NODE_METRICS_PORT: u16 = 7591;
 pub(crate) const GATEWAY_PORT: u16 = 7400;
 pub(crate) const GATEWAY_METRICS_PORT: u16 = 7490;
+pub(crate) const CONSOLE_PORT: u16 = 7460;
 pub(crate) const TILLS_PORT: u16 = 7470;
 pub(crate) const PUBLIC_PORT: u16 = 7480;
 pub(crate) const PUBLIC_METRICS_PORT: u16 = 7491;

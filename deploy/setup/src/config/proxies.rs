@@ -22,7 +22,7 @@ pub struct ProxiesFile {
 /// The proxies of one listener.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-struct ProxyLists {
+pub(super) struct ProxyLists {
     /// Proxies that begin every connection with a header of the PROXY protocol, version 1 or 2: addresses such as `10.0.0.5`, or
     /// networks such as `10.0.0.0/24`. Their connections without one are closed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -49,7 +49,7 @@ impl ProxiesFile {
 }
 
 impl ProxyLists {
-    fn to_config(&self) -> Result<TrustedProxies, String> {
+    pub(super) fn to_config(&self) -> Result<TrustedProxies, String> {
         let mut trusted = TrustedProxies::default();
         trusted.proxy_protocol = ranges("proxy_protocol", &self.proxy_protocol)?;
         trusted.forwarded_for = ranges("forwarded_for", &self.forwarded_for)?;

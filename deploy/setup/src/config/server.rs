@@ -1,4 +1,4 @@
-//! The configuration of a node, a gateway or an archiver, whichever a file holds.
+//! The configuration of a node, a gateway, an archiver or a console, whichever a file holds.
 
 use std::{
     net::SocketAddr,
@@ -7,14 +7,18 @@ use std::{
 
 use quorate_shell::config_file::ConfigError;
 
-use super::{Loaded, archiver::ArchiverFile, gateway::GatewayFile, load, node::NodeFile};
+use super::{
+    Loaded, archiver::ArchiverFile, console::ConsoleFile, gateway::GatewayFile, load,
+    node::NodeFile,
+};
 
 /// The files that the systemd units name.
-const INSTALLED: [&str; 4] = [
+const INSTALLED: [&str; 5] = [
     "/etc/quorate/node.toml",
     "/etc/quorate/gateway.toml",
     "/etc/quorate/public-gateway.toml",
     "/etc/quorate/archiver.toml",
+    "/etc/quorate/console.toml",
 ];
 
 /// The file of one process.
@@ -25,6 +29,8 @@ pub enum ServerFile {
     Gateway(Box<Loaded<GatewayFile>>),
     /// An `archiver.toml`.
     Archiver(Box<Loaded<ArchiverFile>>),
+    /// A `console.toml`.
+    Console(Box<Loaded<ConsoleFile>>),
 }
 
 impl ServerFile {
@@ -36,11 +42,13 @@ impl ServerFile {
             Ok(Self::Node(Box::new(load(path)?)))
         } else if has_any(&["name", "seeds"]) {
             Ok(Self::Gateway(Box::new(load(path)?)))
+        } else if has_any(&["url", "provider"]) {
+            Ok(Self::Console(Box::new(load(path)?)))
         } else if has_any(&["place", "context"]) {
             Ok(Self::Archiver(Box::new(load(path)?)))
         } else {
             Err(keys
-                .invalid("this is neither a node's configuration nor a gateway's or an archiver's"))
+                .invalid("this is neither a node's configuration nor a gateway's, an archiver's or a console's"))
         }
     }
 
@@ -50,6 +58,7 @@ impl ServerFile {
             Self::Node(file) => file.value.metrics_listen,
             Self::Gateway(file) => file.value.metrics_listen,
             Self::Archiver(file) => file.value.metrics_listen,
+            Self::Console(_) => None,
         }
     }
 }

@@ -167,6 +167,9 @@ fn the_sample_files_are_valid() {
         include_str!("../../../config/archiver.toml"),
     );
     assert_eq!(archiver.place(), Path::new("s3://backups/quorate"));
+    let console: Loaded<super::console::ConsoleFile> =
+        sample("console.toml", include_str!("../../../config/console.toml"));
+    console.provider(&quorate_link::Env::system()).unwrap();
     let text = include_str!("../../../config/program.yaml");
     let program = quorate_policy::parse(Path::new("program.yaml"), text).unwrap();
     let context: Loaded<ContextFile> =

@@ -46,7 +46,7 @@ async fn context(file: &Loaded<ArchiverFile>, env: &Env) -> Result<Vec<Finding>,
     let tls = TlsClient::new(&material, env)
         .map_err(|error| context.invalid(format!("`operator`: {error}")))?
         .through(context.proxy.clone());
-    let mut findings = vec![match certificate(&material, env) {
+    let mut findings = vec![match certificate(&material, lacks_role, env) {
         Ok(finding) => finding,
         Err(why) => Check::Certificates.found(Verdict::Failed, why),
     }];
@@ -54,19 +54,27 @@ async fn context(file: &Loaded<ArchiverFile>, env: &Env) -> Result<Vec<Finding>,
     Ok(findings)
 }
 
-/// Fails with why gateways would refuse it.
-fn certificate(material: &TlsMaterial, env: &Env) -> Result<Finding, String> {
+fn lacks_role(own: &Certificate) -> Option<&'static str> {
+    let role = own.role(own.holder().split('/').next().unwrap_or_default());
+    let runs_cluster =
+        matches!(role, Ok(Role::Operator(it)) if it.roles.contains(&OperatorRole::Cluster));
+    (!runs_cluster).then_some("is no operator with the role `cluster`")
+}
+
+/// Fails with why gateways would refuse it. `lacks_role` says what it should be, unless it is.
+pub(super) fn certificate(
+    material: &TlsMaterial,
+    lacks_role: fn(&Certificate) -> Option<&'static str>,
+    env: &Env,
+) -> Result<Finding, String> {
     let trust = Trust::from_pem(&material.ca_pem).map_err(|error| error.to_string())?;
     let chain = Certificate::all_in(&material.cert_pem).map_err(|error| error.to_string())?;
     let own = chain.first().ok_or("there is no certificate")?;
     let holder = own.holder();
-    let cluster_id = holder.split('/').next().unwrap_or_default();
-    let role = own.role(cluster_id).map_err(|error| error.to_string())?;
     let until = time::day(timestamp(own.expires_ms()), &TimeZone::UTC);
     let left_ms = own.expires_ms().saturating_sub(env.unix_ms());
-    let fault = if !matches!(role, Role::Operator(it) if it.roles.contains(&OperatorRole::Cluster))
-    {
-        "is no operator with the role `cluster`".to_owned()
+    let fault = if let Some(fault) = lacks_role(own) {
+        fault.to_owned()
     } else if !chain.iter().any(|it| trust.has_issuer_of(it)) {
         "is not of an authority in the context's `ca`".to_owned()
     } else if trust.is_revoked(own) {

@@ -73,7 +73,8 @@ fn running(config: &Path) -> Option<String> {
 /// The value of `--config` in the command line of a server, whose words end with a zero.
 fn server_config(line: &[u8]) -> Option<&OsStr> {
     let words = line.split(|byte| *byte == 0);
-    let mut options = words.skip_while(|word| !matches!(*word, b"node" | b"gateway" | b"archiver"));
+    let mut options =
+        words.skip_while(|word| !matches!(*word, b"node" | b"gateway" | b"archiver" | b"console"));
     let value = match options.find_map(|word| word.strip_prefix(b"--config"))? {
         [b'=', value @ ..] => value,
         _ => options.next()?,

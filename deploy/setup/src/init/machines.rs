@@ -8,7 +8,7 @@ use quorate_proto::ids::NodeId;
 use quorate_shell::{exit::Failure, files::Tree};
 use serde_json::{Value, json};
 
-use super::{archiver, tills};
+use super::{archiver, console, tills};
 use crate::{
     cluster_dir::{
         CLUSTER_FILE,
@@ -23,9 +23,9 @@ use crate::{
         cluster::NodeEntry,
         gateway::GatewayFile,
         inventory::{
-            ARCHIVER_METRICS_PORT, Derived, GATEWAY_METRICS_PORT, GATEWAY_PORT, InventoryFile,
-            MachineEntry, MachineRole, NODE_METRICS_PORT, NODE_PORT, PUBLIC_METRICS_PORT,
-            PUBLIC_PORT, TILLS_PORT,
+            ARCHIVER_METRICS_PORT, CONSOLE_PORT, Derived, GATEWAY_METRICS_PORT, GATEWAY_PORT,
+            InventoryFile, MachineEntry, MachineRole, NODE_METRICS_PORT, NODE_PORT,
+            PUBLIC_METRICS_PORT, PUBLIC_PORT, TILLS_PORT,
         },
         languages::Source,
         node::NodeFile,
@@ -49,6 +49,7 @@ pub(super) struct Machine {
     pub(super) gateway: Option<Derived<GatewayFile>>,
     pub(super) public: Option<Derived<GatewayFile>>,
     pub(super) archiver: Option<archiver::Archiver>,
+    pub(super) console: Option<console::Console>,
     /// The language files that its gateways name.
     languages: Vec<Source>,
 }
@@ -72,7 +73,7 @@ impl<'a> Entry<'a> {
         let fault = if !is_peer_name(&entry.name) || entry.name.starts_with('-') {
             "`name` has 1 to 64 ASCII letters, digits and '-', and does not begin with '-'"
         } else if keys.roles.is_empty() {
-            "`roles` is empty; name node, gateway, public or archiver"
+            "`roles` is empty; name node, gateway, public, archiver or console"
         } else if entry.has(MachineRole::Node) && zone.is_empty() {
             "a node needs a `zone`, such as the name of its data centre"
         } else if zone.len() > NODE_TEXT_BYTES_MAX {
@@ -188,6 +189,12 @@ impl<'a> Entry<'a> {
                 listen(ports.archiver_metrics, ARCHIVER_METRICS_PORT),
             )
         });
+        let console = file
+            .console
+            .as_ref()
+            .filter(|_| self.has(MachineRole::Console));
+        let console = console
+            .map(|entry| console::configure(inventory, entry, listen(ports.console, CONSOLE_PORT)));
         Ok(Machine {
             name: self.name.clone(),
             host: self.host.clone(),
@@ -196,6 +203,7 @@ impl<'a> Entry<'a> {
             gateway: gateway.transpose()?,
             public: public.transpose()?,
             archiver: archiver.transpose()?.flatten(),
+            console: console.transpose()?,
             languages: languages.to_vec(),
         })
     }
@@ -213,6 +221,7 @@ impl Machine {
             self.gateway.as_ref().map(|_| "gateway"),
             self.public.as_ref().map(|_| "public"),
             self.archiver.as_ref().map(|_| "archiver"),
+            self.console.as_ref().map(|_| "console"),
         ];
         roles.into_iter().flatten().collect()
     }
@@ -241,6 +250,7 @@ impl Machine {
                 "archiver_metrics",
                 archiver.and_then(|it| it.metrics_listen),
             ),
+            ("console", self.console.as_ref().map(|it| it.listen)),
         ];
         let listeners = listeners.into_iter();
         listeners
@@ -248,7 +258,7 @@ impl Machine {
             .collect()
     }
 
-    /// The files that this machine needs, and no others; without those of an archiver.
+    /// The files that this machine needs, and no others; without those of an archiver or a console.
     pub(super) fn bundle(
         &self,
         cluster_text: &str,

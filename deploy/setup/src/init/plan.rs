@@ -17,7 +17,7 @@ use quorate_shell::{exit::Failure, keys};
 use serde_json::json;
 
 use super::{
-    archiver,
+    archiver, console,
     machines::{Entry, Machine},
     tills,
 };
@@ -163,6 +163,7 @@ impl Plan {
         }
         let mut warnings = warnings(&machines);
         warnings.extend(inventory.value.tills.as_ref().and_then(tills::warning));
+        warnings.extend(inventory.value.console.as_ref().and_then(console::warning));
         Ok(Self {
             warnings,
             cluster,
@@ -193,6 +194,7 @@ fn entries(inventory: &Inventory) -> Result<Vec<Entry<'_>>, Failure> {
         return invalid(format!("`gateway_addresses`: {bad:?} is not HOST:PORT"));
     }
     archiver::check(file).map_err(|fault| inventory.invalid(fault))?;
+    console::check(file).map_err(|fault| inventory.invalid(fault))?;
     if let Some(entry) = &file.tills {
         tills::check(entry).map_err(|fault| inventory.invalid(fault))?;
     } else if file
@@ -378,6 +380,11 @@ fn warnings(machines: &[Machine]) -> Vec<String> {
         } else if machine.archiver.is_some() {
             warnings.push(format!(
                 "{} serves the public and has the key of the backups: use another machine for the archiver",
+                machine.name
+            ));
+        } else if machine.console.is_some() {
+            warnings.push(format!(
+                "{} serves the public and has the key of the console: use another machine for the console",
                 machine.name
             ));
         }

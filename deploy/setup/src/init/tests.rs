@@ -11,6 +11,8 @@ use quorate_shell::keys;
 use super::*;
 use crate::config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile};
 
+mod staff_console;
+
 const SAMPLE: &str = include_str!("../../../config/inventory.toml");
 
 /// A place with the sample inventory, in which each first text is replaced by the second.

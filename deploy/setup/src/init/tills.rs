@@ -27,7 +27,7 @@ pub(super) fn check(tills: &TillsEntry) -> Result<TillUrl, String> {
 /// Adds the keys to a gateway's configuration. `listen` is for a proxy on another machine.
 pub(super) fn configure(tills: &TillsEntry, listen: SocketAddr, gateway: &mut Value) {
     let local = IpAddr::from(Ipv4Addr::LOCALHOST);
-    gateway["tills"] = if has_remote_proxy(tills) {
+    gateway["tills"] = if has_remote_proxy(&tills.proxies) {
         json!({ "listen": listen, "behind_tls_proxy": true })
     } else {
         let named = tills.proxies.first().and_then(|it| it.parse().ok());
@@ -46,7 +46,7 @@ pub(super) fn configure(tills: &TillsEntry, listen: SocketAddr, gateway: &mut Va
 /// What the operator must still do, or know.
 pub(super) fn warning(tills: &TillsEntry) -> Option<String> {
     let url = &tills.url;
-    if has_remote_proxy(tills) {
+    if has_remote_proxy(&tills.proxies) {
         return Some(format!(
             "national IDs travel from the proxy of {url} to the gateways without TLS: let only the proxy reach their port for tills, over a private network; see docs/operating/proxies.md"
         ));
@@ -56,10 +56,10 @@ pub(super) fn warning(tills: &TillsEntry) -> Option<String> {
     })
 }
 
-fn has_remote_proxy(tills: &TillsEntry) -> bool {
+pub(super) fn has_remote_proxy(proxies: &[String]) -> bool {
     let is_local = |proxy: &String| {
         let address = proxy.split('/').next().unwrap_or_default();
         address.parse().is_ok_and(|it: IpAddr| it.is_loopback())
     };
-    !tills.proxies.iter().all(is_local)
+    !proxies.iter().all(is_local)
 }

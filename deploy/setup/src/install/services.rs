@@ -13,8 +13,8 @@ use crate::cluster_dir::{
     CLUSTER_FILE, CONTEXT_FILE,
     authority::TRUST_COPY,
     bundle::{
-        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, GATEWAY_FILE, NODE_FILE,
-        PUBLIC_GATEWAY_FILE,
+        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, CLIENT_SECRET_FILE, CONSOLE_CONTEXT_FILE,
+        CONSOLE_FILE, GATEWAY_FILE, NODE_FILE, PROVIDER_CA_FILE, PUBLIC_GATEWAY_FILE,
     },
     secrets::BACKUP_KEY_FILE,
 };
@@ -23,8 +23,11 @@ use crate::config::{self, archiver::ArchiverFile};
 /// It cannot reload. No sale waits for it, and it continues where it has stopped, so it is restarted.
 const ARCHIVER_UNIT: &str = "quorate-archiver";
 
+/// It cannot reload either. A restart ends its sessions, as a change of roles must.
+const CONSOLE_UNIT: &str = "quorate-console";
+
 /// Each unit, and the files that it reads only at its start. A bundle with the first of them needs the unit.
-const UNITS: [(&str, &[&str]); 4] = [
+const UNITS: [(&str, &[&str]); 5] = [
     ("quorate-node", &[NODE_FILE, CLUSTER_FILE]),
     ("quorate-gateway", &[GATEWAY_FILE]),
     ("quorate-public-gateway", &[PUBLIC_GATEWAY_FILE]),
@@ -38,6 +41,18 @@ const UNITS: [(&str, &[&str]); 4] = [
             TRUST_COPY,
             "operator.pem",
             "operator.key",
+        ],
+    ),
+    (
+        CONSOLE_UNIT,
+        &[
+            CONSOLE_FILE,
+            CONSOLE_CONTEXT_FILE,
+            CLIENT_SECRET_FILE,
+            PROVIDER_CA_FILE,
+            TRUST_COPY,
+            "integration.pem",
+            "integration.key",
         ],
     ),
 ];
@@ -98,8 +113,8 @@ fn require_mount() -> Result<(), Failure> {
 /// Lets a running unit use the new files, as far as it can.
 fn refresh(unit: &str, is_configured_anew: bool) -> Result<State, Failure> {
     let (verb, state) = match (unit, is_configured_anew) {
-        (ARCHIVER_UNIT, false) => return Ok(State::Unchanged),
-        (ARCHIVER_UNIT, true) => ("restart", State::Restarted),
+        (ARCHIVER_UNIT | CONSOLE_UNIT, false) => return Ok(State::Unchanged),
+        (ARCHIVER_UNIT | CONSOLE_UNIT, true) => ("restart", State::Restarted),
         (_, false) => ("reload", State::Reloaded),
         (_, true) => ("reload", State::NeedsRestart),
     };

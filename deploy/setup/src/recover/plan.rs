@@ -16,7 +16,9 @@ use super::{Recoverer, keys, source::Source};
 use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, MACHINES,
-        bundle::{ARCHIVER_FILE, Bundle, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE},
+        bundle::{
+            ARCHIVER_FILE, Bundle, CONSOLE_FILE, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE,
+        },
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
         succession::next_name,
     },
@@ -184,6 +186,7 @@ fn machines_in(files: &Tree) -> Result<Vec<Machine>, Failure> {
             gateway.and_then(|it| it.tills).map(|_| "tills"),
             bundle.has(PUBLIC_GATEWAY_FILE).then_some("public"),
             bundle.has(ARCHIVER_FILE).then_some("archiver"),
+            bundle.has(CONSOLE_FILE).then_some("console"),
         ];
         Ok(Machine {
             name: bundle.label.machine,

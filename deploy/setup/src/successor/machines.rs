@@ -15,7 +15,8 @@ use crate::{
         CLUSTER_FILE, CONTEXT_FILE, MACHINES,
         authority::{self, CERTIFICATE_DAYS, Issuer, KEY_FILE, TRUST_FILE},
         bundle::{
-            ARCHIVER_FILE, Bundle, GATEWAY_FILE, LABEL_FILE, Label, NODE_FILE, PUBLIC_GATEWAY_FILE,
+            ARCHIVER_FILE, Bundle, CONSOLE_FILE, GATEWAY_FILE, LABEL_FILE, Label, NODE_FILE,
+            PUBLIC_GATEWAY_FILE,
         },
         secrets::SECRETS,
     },
@@ -127,6 +128,9 @@ fn renew(
     }
     if bundle.has(ARCHIVER_FILE) && bundle.has(CONTEXT_FILE) {
         issuer.issue(&authority::archiver_role(), &mut bundle.files)?;
+    }
+    if bundle.has(CONSOLE_FILE) {
+        issuer.issue_to(&authority::console_subject(), &mut bundle.files)?;
     }
     Ok(())
 }

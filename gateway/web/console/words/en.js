@@ -6,6 +6,23 @@
 export const words = {
   noAccess: "This address opens once, in one browser. Run `quorate console` again.",
   consoleEnded: "`quorate console` has ended. Run it again.",
+  session: {
+    title: "Quorate console",
+    signIn: "Sign in",
+    signOut: "Sign out",
+    stillSignedIn: "The console does not answer, so you may still be signed in. Try again, or close the browser.",
+    silent: "The console does not answer. If this lasts, tell its operators.",
+    expiry: (at) => `A certificate of this console needs attention (${at}). Tell its operators.`,
+    why: {
+      first: "Sign in with your organisation's account.",
+      ended: "Your session has ended. Sign in again.",
+      noRole: "Your account is in no group that may use this console. Ask for access, and then sign in again.",
+      unreachable: "Your organisation's sign-in service does not answer. Try again in a few minutes.",
+      stale: "Signing in took too long, or began in another window. Try again.",
+      failed: "You could not be signed in. If this happens again, tell the operators of this console: its log has the reason.",
+      full: "Too many people are signed in. Try again later.",
+    },
+  },
   expiry: {
     notYetValid: (at) => `Your certificate is not valid before ${at}. Check this machine's clock.`,
     expires: (at) =>
@@ -241,10 +258,10 @@ export const words = {
   noProgram: "The cluster has no program yet.",
   views: "Views",
   view: { cluster: "Cluster", desk: "Help desk", reports: "Reports", rules: "Rules" },
-  lacksRole: (roles) => `This view needs one of these roles: ${roles}. Your certificate has none of them.`,
+  lacksRole: (roles) => `This view needs one of these roles: ${roles}. You have none of them.`,
   error: {
     INVALID_CITIZEN_ID: "This is not a valid ID or card. Enter it again.",
-    ROLE_REQUIRED: "Your certificate lacks the role for this.",
+    ROLE_REQUIRED: "You lack the role for this.",
   },
   period: { day: "each day", week: "each week", month: "each month" },
   inBlocks: (span) => `every ${span}`,
@@ -368,6 +385,10 @@ export const words = {
     after: (row) => `After: ${row}`,
     staysUntilImport: "Only a register file of a later day replaces it.",
     block: "Block the cards",
+    replace: "Replace the card",
+    checkDocument: "Check the holder's document first: whoever gets the new card gets the ration.",
+    printCard: "Save the new card before you close this. Print the file, and then delete it: it has the ID and a valid card.",
+    saveCard: "Save the new card",
     hold: "Put on hold",
     release: "Release the holder",
     willHold: "Nothing will be sold to this holder under this program until somebody releases them. No file ends a hold.",

@@ -4,6 +4,23 @@
 export const words = {
   noAccess: "이 주소는 한 브라우저에서 한 번만 열립니다. `quorate console`을 다시 실행하세요.",
   consoleEnded: "`quorate console`이 끝났습니다. 다시 실행하세요.",
+  session: {
+    title: "Quorate 콘솔",
+    signIn: "로그인",
+    signOut: "로그아웃",
+    stillSignedIn: "콘솔이 응답하지 않아 아직 로그인 상태일 수 있습니다. 다시 시도하거나 브라우저를 닫으세요.",
+    silent: "콘솔이 응답하지 않습니다. 계속되면 운영자에게 알리세요.",
+    expiry: (at) => `이 콘솔의 인증서를 확인해야 합니다(${at}). 운영자에게 알리세요.`,
+    why: {
+      first: "기관 계정으로 로그인하세요.",
+      ended: "세션이 끝났습니다. 다시 로그인하세요.",
+      noRole: "이 계정은 콘솔을 사용할 수 있는 그룹에 속해 있지 않습니다. 권한을 받은 뒤 다시 로그인하세요.",
+      unreachable: "기관의 로그인 서비스가 응답하지 않습니다. 몇 분 뒤에 다시 시도하세요.",
+      stale: "로그인이 너무 오래 걸렸거나 다른 창에서 시작되었습니다. 다시 시도하세요.",
+      failed: "로그인하지 못했습니다. 반복되면 운영자에게 알리세요. 이유는 콘솔의 로그에 있습니다.",
+      full: "로그인한 사람이 너무 많습니다. 나중에 다시 시도하세요.",
+    },
+  },
   expiry: {
     notYetValid: (at) => `인증서는 ${at}부터 유효합니다. 이 컴퓨터의 시계를 확인하세요.`,
     expires: (at) =>
@@ -238,10 +255,10 @@ export const words = {
   noProgram: "클러스터에 아직 프로그램이 없습니다.",
   views: "화면",
   view: { cluster: "클러스터", desk: "상담 창구", reports: "보고서", rules: "규칙" },
-  lacksRole: (roles) => `이 화면에는 다음 역할 중 하나가 필요합니다: ${roles}. 지금 인증서에는 없습니다.`,
+  lacksRole: (roles) => `이 화면에는 다음 역할 중 하나가 필요합니다: ${roles}. 지금 가진 역할에는 없습니다.`,
   error: {
     INVALID_CITIZEN_ID: "올바른 번호나 카드가 아닙니다. 다시 입력하세요.",
-    ROLE_REQUIRED: "인증서에 필요한 역할이 없습니다.",
+    ROLE_REQUIRED: "필요한 역할이 없습니다.",
   },
   period: { day: "하루", week: "한 주", month: "한 달" },
   inBlocks: (span) => `${span}마다`,
@@ -364,6 +381,10 @@ export const words = {
     before: (row) => `정정 전: ${row}`,
     after: (row) => `정정 후: ${row}`,
     staysUntilImport: "더 나중 날짜의 명부 파일만 이를 덮어씁니다.",
+    replace: "카드 재발급",
+    checkDocument: "먼저 대상자의 신분증을 확인하세요. 새 카드를 받는 사람이 배급을 받게 됩니다.",
+    printCard: "이 창을 닫기 전에 새 카드를 저장하세요. 파일에는 ID와 유효한 카드가 들어 있으니 인쇄한 뒤 삭제하세요.",
+    saveCard: "새 카드 저장",
     block: "카드 정지",
     hold: "지급 정지",
     release: "지급 정지 해제",

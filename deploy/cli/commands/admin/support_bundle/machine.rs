@@ -75,6 +75,7 @@ fn settings(file: &ServerFile) -> Result<String, Failure> {
     let text = match file {
         ServerFile::Gateway(file) => toml::to_string(&file.value),
         ServerFile::Archiver(file) => toml::to_string(&file.value),
+        ServerFile::Console(file) => toml::to_string(&file.value),
         ServerFile::Node(file) => {
             let cluster = load::<ClusterFile>(&file.resolve(&file.value.cluster))?;
             let both = toml::to_string(&file.value)

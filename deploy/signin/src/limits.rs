@@ -1,0 +1,21 @@
+//! The limits of signing in, each with its reason.
+
+use std::time::Duration;
+
+/// Sessions of one console, of about 300 bytes each. Further people cannot sign in until one ends.
+pub const SESSIONS_MAX: usize = 2000;
+
+/// Sessions of one person, so that nobody fills the console. A further one ends their oldest.
+pub const SESSIONS_PER_PERSON_MAX: usize = 5;
+
+/// The time that a person has at the provider, for a password and a second factor.
+pub const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(600);
+
+/// The time for one request to the provider. A person waits for it.
+pub const PROVIDER_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// Largest answer of the provider, bytes: a token with a thousand groups has a tenth of it.
+pub const PROVIDER_ANSWER_BYTES_MAX: usize = 1 << 20;
+
+/// How long the provider's description, or its silence, is remembered. Anybody can begin to sign in, and must not be able to flood it.
+pub const DISCOVERY_AGE_MAX: Duration = Duration::from_secs(2);

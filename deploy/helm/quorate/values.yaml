@@ -102,6 +102,20 @@ archiver:
   # For an identity of the cloud in place of a key. No other component may have the same one.
   serviceAccountName: ""
 
+# The console at which staff sign in. It needs the inventory's [console], and an ingress: see docs/operating/sign-in.md.
+console:
+  enabled: false
+  name: quorate-console
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+    limits: { memory: 1Gi }
+  env: {}
+  podAnnotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  serviceAccountName: ""
+
 # Objects for the Prometheus Operator.
 monitoring:
   podMonitor: false

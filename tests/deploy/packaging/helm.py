@@ -28,6 +28,7 @@ EVERY_OPTION = {
         "serviceAccountName": "nodes",
     },
     "gateway": {"tills": True, "service": {"type": "LoadBalancer", "annotations": {"example.org/note": "1"}}},
+    "console": {"enabled": True},
 }
 
 
@@ -90,6 +91,14 @@ def check_accounts_and_affinity() -> None:
     sticky = [it for it in manifests.split("\n---\n") if "sessionAffinity: ClientIP" in it]
     assert len(sticky) == 1 and 'name: "quorate-public"' in sticky[0], sticky
     passed("each component has its service account, none shares the archiver's, and visitors stay with one public pod")
+
+
+def check_console() -> None:
+    manifests = render("--set", "console.enabled=true", "--show-only", "templates/console.yaml")
+    for part in ["args: [console, --config, /etc/quorate/console.toml]", "type: ClusterIP", "tcpSocket: { port: staff }"]:
+        assert part in manifests, part
+    assert "port: metrics" not in manifests and "quorate-console" not in render()
+    passed("the console is off by default, and has one pod behind an internal Service")
 
 
 def check_inventory(quorate: Path, scratch: Path) -> None:
@@ -195,6 +204,7 @@ def main():
         check_values()
         check_monitoring(scratch)
         check_accounts_and_affinity()
+        check_console()
         check_inventory(quorate, scratch)
         build_image(quorate)
         shutil.copy(ROOT / "deploy/helm/inventory.toml", scratch)

@@ -66,6 +66,12 @@ containers:
       {{- range $name, $port := .ports }}
       - { name: {{ $name }}, containerPort: {{ $port }} }
       {{- end }}
+    {{- if not .ports.metrics }}
+    # The console has no probes of its own. It is needed most while the cluster does not sell.
+    readinessProbe:
+      tcpSocket: { port: staff }
+      periodSeconds: 5
+    {{- else }}
     livenessProbe:
       httpGet: { path: /live, port: metrics }
       periodSeconds: 10
@@ -78,6 +84,7 @@ containers:
       timeoutSeconds: 2
       # Longer than an election.
       failureThreshold: 3
+    {{- end }}
     {{- if eq .command "gateway" }}
     # A gateway keeps accepting connections until the load balancers have dropped it.
     lifecycle:

@@ -4,8 +4,8 @@
   "expected" (dict "metrics_listen" "0.0.0.0:7492") }}
 {{- include "quorate.checkBundle" $archiver }}
 {{- with .Values.archiver.serviceAccountName }}
-  {{- range $other := list "node" "gateway" "publicGateway" }}
-    {{- if eq ((get $.Values $other).serviceAccountName | default "default") $.Values.archiver.serviceAccountName }}
+  {{- range $other := list "node" "gateway" "publicGateway" "console" }}
+    {{- if eq ((get $.Values $other | default dict).serviceAccountName | default "default") $.Values.archiver.serviceAccountName }}
       {{- fail (printf "%s has the archiver's service account, and so its rights in the bucket: give the archiver one of its own" $other) }}
     {{- end }}
   {{- end }}

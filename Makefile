@@ -33,7 +33,7 @@ screenshots: build ## take the pictures of the README from a demo of its own, wi
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/console-screenshots.mjs $(SCREENSHOTS)
 
-reference: deps ## write docs/reference again, after a change of commands, keys, reasons, limits or metrics
+reference: deps ## write docs/reference again, after a change of protos, commands, keys, reasons, limits or metrics
 	@WRITE_REFERENCE=1 RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace --bin quorate reference::
 
 .PHONY: docs audit

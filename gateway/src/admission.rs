@@ -12,6 +12,7 @@
 
 mod caller;
 mod deadline;
+mod error_bodies;
 mod guard;
 mod lists;
 mod message;
@@ -35,8 +36,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use caller::{Caller, Kind};
-pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
-pub(crate) use guard::{ClientAddress, Gate, with_reason};
+pub(crate) use deadline::{
+    HEADER as TIMEOUT_HEADER, OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer,
+};
+pub(crate) use error_bodies::ErrorBodies;
+pub(crate) use guard::{ClientAddress, Gate, Guard, with_reason};
+pub(crate) use message::collect as collect_message;
+pub(crate) use metadata::Malformed;
 pub(crate) use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, fair_lock::FairLock, limits};

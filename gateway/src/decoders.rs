@@ -18,7 +18,9 @@ use crate::{
     directory::ClusterUpdate,
     dispatch,
     nodes::calls,
-    parse, public, sites,
+    parse, public,
+    service::connect,
+    sites,
 };
 
 pub mod valid;
@@ -34,6 +36,7 @@ pub type Decoder = (&'static str, fn(&[u8]));
 /// By name.
 pub const ALL: &[Decoder] = &[
     ("gateway-record", record),
+    ("gateway-json", json),
     ("gateway-slip", slip),
     ("gateway-slip-upload", slip_upload),
     ("gateway-session-token", session_token),
@@ -72,6 +75,14 @@ fn record(bytes: &[u8]) {
             NOW_MS,
             &Vouchers::new(&[KEY.into()]),
         );
+    }
+}
+
+/// A sale in JSON. What is accepted must be a message that the service can decode.
+fn json(bytes: &[u8]) {
+    let method = connect::method("/quorate.v1.Ration/Record").expect("the contract has it");
+    if let Ok(message) = connect::json::read(&method.input(), bytes) {
+        v1::RecordRequest::decode(&*message.encode_to_vec()).expect("a valid message");
     }
 }
 

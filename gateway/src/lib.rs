@@ -58,4 +58,6 @@ pub use limits::{
 pub use metrics::metric_registry;
 pub use parse::without_ids;
 pub use run::{Listening, run};
+#[doc(hidden)]
+pub use service::connect::code as connect_code;
 pub use sites::{region::region_of, spelling::joined as search_form};

@@ -204,6 +204,13 @@ pub(crate) const CALLS_PER_NETWORK_MAX: usize = 256;
 /// Time to send a whole request: 64 KiB take this long at 100 kbit/s.
 pub(crate) const MESSAGE_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// Time for the rest of a request of the Connect protocol that was rejected unread. Many clients send the body a round trip after the
+/// headers.
+pub(crate) const REJECTED_REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Longest unknown name in JSON that an error repeats, bytes: as long as the longest names of the contract.
+pub(crate) const UNKNOWN_NAME_BYTES_MAX: usize = 24;
+
 /// Time between two messages of a stream, such as an upload of slips, while the gateway waits for the next one.
 pub(crate) const STREAM_SILENCE_MAX: Duration = Duration::from_secs(60);
 

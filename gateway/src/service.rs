@@ -5,7 +5,9 @@
 //! about a ration.
 
 mod admin;
+pub(crate) mod connect;
 mod enrollment;
+mod http1_clients;
 mod pepper;
 mod ration;
 mod server;

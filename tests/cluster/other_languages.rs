@@ -1,19 +1,24 @@
-//! A terminal in Python, which has only `proto/` and `docs/terminals/` in common with this project, and the Python package.
+//! Terminals in Python and in JavaScript, which have only `proto/` and `docs/terminals/` in common with this project, and the Python
+//! package.
 
-use std::{path::Path, process::Command};
+use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
 
 use anyhow::ensure;
 use quorate_harness::{
     citizens,
-    cluster::{Cluster, ClusterOptions},
+    cluster::{self, Cluster, ClusterOptions},
     need, with_cluster,
 };
 use quorate_link::Env;
 use serde_json::Value;
 
-use crate::{PROGRAM, demo::free_port_base};
+use crate::{
+    PROGRAM,
+    demo::{Demo, free_port_base},
+};
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/terminal.py");
+const CONNECT_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/connect");
 const PACKAGE_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/package");
 
 fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
@@ -56,6 +61,36 @@ fn a_terminal_in_python_sells_online_and_on_paper() -> anyhow::Result<()> {
         cluster.verify().await.map(|_| ())
     });
     Ok(())
+}
+
+#[tokio::test]
+async fn an_unmodified_connect_client_sells() -> anyhow::Result<()> {
+    let packages = need("connect")?;
+    let env = Env::system();
+    let _turn = cluster::take_turn(&env).await?;
+    let place = tempfile::tempdir()?;
+    let (directory, port_base) = (place.path().join("demo"), free_port_base(&env)?);
+    let demo = Demo::start(&directory, port_base)?;
+    // Node.js looks for packages beside a script.
+    symlink(packages, place.path().join("node_modules"))?;
+    for file in ["package.json", "buf.gen.yaml", "client.test.mjs"] {
+        fs::copy(Path::new(CONNECT_TESTS).join(file), place.path().join(file))?;
+    }
+    let status = Command::new("node")
+        .args(["--test-reporter=spec", "client.test.mjs"])
+        .current_dir(place.path())
+        .env("QUORATE", PROGRAM)
+        .env("QUORATE_REPOSITORY", env!("CARGO_MANIFEST_DIR"))
+        .env("QUORATE_CONTEXT", directory.join("context.toml"))
+        .env("QUORATE_CA", directory.join("ca/ca.pem"))
+        .env("QUORATE_GATEWAY", format!("https://127.0.0.1:{port_base}"))
+        .env(
+            "QUORATE_TILLS",
+            format!("http://localhost:{}", port_base + 151),
+        )
+        .status()?;
+    ensure!(status.success(), "the tests ended with {status}");
+    demo.end()
 }
 
 /// Installs the wheel into a new environment, and runs pytest there, once with each list of arguments.

@@ -48,6 +48,12 @@ fn the_readme_sells_and_denies() -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_shop_sells_with_curl() -> anyhow::Result<()> {
+    need("json-tools")?;
+    follow("docs/terminals/https-and-json.md")
+}
+
+#[test]
 fn a_decree_becomes_a_program() -> anyhow::Result<()> {
     follow("docs/policy/from-a-decree.md")
 }

@@ -3,14 +3,15 @@
 use std::collections::HashMap;
 
 use prost_reflect::{DescriptorPool, EnumValueDescriptor};
+use quorate_gateway::connect_code;
 use quorate_proto::{
-    FILE_DESCRIPTOR_SET,
     sale::SlipRejection,
     status::{DOMAIN, ErrorReason},
 };
 use syn::{Attribute, Expr, Item, Token, parse::ParseStream};
 
 use super::{
+    contract,
     markdown::{Page, code, sentence, words},
     source,
 };
@@ -27,7 +28,7 @@ pub(super) fn page() -> Page {
     );
     errors(&mut page);
 
-    let contract = DescriptorPool::decode(FILE_DESCRIPTOR_SET).expect("the contract is valid");
+    let contract = contract::descriptors();
     let mut section = |title: &str, name: &str, text: &str| {
         page.heading(2, title);
         page.text(format_args!("{text} {}", naming(name)));
@@ -78,7 +79,8 @@ fn errors(page: &mut Page) {
         "The reason is in a `google.rpc.ErrorInfo` with the domain `{DOMAIN}`, in the trailer `grpc-status-details-bin`.\n\
          Where a retry can help, the error also has a `google.rpc.RetryInfo`: wait for its delay, then repeat the call with the\n\
          same request id. A write that ends without a reason, for example because the connection broke, may have been recorded:\n\
-         treat it as `OUTCOME_UNKNOWN`."
+         treat it as `OUTCOME_UNKNOWN`. With [HTTPS and JSON](../terminals/https-and-json.md#errors), the reason is in the header\n\
+         `Quorate-Reason`."
     ));
     let mut meanings = error_meanings();
     let rows = ErrorReason::ALL.iter().map(|reason| {
@@ -87,11 +89,15 @@ fn errors(page: &mut Page) {
         [
             code(reason.name()),
             code(grpc_code),
+            connect_code(reason.code()).1.to_string(),
             yes_or_no(reason.retryable()),
             meaning,
         ]
     });
-    page.table(["reason", "gRPC code", "retry", "meaning"], rows);
+    page.table(
+        ["reason", "gRPC code", "HTTP status", "retry", "meaning"],
+        rows,
+    );
 }
 
 /// The doc comments in the table of `reasons!`, by variant.
@@ -134,19 +140,9 @@ fn values(contract: &DescriptorPool, name: &str) -> Vec<EnumValue> {
     let value = |value: EnumValueDescriptor| EnumValue {
         name: value.name().trim_start_matches(&prefix(name)).to_owned(),
         number: value.number(),
-        meaning: sentence(&comment(&value)),
+        meaning: sentence(&contract::comment(&value.parent_file(), value.path())),
     };
     specified.map(value).collect()
-}
-
-/// The comment above a value, as one line.
-fn comment(value: &EnumValueDescriptor) -> String {
-    let file = value.parent_file();
-    let info = file.file_descriptor_proto().source_code_info.iter();
-    let mut locations = info.flat_map(|info| &info.location);
-    let location = locations.find(|location| location.path == value.path());
-    let text = location.map_or("", |location| location.leading_comments());
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn prefix(name: &str) -> String {

@@ -35,13 +35,24 @@ impl Page {
         head: [&str; N],
         rows: impl IntoIterator<Item = [String; N]>,
     ) {
-        let mut lines = vec![format!("| {} |", head.join(" | ")), "|---".repeat(N) + "|"];
-        for row in rows {
+        let rows = rows.into_iter().inspect(|row| {
             assert!(
                 !row[N - 1].is_empty(),
                 "{} needs a comment that says what it means",
                 row[0]
             );
+        });
+        self.table_with_gaps(head, rows);
+    }
+
+    /// The same for rows whose name may say enough.
+    pub(super) fn table_with_gaps<const N: usize>(
+        &mut self,
+        head: [&str; N],
+        rows: impl IntoIterator<Item = [String; N]>,
+    ) {
+        let mut lines = vec![format!("| {} |", head.join(" | ")), "|---".repeat(N) + "|"];
+        for row in rows {
             let cells = row.map(|cell| cell.replace('|', "\\|").replace('\n', " "));
             lines.push(format!("| {} |", cells.join(" | ")));
         }

@@ -7,12 +7,15 @@ mod advice;
 mod commands;
 mod configuration;
 mod constants;
+mod contract;
 mod errors;
 mod keys;
 mod limits;
 mod markdown;
 mod metrics;
+mod openapi;
 mod program_file;
+mod services;
 mod source;
 
 use std::fs;
@@ -21,8 +24,11 @@ use markdown::Page;
 
 /// Compares the page with its file, or writes the file if `make reference` asks for it.
 fn check(name: &str, page: Page) {
+    check_text(name, page.into_text());
+}
+
+fn check_text(name: &str, current: String) {
     let path = source::root().join("docs/reference").join(name);
-    let current = page.into_text();
     #[expect(clippy::disallowed_methods, reason = "`make reference` sets it")]
     if std::env::var_os("WRITE_REFERENCE").is_some() {
         fs::write(&path, current).expect("the page can be written");
@@ -60,6 +66,17 @@ fn the_program_file_is_up_to_date() {
 #[test]
 fn the_errors_are_up_to_date() {
     check("errors.md", errors::page());
+}
+
+#[test]
+fn the_services_are_up_to_date() {
+    check("api.md", services::page());
+    check("admin-api.md", services::admin_page());
+}
+
+#[test]
+fn the_openapi_file_is_up_to_date() {
+    check_text("openapi.json", format!("{:#}\n", openapi::document()));
 }
 
 #[test]

@@ -50,7 +50,11 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "tonic_types",
-        places: &["proto/", "gateway/src/service/server.rs"],
+        places: &[
+            "proto/",
+            "gateway/src/service/connect/",
+            "gateway/src/service/server.rs",
+        ],
     },
     ForeignCrate {
         name: "tonic_health",

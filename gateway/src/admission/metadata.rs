@@ -14,7 +14,15 @@ const UNCOMPRESSED: &str = "identity";
 /// What HTTP/2 adds to the size of each header.
 const OVERHEAD_BYTES: usize = 32;
 
+/// An extension of a request in which a layer before the guard has found this error. The guard returns it, so that the request is
+/// counted like any other that is not served.
+#[derive(Clone)]
+pub(crate) struct Malformed(pub(crate) Status);
+
 pub(super) fn check<B>(request: &Request<B>) -> Result<(), Status> {
+    if let Some(Malformed(status)) = request.extensions().get() {
+        return Err(status.clone());
+    }
     let headers = request.headers();
     if headers.get(ENCODING).is_some_and(|it| it != UNCOMPRESSED) {
         let message =

@@ -26,6 +26,7 @@ use hyper::{body::Body, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_link::{Env, Shares, proxies::Listener};
 use tokio::{
+    io::{AsyncRead, AsyncWrite},
     net::TcpStream,
     sync::{Semaphore, watch},
 };
@@ -130,24 +131,36 @@ where
         .warn_of_header(&socket, peer.address, &env)
         .await;
     let (reader, writer) = socket.into_split();
-    let (reader, writer) = (EscapedTargets::new(reader), WriteTimeout::new(writer, env));
-    let io = TokioIo::new(tokio::io::join(reader, writer));
-    let service = service_fn(move |request: Request<Incoming>| {
-        let response = match peer.admit_request(request.headers()) {
-            Some(client) => handler(client, request),
-            None => ready(too_many_requests()).boxed(),
-        };
-        response.map(Ok::<_, Infallible>)
-    });
+    let answer = move |request: Request<Incoming>| match peer.admit_request(request.headers()) {
+        Some(client) => handler(client, request),
+        None => ready(too_many_requests()).boxed(),
+    };
+    // Completes when the sender is dropped.
+    let stopped = stopping.changed().map(drop);
+    serve_requests(EscapedTargets::new(reader), writer, answer, env, stopped).await
+}
+
+/// Answers the requests of one connection until `stopped`, and then finishes the one in progress. The terminals' listener uses it too.
+pub(crate) async fn serve_requests<B>(
+    reader: impl AsyncRead + Unpin,
+    writer: impl AsyncWrite + Unpin,
+    answer: impl Fn(Request<Incoming>) -> BoxFuture<'static, Response<B>>,
+    env: Env,
+    stopped: impl Future<Output = ()>,
+) -> Result<(), ConnectionError>
+where
+    B: Body<Data = Bytes> + 'static,
+    B::Error: Into<Box<dyn Error + Send + Sync>>,
+{
+    let io = TokioIo::new(tokio::io::join(reader, WriteTimeout::new(writer, env)));
+    let service = service_fn(move |request| answer(request).map(Ok::<_, Infallible>));
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
         .header_read_timeout(limits::PUBLIC_REQUEST_TIMEOUT)
         .max_buf_size(limits::PUBLIC_REQUEST_BYTES_MAX)
         .serve_connection(io, service);
     let mut connection = pin!(connection);
-    // Completes when the sender is dropped.
-    let stopped = pin!(stopping.changed());
-    match select(connection.as_mut(), stopped).await {
+    match select(connection.as_mut(), pin!(stopped)).await {
         Either::Left((ended, _)) => Ok(ended?),
         Either::Right(_) => {
             connection.as_mut().graceful_shutdown();
@@ -168,7 +181,7 @@ fn too_many_requests<B: Default>() -> Response<B> {
 
 /// Why a connection ended early. Clients cause this, so it is logged at debug level only.
 #[derive(Debug, thiserror::Error)]
-enum ConnectionError {
+pub(crate) enum ConnectionError {
     #[error("the socket failed: {0}")]
     Socket(#[from] io::Error),
     #[error("{0}")]

@@ -1,13 +1,16 @@
-//! Serves all services on one listener.
+//! Serves all services on one listener: as gRPC, and those of `quorate.v1` also by the [Connect protocol](super::connect).
 //!
 //! The health service reports `SERVING` while the gateway can sell (see [`readiness`](crate::readiness)).
 //! When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
 
-use std::{future::Future, sync::Arc};
+use std::{
+    future::{Future, ready},
+    sync::Arc,
+};
 
 use futures_util::{
     FutureExt as _, TryStreamExt as _,
-    future::{Either, select},
+    future::{Either, join, select},
 };
 use quorate_link::{TaskHandle, TlsServer, aging};
 use quorate_proto::{
@@ -21,13 +24,13 @@ use quorate_proto::{
     },
 };
 use tokio::{net::TcpListener, sync::oneshot};
-use tonic::transport::Server;
+use tonic::{service::Routes, transport::Server};
 use tonic_health::{ServingStatus, server::HealthReporter};
 use tower::layer::layer_fn;
 
-use super::{Services, Shared, pepper};
+use super::{Services, Shared, connect, http1_clients::Http1Clients, pepper};
 use crate::{
-    admission::{Gate, OpenCalls},
+    admission::{ErrorBodies, Gate, OpenCalls},
     limits,
     readiness::Readiness,
 };
@@ -69,7 +72,8 @@ pub(crate) async fn serve(
     // Most tools in use know only this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect(valid);
     let (open_calls, waits) = (OpenCalls::new(env.clone()), OpenCalls::new(env.clone()));
-    let stalled = [&open_calls, &waits]
+    let error_bodies = ErrorBodies::new(env.clone());
+    let stalled = [&open_calls, &waits, &error_bodies.open]
         .map(|calls| env.spawn("stalled-calls", calls.clone().close_stalled()));
     let gate = Gate {
         auth: shared.auth.clone(),
@@ -97,11 +101,25 @@ pub(crate) async fn serve(
     let reflection_v1 = reflection_v1.max_decoding_message_size(small);
     let reflection_v1alpha = reflection_v1alpha.max_decoding_message_size(small);
 
+    let routes = Routes::new(ration)
+        .add_service(sessions)
+        .add_service(stock)
+        .add_service(slips)
+        .add_service(admin)
+        .add_service(health)
+        .add_service(reflection_v1)
+        .add_service(reflection_v1alpha)
+        .prepare();
+    let front = {
+        let gate = gate.clone();
+        move |routes: Routes| connect::guard(&gate, &error_bodies, routes)
+    };
+    let http1_clients = Http1Clients::new(front(routes.clone()), env.clone());
+
     let (stop, stopped) = oneshot::channel::<()>();
     let router = |age| {
-        let gate = gate.clone();
         Server::builder()
-            .layer(layer_fn(move |services| gate.guard(services)))
+            .layer(layer_fn(front.clone()))
             .max_connection_age(age)
             .http2_keepalive_interval(Some(limits::KEEPALIVE_INTERVAL))
             .http2_keepalive_timeout(Some(limits::KEEPALIVE_TIMEOUT))
@@ -109,23 +127,21 @@ pub(crate) async fn serve(
             .http2_max_header_list_size(limits::HEADER_BYTES_READ_MAX)
             .initial_connection_window_size(limits::PUBLIC_CONNECTION_WINDOW_BYTES)
             .initial_stream_window_size(limits::PUBLIC_STREAM_WINDOW_BYTES)
-            .add_service(ration.clone())
-            .add_service(sessions.clone())
-            .add_service(stock.clone())
-            .add_service(slips.clone())
-            .add_service(admin.clone())
-            .add_service(health.clone())
-            .add_service(reflection_v1.clone())
-            .add_service(reflection_v1alpha.clone())
+            .add_routes(routes.clone())
     };
     let ages = aging::spread_ages(limits::CONNECTION_AGE_MEAN, limits::CONNECTION_AGES);
-    let server = aging::serve(
-        ages.map(router).collect(),
-        tls.incoming(listener)
-            .and_then(async |connection| Ok(gate.admission.admit_connection(connection).await)),
-        stopped.map(drop),
-        &env,
-    );
+    let admitted = tls
+        .with_http1()
+        .incoming(listener)
+        .and_then(async |connection| Ok(gate.admission.admit_connection(connection).await));
+    let http2 = admitted.try_filter_map(|connection| {
+        if connection.is_http2() {
+            return ready(Ok(Some(connection)));
+        }
+        http1_clients.serve(connection);
+        ready(Ok(None))
+    });
+    let server = aging::serve(ages.map(router).collect(), http2, stopped.map(drop), &env);
 
     let served = match select(Box::pin(shutdown), Box::pin(server)).await {
         Either::Left(((), server)) => {
@@ -133,7 +149,8 @@ pub(crate) async fn serve(
             healthy.finished().await;
             set_health(&reporter, ServingStatus::NotServing).await;
             drop(stop);
-            env.timeout(limits::DRAIN_TIMEOUT, server)
+            let drained = join(server, http1_clients.drain()).map(|(served, ())| served);
+            env.timeout(limits::DRAIN_TIMEOUT, drained)
                 .await
                 .unwrap_or_else(|_| {
                     tracing::warn!("calls were still under way when the gateway stopped");

@@ -1,4 +1,4 @@
-//! A till in a browser: its page, and the services of terminals as gRPC-web.
+//! A till in a browser: its page, and the services of terminals as gRPC-web and by the [Connect protocol](super::connect).
 //!
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
@@ -30,9 +30,9 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
 use self::languages::TextFile;
-use super::{Services, Shared};
+use super::{Services, Shared, connect};
 use crate::{
-    admission::{ClientAddress, Gate, OpenCalls},
+    admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
     http::{
         answer::Answer,
         gzip,
@@ -143,6 +143,7 @@ pub(crate) async fn serve(
         .add_service(StockServer::new(services.clone()).max_decoding_message_size(small))
         .add_service(SlipsServer::new(services).max_decoding_message_size(small))
         .prepare();
+    let connect = connect::guard(&gate, &ErrorBodies::new(env.clone()), routes.clone());
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
     let contract: Arc<[u8]> = contract().into();
     let texts: Arc<[TextFile]> = languages::files(languages).into();
@@ -154,6 +155,14 @@ pub(crate) async fn serve(
             let answered = async move { calls.call(request.map(Body::new)).await };
             return answered
                 .map(|answer| unbuffered(answer.unwrap_or_else(|never| match never {})))
+                .boxed();
+        }
+        // Pages of other sites cannot send its content types either.
+        if request.uri().path().starts_with("/quorate.") {
+            request.extensions_mut().insert(ClientAddress(client));
+            let answered = connect.clone().call(request.map(Body::new));
+            return answered
+                .map(|answer| answer.unwrap_or_else(|never| match never {}))
                 .boxed();
         }
         let (share, contract, shared) = (share.clone(), contract.clone(), shared.clone());

@@ -5,6 +5,7 @@
 mod backup;
 mod cards;
 mod clock;
+mod connect;
 mod faults;
 mod floods;
 mod http_client;

@@ -24,7 +24,7 @@ use crate::{
     limits,
     proxies::Listener,
     shares::{Network, Shares},
-    tls::{ServerLimits, ServerSettings, TlsServer, TlsStream},
+    tls::{ALPN_HTTP2, ServerLimits, ServerSettings, TlsServer, TlsStream},
 };
 
 impl TlsServer {
@@ -56,6 +56,7 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 handshake_timeout,
             },
         proxies,
+        offers_http1,
         env,
     } = server;
     let mut listener = Listener::new(listener, proxies.clone(), env.clone());
@@ -89,7 +90,7 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                         first_bytes(&env, &socket, &place).await?;
                         proxies.warn_of_header(&socket, address.ip(), &env).await;
                         let settings = settings.borrow().clone();
-                        tls_handshake(settings, socket).await
+                        tls_handshake(settings, offers_http1, socket).await
                     };
                     let handshake = place.run(env.timeout(handshake_timeout, handshake));
                     match select(pin!(handshake), pin!(place.replaced())).await {
@@ -101,8 +102,8 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 drop(place);
                 match outcome {
                     // Sending fails only after the stream was dropped; the connection is then closed.
-                    Ok(stream) => {
-                        let stream = TlsStream::new(stream, address, proxies, share);
+                    Ok((stream, is_http2)) => {
+                        let stream = TlsStream::new(stream, is_http2, address, proxies, share);
                         let stream = stream.until_revoked(settings, &env);
                         let _ = sender.send(stream).await;
                     }
@@ -146,19 +147,30 @@ async fn first_bytes(env: &Env, socket: &TcpStream, place: &Place) -> io::Result
     Ok(())
 }
 
+/// Also returns whether the client speaks HTTP/2.
 async fn tls_handshake(
-    ServerSettings { config, resumed }: ServerSettings,
+    settings: ServerSettings,
+    offers_http1: bool,
     socket: TcpStream,
-) -> io::Result<tokio_rustls::server::TlsStream<TcpStream>> {
+) -> io::Result<(tokio_rustls::server::TlsStream<TcpStream>, bool)> {
     // Frames are written whole, so Nagle's algorithm would only add delay.
     socket.set_nodelay(true)?;
+    let config = if offers_http1 {
+        settings.config_with_http1
+    } else {
+        settings.config
+    };
     let mut stream = TlsAcceptor::from(config).accept(socket).await?;
-    resumed
-        .check(stream.get_ref().1)
-        .map_err(io::Error::other)?;
-    // In HTTP/2, clients speak first. A client that stays silent would keep its connection without a time limit.
-    if stream.fill_buf().await?.is_empty() {
+    let checked = settings.resumed.check(stream.get_ref().1);
+    checked.map_err(io::Error::other)?;
+    // In HTTP, clients speak first. A client that stays silent would keep its connection without a time limit.
+    let first = stream.fill_buf().await?;
+    if first.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    Ok(stream)
+    // No method of HTTP/1.1 has this name.
+    let has_preface = first.starts_with(b"PRI");
+    let chosen = stream.get_ref().1.alpn_protocol();
+    let is_http2 = chosen.map_or(has_preface, |chosen| chosen == ALPN_HTTP2);
+    Ok((stream, is_http2))
 }

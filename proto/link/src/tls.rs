@@ -1,6 +1,6 @@
 //! TLS 1.3 for listeners, and the key material that servers and clients use.
 //!
-//! Only TLS 1.3 and HTTP/2 are accepted. Certificates are checked against the time of the [`Env`]'s clock.
+//! Only TLS 1.3 is accepted, with HTTP/2 and, where a listener asks for it, HTTP/1.1. Certificates are checked against the time of the [`Env`]'s clock.
 //!
 //! Where every client has a certificate, it is presented on every connection. Where clients may connect without one,
 //! as terminals do, they can resume a TLS session with a ticket. The server stores nothing for that: the ticket contains
@@ -47,8 +47,10 @@ use crate::{
     shares::Share,
 };
 
-/// HTTP/2, the only application protocol offered.
+/// HTTP/2, which every listener offers.
 pub(crate) const ALPN_HTTP2: &[u8] = b"h2";
+
+const ALPN_HTTP1: &[u8] = b"http/1.1";
 
 /// The certificates and private key of one process, in PEM.
 #[derive(Clone, PartialEq, Eq)]
@@ -197,6 +199,8 @@ impl Default for ServerLimits {
 #[derive(Clone)]
 pub(crate) struct ServerSettings {
     pub(crate) config: Arc<ServerConfig>,
+    /// The same, but it also offers HTTP/1.1.
+    pub(crate) config_with_http1: Arc<ServerConfig>,
     pub(crate) resumed: ResumedClients,
 }
 
@@ -231,8 +235,11 @@ impl ServerSettings {
             // Each connection, resumed or not, pays for the next one.
             config.send_tls13_tickets = 1;
         }
+        let mut with_http1 = config.clone();
+        with_http1.alpn_protocols.push(ALPN_HTTP1.to_vec());
         Ok(ServerSettings {
             config: Arc::new(config),
+            config_with_http1: Arc::new(with_http1),
             resumed: ResumedClients { verifier, time },
         })
     }
@@ -245,6 +252,7 @@ pub struct TlsServer {
     pub(crate) settings: watch::Receiver<ServerSettings>,
     pub(crate) limits: ServerLimits,
     pub(crate) proxies: Arc<Proxies>,
+    pub(crate) offers_http1: bool,
     pub(crate) env: Env,
 }
 
@@ -268,6 +276,7 @@ impl TlsServer {
             settings,
             limits: ServerLimits::default(),
             proxies: Arc::default(),
+            offers_http1: false,
             env: env.clone(),
         }
     }
@@ -280,6 +289,14 @@ impl TlsServer {
     /// The same server behind these proxies.
     pub fn behind(self, proxies: Arc<Proxies>) -> TlsServer {
         TlsServer { proxies, ..self }
+    }
+
+    /// The same server, which also accepts clients of HTTP/1.1. The caller tells them apart by [`TlsStream::is_http2`].
+    pub fn with_http1(self) -> TlsServer {
+        TlsServer {
+            offers_http1: true,
+            ..self
+        }
     }
 }
 
@@ -403,6 +420,7 @@ impl PeerInfo {
 pub struct TlsStream {
     stream: Gathered<tokio_rustls::server::TlsStream<TcpStream>>,
     peer: PeerInfo,
+    is_http2: bool,
     /// Counts towards `connections_max` until the connection closes.
     _share: Share,
     /// Ends the task that waits for a revocation, when it is dropped.
@@ -412,6 +430,7 @@ pub struct TlsStream {
 impl TlsStream {
     pub(crate) fn new(
         stream: tokio_rustls::server::TlsStream<TcpStream>,
+        is_http2: bool,
         address: SocketAddr,
         proxies: Arc<Proxies>,
         share: Share,
@@ -431,9 +450,15 @@ impl TlsStream {
         TlsStream {
             stream: Gathered::new(stream),
             peer,
+            is_http2,
             _share: share,
             revocation_watch: None,
         }
+    }
+
+    /// Whether the client has chosen HTTP/2 in the handshake, or has chosen nothing and begun with the preface of HTTP/2.
+    pub fn is_http2(&self) -> bool {
+        self.is_http2
     }
 
     /// Closes this connection as soon as newer settings revoke the client's certificate.

@@ -9,20 +9,20 @@ use std::{
 };
 
 use quorate_link::{Env, env::BoxFuture};
-use tokio::{io::AsyncWrite, net::tcp::OwnedWriteHalf};
+use tokio::io::AsyncWrite;
 
 use crate::limits;
 
 /// The write half of a socket, which fails if the client stops reading.
-pub(super) struct WriteTimeout {
-    socket: OwnedWriteHalf,
+pub(super) struct WriteTimeout<W> {
+    socket: W,
     env: Env,
     /// Runs while a write is pending.
     timer: Option<BoxFuture<'static, ()>>,
 }
 
-impl WriteTimeout {
-    pub(super) fn new(socket: OwnedWriteHalf, env: Env) -> WriteTimeout {
+impl<W> WriteTimeout<W> {
+    pub(super) fn new(socket: W, env: Env) -> WriteTimeout<W> {
         WriteTimeout {
             socket,
             env,
@@ -51,7 +51,7 @@ impl WriteTimeout {
     }
 }
 
-impl AsyncWrite for WriteTimeout {
+impl<W: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<W> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -62,11 +62,16 @@ impl AsyncWrite for WriteTimeout {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_flush(cx)
+        // TLS has a buffer of its own. A flush that succeeds says nothing about a pending write, so the timer goes on.
+        match Pin::new(&mut self.socket).poll_flush(cx) {
+            Poll::Pending => self.check(Poll::Pending, cx),
+            flushed => flushed,
+        }
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_shutdown(cx)
+        let ended = Pin::new(&mut self.socket).poll_shutdown(cx);
+        self.check(ended, cx)
     }
 
     fn poll_write_vectored(

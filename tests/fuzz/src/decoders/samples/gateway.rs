@@ -14,6 +14,10 @@ use crate::golden;
 pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
     match name {
         "gateway-record" => vec![record().encode_to_vec()],
+        "gateway-json" => vec![text(concat!(
+            r#"{"request_id":"0190f3a2-7c1b-7d4e-8f00-1234567890ab","citizen":{"scheme":"KR-RRN","number":"900101-1234568"},"#,
+            r#""program":"fuel","quantity":0,"proxy":null,"lines":[{"product":"petrol","quantity":"12.5"}],"orLess":true}"#,
+        ))],
         "gateway-slip" => paper::slips(),
         "gateway-slip-upload" => paper::slips().iter().map(|slip| upload(slip)).collect(),
         "gateway-session-token" => vec![text(valid::SESSION_TOKEN)],

@@ -1,0 +1,69 @@
+//! The connections of the terminals' listener that speak HTTP/1.1, and so only the [Connect protocol](super::connect).
+//!
+//! tonic could serve them, but would keep 400 KiB of unfinished headers for each.
+
+use std::{convert::Infallible, pin::pin};
+
+use futures_util::{FutureExt as _, future::select};
+use http::{Request, Response};
+use quorate_link::{Env, TlsStream};
+use tokio::sync::watch;
+use tonic::{body::Body, transport::server::Connected as _};
+use tower::Service;
+
+use crate::{
+    http::http1::{self, Incoming},
+    limits,
+};
+
+/// Serves each connection in a task of its own.
+pub(super) struct Http1Clients<S> {
+    service: S,
+    /// Each connection has a receiver.
+    stop: watch::Sender<bool>,
+    env: Env,
+}
+
+impl<S> Http1Clients<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>
+        + Clone
+        + Send
+        + 'static,
+    S::Future: Send,
+{
+    pub(super) fn new(service: S, env: Env) -> Self {
+        let stop = watch::Sender::new(false);
+        Self { service, stop, env }
+    }
+
+    /// Serves a connection until it is idle for too long, is as old as those of HTTP/2 get, or [`Self::drain`] is called.
+    pub(super) fn serve(&self, connection: TlsStream) {
+        let (service, peer) = (self.service.clone(), connection.connect_info());
+        let address = peer.address();
+        let answer = move |mut request: Request<Incoming>| {
+            request.extensions_mut().insert(peer.clone());
+            let answered = service.clone().call(request.map(Body::new));
+            answered
+                .map(|it| it.unwrap_or_else(|never| match never {}))
+                .boxed()
+        };
+        let (mut stopping, env) = (self.stop.subscribe(), self.env.clone());
+        let mean = limits::CONNECTION_AGE_MEAN;
+        let aged = env.sleep(mean * 5 / 6 + env.random_up_to(mean / 3));
+        drop(self.env.spawn("http1-connection", async move {
+            let stopped = pin!(stopping.wait_for(|stop| *stop).map(drop));
+            let ended = select(stopped, aged).map(drop);
+            let (reader, writer) = tokio::io::split(connection);
+            if let Err(error) = http1::serve_requests(reader, writer, answer, env, ended).await {
+                tracing::debug!(?address, %error, "connection ended");
+            }
+        }));
+    }
+
+    /// Closes all connections, and returns when the calls in progress are finished.
+    pub(super) async fn drain(&self) {
+        self.stop.send_replace(true);
+        self.stop.closed().await;
+    }
+}

@@ -7,6 +7,7 @@
 mod admin;
 pub(crate) mod connect;
 mod enrollment;
+mod feed;
 mod http1_clients;
 mod pepper;
 mod ration;
@@ -14,6 +15,7 @@ mod server;
 mod sessions;
 mod settle;
 mod slips;
+mod statements;
 mod stock;
 pub(crate) mod till;
 

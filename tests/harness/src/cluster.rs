@@ -23,7 +23,8 @@ use quorate_client::{
     Connection, ConnectionOptions, Operator, Terminal, TerminalIdentity, public::PublicReader,
 };
 use quorate_link::{
-    Env, Role, SealingKey, SealingSecret, TlsClient, TlsMaterial, certs::CertificateAuthority,
+    Env, IntegrationRole, Role, SealingKey, SealingSecret, TlsClient, TlsMaterial,
+    certs::CertificateAuthority,
 };
 use quorate_proto::{
     admin,
@@ -140,7 +141,11 @@ impl ClusterOptions {
     #[must_use]
     pub fn clock(self, starts_at: Timestamp, speed: u32) -> Self {
         Self {
-            clock: Some(ClockOptions { starts_at, speed }),
+            clock: Some(ClockOptions {
+                starts_at,
+                speed,
+                started_real_ms: None,
+            }),
             ..self
         }
     }
@@ -211,12 +216,15 @@ impl Cluster {
 
     /// Writes the files of a new cluster below `root`.
     fn write(
-        options: ClusterOptions,
+        mut options: ClusterOptions,
         root: &Path,
         keys: Keys,
         env: Env,
         lock: File,
     ) -> anyhow::Result<Self> {
+        if let Some(clock) = &mut options.clock {
+            clock.started_real_ms.get_or_insert(env.unix_ms());
+        }
         let files = Files::write(root, keys, &options, &env)?;
         let process = |kind: &str, number: u16| {
             Self::process(&options, &files, kind, &format!("{kind}-{number}"))
@@ -536,6 +544,15 @@ impl Cluster {
     /// The cryptography failed.
     pub fn material(&self, role: &Role) -> anyhow::Result<TlsMaterial> {
         self.files.material(role)
+    }
+
+    /// Issues the certificate of a connected system that is named after its role, and returns the path of its context.
+    /// `Context::operator` reads the certificate from there.
+    ///
+    /// # Errors
+    /// The cryptography failed, or the files cannot be written.
+    pub fn integration(&self, role: IntegrationRole) -> anyhow::Result<PathBuf> {
+        self.files.integration(role)
     }
 
     /// `cluster.toml` with another number of shards.

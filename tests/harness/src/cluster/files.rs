@@ -14,7 +14,7 @@ use quorate_client::{
     context::{ClockEntry, ContextFile, TerminalEntry},
     key_file,
 };
-use quorate_link::{Env, Role, TlsMaterial, certs::CertificateAuthority};
+use quorate_link::{Env, IntegrationRole, Role, TlsMaterial, certs::CertificateAuthority};
 use quorate_setup::{
     cluster_dir::secrets::Secrets,
     config::{
@@ -34,6 +34,8 @@ pub struct ClockOptions {
     pub starts_at: Timestamp,
     /// Relative to real time.
     pub speed: u32,
+    /// When the cluster started, by the machine's clock, Unix milliseconds. A successor continues its clock.
+    pub started_real_ms: Option<i64>,
 }
 
 /// In every certificate and every frame of the first cluster of a test.
@@ -153,6 +155,17 @@ impl Files {
         })
     }
 
+    /// Writes the directory of a connected system, and returns the path of its context.
+    pub(super) fn integration(&self, role: IntegrationRole) -> anyhow::Result<PathBuf> {
+        let template = quorate_client::Context::read(self.path("context.toml"))?.value;
+        let files = local_files::integration(role, &self.authorities[0], &template)?;
+        files.write_into(&self.root)?;
+        Ok(self
+            .root
+            .join(local_files::integration_dir(role))
+            .join("context.toml"))
+    }
+
     /// The context file, for the binary's commands, and the key of its terminal.
     fn write_context(&self) -> anyhow::Result<()> {
         key_file::write_key(&self.path(DEVICE_KEY_FILE), &self.keys.device.seed())?;
@@ -183,7 +196,7 @@ fn cluster(nodes: &[NodeFile], options: &ClusterOptions, env: &Env) -> ClusterFi
         replace_silent_nodes_minutes: options.replace_silent_nodes_minutes.map(u32::from),
         clock: options.clock.map(|clock| ClockEntry {
             starts_at: clock.starts_at,
-            started_real_ms: env.unix_ms(),
+            started_real_ms: clock.started_real_ms.unwrap_or_else(|| env.unix_ms()),
             speed: clock.speed,
         }),
         ..local_files::cluster(&options.cluster_id, options.shards, founders)

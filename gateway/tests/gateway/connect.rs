@@ -8,7 +8,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Request, request::Builder};
 use http_body_util::{BodyExt as _, Full};
 use prost::Message as _;
-use quorate_link::Role;
+use quorate_link::{IntegrationRole, Role};
 use quorate_proto::v1::RecordResponse;
 use serde_json::{Value, json};
 use tonic::{body::Body, transport::Channel};
@@ -313,5 +313,30 @@ async fn json_reaches_no_call_of_operators() {
     assert_eq!(
         answer.json()["message"],
         "the calls of operators are served only as gRPC"
+    );
+}
+
+#[tokio::test]
+async fn a_connected_system_is_known_by_its_certificate() {
+    let cluster = TestCluster::start().await;
+    let read_feed = async |channel: Channel| {
+        let head = post("/quorate.v1.Feed/ReadFeed");
+        send(&channel, head, r#"{"cursor": "damaged"}"#)
+            .await
+            .error()
+    };
+    for channel in [
+        cluster.channel().await,
+        cluster.channel_of(IntegrationRole::Holders).await,
+    ] {
+        assert_eq!(
+            read_feed(channel).await,
+            "403 permission_denied ROLE_REQUIRED"
+        );
+    }
+    let reader = cluster.channel_of(IntegrationRole::Feed).await;
+    assert_eq!(
+        read_feed(reader).await,
+        "400 invalid_argument INVALID_FIELD"
     );
 }

@@ -56,7 +56,10 @@ async function sells(options) {
   const { verdict } = await ration.record(another, session);
   assert.deepEqual([verdict.decision, verdict.reason], [Decision.DENIED, DenialReason.OVER_LIMIT]);
   await assert.rejects(ration.record({ ...sale, quantity: 1 }, session), failsWith(Code.AlreadyExists, "REQUEST_ID_CONFLICT"));
-  await assert.rejects(ration.record({ ...another, program: "tea" }, session), failsWith(Code.InvalidArgument, "UNKNOWN_PROGRAM"));
+  await assert.rejects(
+    ration.record({ ...another, program: "tea" }, session),
+    failsWith(Code.InvalidArgument, "UNKNOWN_PROGRAM"),
+  );
 
   const undone = await ration.void({ requestId: randomUUID(), citizen, program: "mask", saleRequestId: sale.requestId }, session);
   assert.deepEqual([undone.voided, undone.remaining], [true, 2]);
@@ -75,5 +78,6 @@ for (const [format, useBinaryFormat] of Object.entries({ JSON: false, binary: tr
     await sells({ baseUrl: QUORATE_GATEWAY, httpVersion: "2", sessionManager, useBinaryFormat });
   });
 
-  test(`it sells in ${format} at the listener of the tills`, () => sells({ baseUrl: QUORATE_TILLS, httpVersion: "1.1", useBinaryFormat }));
+  test(`it sells in ${format} at the listener of the tills`, () =>
+    sells({ baseUrl: QUORATE_TILLS, httpVersion: "1.1", useBinaryFormat }));
 }

@@ -30,7 +30,7 @@ use crate::{
     limits,
 };
 
-const FILES: [File; 33] = [
+const FILES: &[File] = &[
     file!("/", "console/index.html"),
     file!(
         "/console.css",
@@ -65,6 +65,7 @@ const FILES: [File; 33] = [
     file!("/quantity.js", "console/quantity.js"),
     file!("/reports.js", "console/reports.js"),
     file!("/rules.js", "console/rules.js"),
+    file!("/statements.js", "console/statements.js"),
     file!("/views.js", "console/views.js"),
     file!("/words/en.js", "console/words/en.js"),
     file!("/words/ko.js", "console/words/ko.js"),

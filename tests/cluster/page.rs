@@ -37,6 +37,7 @@ web_tests! {
     public_phone: run_with_ports("page-phone.test.mjs"),
     rules: run_with_ports("rules.test.mjs"),
     selling: run_with_ports("selling.test.mjs"),
+    statements: run_with_ports("statements.test.mjs"),
     console: run_with_demo("console.test.mjs"),
     outage: run_with_demo("outage.test.mjs"),
     public: run_with_demo("page.test.mjs"),

@@ -12,6 +12,7 @@ mod programs;
 mod report;
 mod runbooks;
 mod sites;
+mod statements;
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
@@ -142,6 +143,8 @@ impl Desk {
             "holder" => return self.holder(request).await,
             "awaiting" => return self.awaiting().await,
             "report" => return self.report(request).await,
+            "statements" => return self.statements(request).await,
+            "site-statement" => return self.site_statement(request).await,
             "programs" => return self.programs().await,
             "program-text" => return self.program_text(&request).await,
             "decode-program" => return programs::decode(request),

@@ -26,7 +26,7 @@ import { locale, words } from "./words.js";
 
 /** @typedef {{ program: Program, dates: string[], days: Row[], csv: string }} Report */
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 /** Days that are shown at first. */
 const USUAL_DAYS = 14;
 /** The cluster keeps the counts for so many days. */
@@ -40,7 +40,7 @@ const filter = signal({ first: "", last: "", region: ALL });
 const state = signal({ report: null, problem: "", isLoading: false });
 
 /** @type {(date: string, days: number) => string} */
-const later = (date, days) => new Date(Date.parse(date) + days * DAY_MS).toISOString().slice(0, 10);
+export const later = (date, days) => new Date(Date.parse(date) + days * DAY_MS).toISOString().slice(0, 10);
 
 const show = newestOnly((/** @type {Report | null} */ report, problem) => {
   if (!report?.days.some(({ region }) => region === filter.value.region)) filter.value = { ...filter.value, region: ALL };
@@ -130,7 +130,7 @@ function grouped(rows, key) {
 }
 
 /** @param {string} region */
-const regionName = (region) => region || words.report.noRegion;
+export const regionName = (region) => region || words.report.noRegion;
 
 /** @param {{ report: Report, rows: Row[] }} props */
 function Days({ report: { program, dates, days }, rows }) {

@@ -7,12 +7,14 @@ import { Headline } from "./headline.js";
 import { signal } from "./libraries.js";
 import { enterReports, Reports } from "./reports.js";
 import { enterRules, Rules } from "./rules.js";
+import { enterStatements, Statements } from "./statements.js";
 import { words } from "./words.js";
 
 /** @type {Map<string, { roles: string[], View: () => unknown, enter: () => unknown, leave?: () => void }>} */
 const VIEWS = new Map([
   ["desk", { roles: ["support", "registrar"], View: Desk, enter: enterDesk, leave: leaveDesk }],
   ["reports", { roles: ["auditor", "rule-maker"], View: Reports, enter: enterReports }],
+  ["statements", { roles: ["auditor"], View: Statements, enter: enterStatements }],
   ["rules", { roles: ["rule-maker"], View: Rules, enter: enterRules }],
 ]);
 

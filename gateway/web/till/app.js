@@ -8,7 +8,7 @@ import { render } from "./libraries.js";
 import { learned } from "./machine.js";
 import { check, keepPump, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
 import { cue, prepareSound } from "./sound.js";
-import { change, count } from "./stock.js";
+import { change, count, readStatement } from "./stock.js";
 import { dispatch, employ, remember, till } from "./store.js";
 import { keepInStep, look, readJournal, roundNow, syncNow } from "./sync.js";
 import { App } from "./view.js";
@@ -47,7 +47,7 @@ function renew() {
 
 async function run() {
   const atCounter = { check, sell, writeSlip, settle, undo, keepPump, focusCounter, cue, print: () => print() };
-  employ({ ...atCounter, change, count, roundNow, keepChoice: ({ choice }) => remember("choice", choice) });
+  employ({ ...atCounter, change, count, readStatement, roundNow, keepChoice: ({ choice }) => remember("choice", choice) });
   dispatch(() => ({ decimalMark }));
   listen();
   prepareSound();

@@ -35,7 +35,7 @@ export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: n
  * Whether a task takes the place of the answer. The next ID ends it.
  * @param {Task | null} task
  */
-export const isScreen = (task) => task !== null && ["settle", "receipt", "closing"].includes(task.kind);
+export const isScreen = (task) => task !== null && ["settle", "receipt", "closing", "statement"].includes(task.kind);
 
 /**
  * The sale that the screen reports, as it is now.

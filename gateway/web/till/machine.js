@@ -9,6 +9,7 @@ import * as counter from "./counter.js";
 import { objectionTo } from "./late.js";
 import { IDLE } from "./scanner.js";
 import { settleConfirmed, settleNextAsked } from "./settling.js";
+import { statementAsked } from "./statement.js";
 import * as tasks from "./tasks.js";
 
 /** @import { Books, Effect, Note, State, Step } from "./types.js" */
@@ -20,7 +21,14 @@ export const TICKET_KEY = "Shift+F7";
 export const LINE_KEY = "Shift+F2";
 export const SETTLE_KEY = "Shift+F4";
 export const PRINT_KEY = "F10";
-export const TASK_KEYS = { goodsIn: "F6", count: "Shift+F6", tickets: "F7", notice: "F9", closing: "Shift+F9" };
+export const TASK_KEYS = {
+  goodsIn: "F6",
+  count: "Shift+F6",
+  tickets: "F7",
+  notice: "F9",
+  closing: "Shift+F9",
+  statement: "Shift+F3",
+};
 
 /** @type {State} */
 export const INITIAL = {
@@ -60,6 +68,7 @@ const keys = {
   [TASK_KEYS.tickets]: (state) => tasks.taskOpened(state, "tickets"),
   [TASK_KEYS.notice]: (state) => tasks.taskOpened(state, "notice"),
   [TASK_KEYS.closing]: (state) => tasks.taskOpened(state, "closing"),
+  [TASK_KEYS.statement]: (state) => statementAsked(state, ""),
   [TICKET_KEY]: counter.ticketToggled,
   [CONFIRM_KEY]: (state) => confirmed(state, { overrules: false }),
   [OVERRULE_KEY]: (state) => confirmed(state, { overrules: true }),
@@ -87,7 +96,8 @@ function confirmed(state, how) {
  */
 function printed(state) {
   const sale = counter.saleOnScreen(state);
-  const hasSheet = state.task?.kind === "closing" || (sale && state.task?.kind !== "settle" && !isAuthorised(sale));
+  const hasReport = state.task?.kind === "closing" || state.task?.statement?.lines;
+  const hasSheet = hasReport || (sale && state.task?.kind !== "settle" && !isAuthorised(sale));
   return hasSheet ? { effects: [{ type: "print" }] } : {};
 }
 

@@ -1,14 +1,17 @@
-// Changes of the stock that the clerk has confirmed. They are in the journal first, and go out when there is a connection.
+// Changes of the stock that the clerk has confirmed, and the statement that shows them. A change is in the journal first, and goes out
+// when there is a connection.
 
 import { onSale, shelf, todayMs } from "./books.js";
+import { call, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
+import { statementRead } from "./statement.js";
 import { dispatch, now, remember, till } from "./store.js";
 import { refreshExactly, syncNow } from "./sync.js";
 import { corrections } from "./tasks.js";
 import { words } from "./words.js";
 
-/** @import { Change } from "./types.js" */
+/** @import { Change, Dates } from "./types.js" */
 
 /** @param {{ change: Change }} effect */
 export async function change({ change }) {
@@ -30,6 +33,16 @@ export async function count({ product, units }) {
   const ofToday = books.counts.filter(({ atMs }) => atMs >= todayMs(till.value));
   remember("counts", [...ofToday, { product, atMs: now(), counted: units, expected: shelf(books, product).onHand }]);
   for (const correction of corrections(books, product, units)) await change({ change: correction });
+}
+
+/** @param {{ period: Dates }} effect */
+export async function readStatement({ period }) {
+  try {
+    const { lines } = await call("Stock", "getStatement", period);
+    dispatch(statementRead, { period, lines });
+  } catch (error) {
+    dispatch(statementRead, { period, refusal: refusal(error) });
+  }
 }
 
 /**

@@ -261,7 +261,7 @@
 
 /**
  * A form beside the counter, or a screen in its place.
- * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo" | "settle" | "receipt" | "closing"} TaskKind
+ * @typedef {"goodsIn" | "count" | "tickets" | "notice" | "undo" | "settle" | "receipt" | "closing" | "statement"} TaskKind
  * @typedef {object} Task
  * @property {TaskKind} kind
  * @property {string} text
@@ -270,6 +270,15 @@
  * @property {string[]} [texts] A settlement has one for each line.
  * @property {number} [at] The line that the keys are for.
  * @property {boolean} [isOfCustomer] The ID at the counter has opened this settlement.
+ * @property {Statement} [statement]
+ */
+
+/**
+ * The site's statement. While it is being read, it has neither `lines` nor `refusal`.
+ * @typedef {{ firstDate: string, lastDate: string }} Dates
+ * @typedef {Record<"product" | "opening" | "received" | "adjusted" | "variance" | "sold" | "soldOnPaper" | "soldIrregular" | "soldLate"
+ *   | "returned" | "closing", string> & { isClosed: boolean, isPartial: boolean }} StatementLine
+ * @typedef {{ period: Dates, lines?: StatementLine[], refusal?: string | null }} Statement
  */
 
 /**
@@ -332,6 +341,7 @@
  *   | { type: "cue", cue: "good" | "doubt" | "bad" | "done" }
  *   | { type: "print" }
  *   | { type: "roundNow" }
+ *   | { type: "readStatement", period: Dates }
  *   | { type: "focusCounter" }} Effect
  * @typedef {Partial<State> & { effects?: Effect[] }} Step What an event changes, and what must be done.
  */

@@ -15,6 +15,7 @@ import { Exception, Pad, Products } from "./view-basket.js";
 import { basketOffered, standings } from "./view-ration.js";
 import { settlement } from "./view-settle.js";
 import { Closing, PrintButton, Receipt } from "./view-sheet.js";
+import { Statement } from "./view-statement.js";
 import { explain, words } from "./words.js";
 
 const { className, customerName, day, denialText, html, named, productName, quantities, soldQuantity, wordFor } = format;
@@ -103,6 +104,10 @@ function screenOf(state) {
   }
   if (task?.kind === "closing") {
     return { headline: words.closing.title, rest: html`<${Closing} />`, main: html`<${PrintButton} />${leave(words.close)}` };
+  }
+  if (task?.statement) {
+    const main = html`${task.statement.lines && html`<${PrintButton} />`}${leave(words.close)}`;
+    return { headline: words.statement.title, rest: html`<${Statement} name=${task.text} statement=${task.statement} />`, main };
   }
   if (sale && (task?.kind === "settle" || task?.kind === "receipt" || !books.isRevoked)) {
     const screen = task?.kind === "settle" ? settlement(state, task, sale) : soldScreen(state, sale);

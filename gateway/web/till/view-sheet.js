@@ -12,7 +12,7 @@ import { words } from "./words.js";
 /** @import { Sale } from "./types.js" */
 
 /** @type {(name: string, value: unknown, period?: string) => unknown} */
-const row = (name, value, period) =>
+export const row = (name, value, period) =>
   html`<div><dt>${name}</dt><dd>${value}</dd>${period && html`<dd class="period">${period}</dd>`}</div>`;
 
 export function PrintButton() {
@@ -22,7 +22,7 @@ export function PrintButton() {
 }
 
 /** @param {{ title: string, atMs: number }} props */
-function Head({ title, atMs }) {
+export function Head({ title, atMs }) {
   const { site, device } = till.value.books;
   return html`<p class="head"><strong>${site?.name}</strong><span class="printed">${title}</span>
     <span>${date(atMs)} ${time(atMs)} · <bdi>${device?.deviceId}</bdi></span></p>`;

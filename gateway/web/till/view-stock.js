@@ -34,6 +34,7 @@ export function Tasks() {
     [shelf(books, onSale(books).product.id).isStopped ? words.resume : words.stop, "F8"],
     [words.notice, TASK_KEYS.notice],
     [words.closing.title, TASK_KEYS.closing],
+    [words.statement.title, TASK_KEYS.statement],
   ].map(([label, key]) => html`<button onClick=${() => dispatch(pressed, key)}>${label}<kbd>${key}</kbd></button>`);
   return html`<div class="tasks">${buttons}</div>${task && !isScreen(task) && form(till.value, task)}`;
 }

@@ -9,6 +9,12 @@ pub(super) const AWAITING_SHOWN_MAX: usize = 200;
 /// Rows of a report, one for each day, region and type of site: about 40 MB for the browser. Korea has 20,400 in 400 days.
 pub(super) const REPORT_ROWS_MAX: usize = 100_000;
 
+/// Sites in a ranking of statements: an inspector's week.
+pub(super) const RANKED_SITES_MAX: usize = 20;
+
+/// Lines of statements that the page offers as a CSV file: about 15 MB. It shows the sums of any number.
+pub(super) const STATEMENT_LINES_MAX: usize = 100_000;
+
 /// Examples on which a program is tried at once. Each may search 430 days for the next possible sale, twice.
 pub(super) const EXAMPLES_MAX: usize = 20;
 

@@ -1,0 +1,281 @@
+//! The statements of sites for the page. Those of all sites are summed up as they arrive, because a country has too many for a browser.
+
+use std::collections::BTreeMap;
+
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::ReportSitesRequest,
+    v1::{GetStatementRequest, StatementLine},
+};
+use quorate_shell::{exit::Failure, ui::json};
+use serde_json::{Map, Value, json};
+
+use super::{Desk, limits, message};
+use crate::rows::Rows;
+
+/// A product has at most so many decimals.
+const DECIMALS: usize = 3;
+
+/// A name in the contract, and its value in a line.
+type Figure = (&'static str, fn(&StatementLine) -> &str);
+
+/// The quantities that add up over sites.
+const FIGURES: [Figure; 11] = [
+    ("opening", |line| &line.opening),
+    ("received", |line| &line.received),
+    ("adjusted", |line| &line.adjusted),
+    ("variance", |line| &line.variance),
+    ("sold", |line| &line.sold),
+    ("sold_on_paper", |line| &line.sold_on_paper),
+    ("sold_irregular", |line| &line.sold_irregular),
+    ("sold_late", |line| &line.sold_late),
+    ("returned", |line| &line.returned),
+    ("returned_late", |line| &line.returned_late),
+    ("closing", |line| &line.closing),
+];
+
+impl Desk {
+    /// The sums and rankings of each product, and all lines as CSV unless they are too many.
+    pub(super) async fn statements(&self, request: Value) -> Result<Value, Failure> {
+        // A sum of days would count each stock many times.
+        let period = Some(GetStatementRequest {
+            by_day: false,
+            ..message(request)?
+        });
+        let request = ReportSitesRequest {
+            period,
+            ..ReportSitesRequest::default()
+        };
+        let mut products = BTreeMap::<String, Summary>::new();
+        let mut all = Some(Vec::new());
+        self.read_statements(request, |line| {
+            products
+                .entry(line.product.clone())
+                .or_default()
+                .add(&line)?;
+            all.take_if(|all| all.len() == limits::STATEMENT_LINES_MAX);
+            if let Some(all) = &mut all {
+                all.push(line);
+            }
+            Ok(())
+        })
+        .await?;
+        let products = products
+            .into_iter()
+            .map(|(id, summary)| (id, summary.to_json()));
+        let csv = all.map(|all| self.statements_csv(&all)).transpose()?;
+        Ok(json!({ "products": products.collect::<Map<_, _>>(), "csv": csv }))
+    }
+
+    /// The lines of one site, which are bounded by its products and the days that are kept.
+    pub(super) async fn site_statement(&self, request: Value) -> Result<Value, Failure> {
+        let request: ReportSitesRequest = message(request)?;
+        if request.site_code.is_empty() {
+            return Err(Failure::usage("the site's code is missing"));
+        }
+        let mut lines = Vec::new();
+        self.read_statements(request, |line| {
+            lines.push(line);
+            Ok(())
+        })
+        .await?;
+        let csv = self.statements_csv(&lines)?;
+        Ok(json!({ "lines": lines.iter().map(json::value).collect::<Vec<_>>(), "csv": csv }))
+    }
+
+    async fn read_statements(
+        &self,
+        request: ReportSitesRequest,
+        mut take: impl FnMut(StatementLine) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
+        let time_limit = self.context.full_read_time_limit();
+        let method = AdminClient::report_sites;
+        let mut pages = self.operator.pages(request, method, time_limit).await?;
+        while let Some(page) = pages.next().await? {
+            page.lines.into_iter().try_for_each(&mut take)?;
+        }
+        Ok(())
+    }
+
+    fn statements_csv(&self, lines: &[StatementLine]) -> Result<String, Failure> {
+        Rows::csv_file(self.context.output, &self.context.time_zone).text(lines)
+    }
+}
+
+/// One product at all sites. Quantities are in thousandths.
+#[derive(Default)]
+struct Summary {
+    sites: u64,
+    /// By [`FIGURES`].
+    sums: [i128; FIGURES.len()],
+    regions: BTreeMap<String, Supply>,
+    irregular: Ranking,
+    variance: Ranking,
+    is_open: bool,
+    is_partial: bool,
+}
+
+/// One product in one region.
+#[derive(Default)]
+struct Supply {
+    sites: u64,
+    /// Sites with nothing on hand at the end.
+    empty_sites: u64,
+    /// A site whose books are below zero takes nothing from the shelves of others.
+    on_hand: i128,
+    handed_over: i128,
+}
+
+/// The sites with the largest values above zero, the largest first; for equal values, by code.
+#[derive(Default)]
+struct Ranking(Vec<(i128, StatementLine)>);
+
+impl Summary {
+    fn add(&mut self, line: &StatementLine) -> Result<(), Failure> {
+        self.sites += 1;
+        for (sum, (_, figure)) in self.sums.iter_mut().zip(FIGURES) {
+            *sum += thousandths(figure(line))?;
+        }
+        let closing = thousandths(&line.closing)?;
+        let supply = self.regions.entry(line.region.clone()).or_default();
+        supply.sites += 1;
+        supply.empty_sites += u64::from(closing <= 0);
+        supply.on_hand += closing.max(0);
+        supply.handed_over += thousandths(&line.sold)? - thousandths(&line.returned)?;
+        self.irregular
+            .offer(thousandths(&line.sold_irregular)?, line);
+        // A surplus is as suspicious as a loss: sales may have been recorded without goods.
+        self.variance
+            .offer(thousandths(&line.variance)?.abs(), line);
+        self.is_open |= !line.is_closed;
+        self.is_partial |= line.is_partial;
+        Ok(())
+    }
+
+    fn to_json(&self) -> Value {
+        let sums = FIGURES.iter().zip(self.sums);
+        let total = sums.map(|((name, _), sum)| ((*name).to_owned(), decimal(sum).into()));
+        let regions = self.regions.iter().map(|(region, supply)| {
+            json!({
+                "region": region,
+                "sites": supply.sites,
+                "empty_sites": supply.empty_sites,
+                "on_hand": decimal(supply.on_hand),
+                "handed_over": decimal(supply.handed_over),
+            })
+        });
+        json!({
+            "sites": self.sites,
+            "total": total.collect::<Map<_, _>>(),
+            "regions": regions.collect::<Value>(),
+            "irregular": self.irregular.to_json(),
+            "variance": self.variance.to_json(),
+            "is_closed": !self.is_open,
+            "is_partial": self.is_partial,
+        })
+    }
+}
+
+impl Ranking {
+    fn offer(&mut self, value: i128, line: &StatementLine) {
+        let place = self.0.partition_point(|(other, ranked)| {
+            (-other, &ranked.site_code) < (-value, &line.site_code)
+        });
+        if value > 0 && place < limits::RANKED_SITES_MAX {
+            self.0.insert(place, (value, line.clone()));
+            self.0.truncate(limits::RANKED_SITES_MAX);
+        }
+    }
+
+    fn to_json(&self) -> Value {
+        self.0.iter().map(|(_, line)| json::value(line)).collect()
+    }
+}
+
+/// Reads a quantity of a statement, which unlike an `Amount` may be negative.
+fn thousandths(text: &str) -> Result<i128, Failure> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let digits = format!("{whole}{fraction:0<DECIMALS$}");
+    let value = digits.parse().ok().filter(|_| fraction.len() <= DECIMALS);
+    value.ok_or_else(|| {
+        Failure::usage("this release cannot read a quantity in the statements")
+            .next("use the release of the gateway")
+    })
+}
+
+fn decimal(thousandths: i128) -> String {
+    let sign = if thousandths < 0 { "-" } else { "" };
+    let (whole, fraction) = (thousandths.abs() / 1000, thousandths.abs() % 1000);
+    let text = format!("{sign}{whole}.{fraction:0DECIMALS$}");
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use super::*;
+
+    /// A closed statement. Figures that are not named are 0.
+    fn line(site: u32, region: &str, figures: &[(&str, &str)]) -> StatementLine {
+        let mut line =
+            json!({"site_code": format!("S-{site:03}"), "region": region, "is_closed": true});
+        for (name, value) in FIGURES.map(|(name, _)| (name, "0")).iter().chain(figures) {
+            line[*name] = json!(value);
+        }
+        json::message(line).unwrap()
+    }
+
+    fn summary(lines: impl IntoIterator<Item = StatementLine>) -> Value {
+        let mut summary = Summary::default();
+        for line in lines {
+            summary.add(&line).unwrap();
+        }
+        summary.to_json()
+    }
+
+    #[test]
+    fn sums_are_exact_and_a_stock_below_zero_lowers_no_supply() {
+        let summary = summary([
+            line(1, "North", &[("sold", "0.1"), ("closing", "100")]),
+            line(
+                2,
+                "North",
+                &[
+                    ("sold", "10.2"),
+                    ("returned", "0.005"),
+                    ("closing", "-0.25"),
+                ],
+            ),
+            line(3, "South", &[("adjusted", "-0.5")]),
+        ]);
+        let total = ["sold", "closing", "adjusted", "opening"].map(|it| &summary["total"][it]);
+        assert_eq!(total, ["10.3", "99.75", "-0.5", "0"]);
+        let north = json!({"region": "North", "sites": 2, "empty_sites": 1, "on_hand": "100", "handed_over": "10.295"});
+        assert_eq!(summary["regions"][0], north);
+        assert_eq!(summary["is_closed"], true);
+        assert!(thousandths("0.0001").is_err());
+    }
+
+    #[test]
+    fn rankings_have_the_largest_values_in_whatever_order_sites_arrive() {
+        let lines = (0..100).map(|site| {
+            let sign = if site % 2 == 0 { "-" } else { "" };
+            let (variance, irregular) = (format!("{sign}{}", site / 2), (site / 98).to_string());
+            line(
+                site,
+                "",
+                &[("variance", &variance), ("sold_irregular", &irregular)],
+            )
+        });
+        let ranked = summary(lines.clone());
+        assert_eq!(ranked, summary(lines.rev()));
+        let codes = |name: &str| -> Vec<_> {
+            let lines = ranked[name].as_array().unwrap().iter();
+            lines.map(|it| it["site_code"].as_str().unwrap()).collect()
+        };
+        assert_eq!(codes("irregular"), ["S-098", "S-099"]);
+        assert_eq!(codes("variance")[..4], ["S-098", "S-099", "S-096", "S-097"]);
+        assert_eq!(codes("variance").len(), limits::RANKED_SITES_MAX);
+    }
+}

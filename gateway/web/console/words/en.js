@@ -427,7 +427,8 @@ export const words = {
       closing: "Closing",
     },
     supply: "Days of supply by region",
-    supplyHint: "How long the closing stock lasts at the average sales of this period. Shops that had no stock at all are not counted.",
+    supplyHint:
+      "How long the closing stock lasts at the average sales of this period. Shops that had no stock at all are not counted.",
     days: "Days of supply",
     noSales: "no sales",
     onHand: "On hand",

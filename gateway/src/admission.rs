@@ -8,12 +8,13 @@
 //! that are not served are read more slowly (see [`reject_rate`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken. Operators, uploads of slips and
-//! long lists have fixed limits of their own, so that none of them can crowd out sales.
+//! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave.
 
 mod caller;
 mod deadline;
 mod error_bodies;
 mod guard;
+mod holder_reads;
 mod lists;
 mod message;
 mod metadata;
@@ -41,12 +42,14 @@ pub(crate) use deadline::{
 };
 pub(crate) use error_bodies::ErrorBodies;
 pub(crate) use guard::{ClientAddress, Gate, Guard, with_reason};
+pub(crate) use holder_reads::{HolderReader, ReadPermit};
 pub(crate) use message::collect as collect_message;
 pub(crate) use metadata::Malformed;
 pub(crate) use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, fair_lock::FairLock, limits};
 use caller::Class;
+use holder_reads::HolderReads;
 use lists::{ListPlace, Lists};
 use policy::{Decision, Policy, Turn};
 use reject_rate::RejectRateLimiter;
@@ -92,6 +95,7 @@ struct State {
     rejected_at: Option<Duration>,
     /// When it is the turn of the next new connection.
     next_connection_at: Duration,
+    reads: HolderReads,
 }
 
 /// The rejected calls of one class.
@@ -113,13 +117,20 @@ struct Waiting<'a> {
 }
 
 impl Admission {
+    #[cfg(test)]
     pub(crate) fn new(env: Env) -> Arc<Admission> {
+        Self::with_holder_budget(limits::HOLDER_READS_PER_SECOND_DEFAULT, env)
+    }
+
+    /// `reads_per_second`: see [`HoldersConfig`](crate::HoldersConfig).
+    pub(crate) fn with_holder_budget(reads_per_second: u32, env: Env) -> Arc<Admission> {
         Arc::new(Admission {
             state: Mutex::new(State {
                 policy: Policy::new(),
                 rejections: BTreeMap::new(),
                 rejected_at: None,
                 next_connection_at: Duration::ZERO,
+                reads: HolderReads::new(reads_per_second),
             }),
             reject_rate: RejectRateLimiter::new(env.clone()),
             lists: Arc::default(),

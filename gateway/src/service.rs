@@ -5,9 +5,11 @@
 //! about a ration.
 
 mod admin;
+pub(crate) mod card_page;
 pub(crate) mod connect;
 mod enrollment;
 mod feed;
+mod holders;
 mod http1_clients;
 mod pepper;
 mod ration;

@@ -5,6 +5,7 @@ use minicbor::{Decode, Encode, bytes::ByteArray};
 use crate::{
     audit::AuditEntry,
     backup::StoredRow,
+    balance::{BalanceAnswer, HolderQuery},
     books::{StatementQuery, StockStatement},
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
@@ -171,6 +172,9 @@ pub enum Query {
         #[n(2)]
         claims: Claims,
     },
+    /// What can this holder buy now? From cluster version 6 on. → [`Answer::Balance`]
+    #[n(27)]
+    Balance(#[n(0)] HolderQuery),
     /// Lines of sales that are beyond the ration or irregular, at all sites of this shard. From cluster version 6 on.
     /// → [`Answer::OverQuota`]
     #[n(16)]
@@ -330,6 +334,9 @@ pub enum Answer {
     /// The row, the limits and the denials of a holder.
     #[n(16)]
     Holder(#[n(0)] HolderAnswer),
+    /// What a holder can buy now.
+    #[n(26)]
+    Balance(#[n(0)] BalanceAnswer),
     /// By key.
     #[n(17)]
     SetAside(#[n(0)] Page<SetAsideRecord>),
@@ -421,6 +428,7 @@ variants!(Answer {
     FrozenRecord(Page<StoredRow>),
     Log(Option<LogRun>),
     Holder(HolderAnswer),
+    Balance(BalanceAnswer),
     SetAside(Page<SetAsideRecord>),
     KeyHolders(Page<KeyHolder>),
     Fleet(Page<SiteFleet>),

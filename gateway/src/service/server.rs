@@ -18,6 +18,7 @@ use quorate_proto::{
     admin::admin_server::{AdminServer, SERVICE_NAME as ADMIN},
     v1::{
         feed_server::{FeedServer, SERVICE_NAME as FEED},
+        holders_server::{HoldersServer, SERVICE_NAME as HOLDERS},
         ration_server::{RationServer, SERVICE_NAME as RATION},
         sessions_server::{SERVICE_NAME as SESSIONS, SessionsServer},
         slips_server::{SERVICE_NAME as SLIPS, SlipsServer},
@@ -37,7 +38,7 @@ use crate::{
 };
 
 /// Names that the health service knows: the process as a whole, and each service.
-const HEALTH_NAMES: [&str; 7] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, ADMIN];
+const HEALTH_NAMES: [&str; 8] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, HOLDERS, ADMIN];
 
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve(
@@ -66,6 +67,7 @@ pub(crate) async fn serve(
             .with_service_name(STOCK)
             .with_service_name(SLIPS)
             .with_service_name(FEED)
+            .with_service_name(HOLDERS)
             .with_service_name(ADMIN)
             .with_service_name("grpc.health.v1.Health")
     };
@@ -97,6 +99,7 @@ pub(crate) async fn serve(
     let ration = RationServer::new(services.clone()).max_decoding_message_size(small);
     let sessions = SessionsServer::new(services.clone()).max_decoding_message_size(small);
     let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
+    let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
     let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
     let feed = FeedServer::new(services.clone()).max_decoding_message_size(large);
     let admin = AdminServer::new(services).max_decoding_message_size(large);
@@ -107,6 +110,7 @@ pub(crate) async fn serve(
     let routes = Routes::new(ration)
         .add_service(sessions)
         .add_service(stock)
+        .add_service(holders)
         .add_service(slips)
         .add_service(feed)
         .add_service(admin)

@@ -8,6 +8,7 @@ mod clock;
 mod connect;
 mod faults;
 mod floods;
+mod holders;
 mod http_client;
 mod late_slips;
 mod lockout;

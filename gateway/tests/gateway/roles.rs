@@ -28,12 +28,16 @@ enum Admits {
     System(IntegrationRole),
 }
 
-const SERVICES: [(&str, Admits); 6] = [
+const SERVICES: [(&str, Admits); 7] = [
     ("quorate.v1.Sessions", Admits::Everyone),
     ("quorate.v1.Ration", Admits::Sessions),
     ("quorate.v1.Stock", Admits::Sessions),
     ("quorate.v1.Slips", Admits::Sessions),
     ("quorate.v1.Feed", Admits::System(IntegrationRole::Feed)),
+    (
+        "quorate.v1.Holders",
+        Admits::System(IntegrationRole::Holders),
+    ),
     ("quorate.admin.v1.Admin", Admits::Operators),
 ];
 
@@ -146,6 +150,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "ListCitizenSales",
                 "CorrectSale",
                 "SettleSale",
+                "Grant",
                 "GetHolder",
                 "SetRegisterRow",
                 "CorrectRegisterRow",
@@ -188,6 +193,7 @@ async fn every_method_admits_only_its_callers() {
     let gateway = cluster.channel_as(Role::Gateway("one".into())).await;
     let public = cluster.channel_as(Role::PublicGateway("web".into())).await;
     let operator = cluster.channel_as(Role::operator("kim")).await;
+    let app = cluster.channel_of(IntegrationRole::Holders).await;
     let feed = cluster.channel_of(IntegrationRole::Feed).await;
     let callers = [
         ("feed", &feed, None),
@@ -197,6 +203,8 @@ async fn every_method_admits_only_its_callers() {
         ("a gateway", &gateway, None),
         ("a public gateway", &public, None),
         ("an operator", &operator, None),
+        ("holders", &app, None),
+        ("a reader of the feed", &feed, None),
     ];
 
     let methods = methods();

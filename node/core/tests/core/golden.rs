@@ -206,6 +206,7 @@ fn values_of_the_sixth_version_are_unchanged() {
     check("values-sixth.hex", &vectors);
     check("values-sixth-imports.hex", &Story::of_imports().encoded());
     check("values-sixth-feed.hex", &Story::of_feed().encoded());
+    check("values-sixth-grants.hex", &Story::of_grants().encoded());
 }
 
 #[test]

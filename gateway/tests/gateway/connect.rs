@@ -5,6 +5,7 @@ mod http1;
 use std::future::poll_fn;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use http::{HeaderMap, Request, request::Builder};
 use http_body_util::{BodyExt as _, Full};
 use prost::Message as _;
@@ -15,7 +16,7 @@ use tonic::{body::Body, transport::Channel};
 use tower::Service as _;
 
 use crate::{
-    http_client,
+    holders, http_client,
     support::{CITIZEN, REQUEST_ID, TestCluster, node::Reply, record},
 };
 
@@ -339,4 +340,23 @@ async fn a_connected_system_is_known_by_its_certificate() {
         read_feed(reader).await,
         "400 invalid_argument INVALID_FIELD"
     );
+}
+
+#[tokio::test]
+async fn an_app_reads_a_balance_in_json_within_its_budget() {
+    let (cluster, app) = holders::start(5).await;
+    let citizen = json!({"scheme": "KR-RRN", "number": CITIZEN});
+    let request = json!({"citizen": citizen, "program": "mask"}).to_string();
+    let head = || post("/quorate.v1.Holders/GetBalance");
+    let stranger = send(&cluster.channel().await, head(), request.clone()).await;
+    assert_eq!(stranger.error(), "403 permission_denied ROLE_REQUIRED");
+
+    let answer = send(&app, head(), request.clone()).await;
+    assert_eq!(answer.status, 200, "{}", answer.json());
+    // One read after the other could be slower than the budget.
+    let flood = (0..30).map(|_| send(&app, head(), request.clone()));
+    let mut answers = join_all(flood).await.into_iter();
+    let answer = answers.find(|it| it.status != 200).unwrap();
+    assert!(answer.error().starts_with("429 resource_exhausted"));
+    assert!(answer.headers.contains_key("retry-after"));
 }

@@ -27,7 +27,7 @@ async fn balance(app: &Channel) -> Result<(), Status> {
 }
 
 /// A cluster of version 6, and a connection of an app that has read once.
-async fn start(reads_per_second: u32) -> (TestCluster, Channel) {
+pub(crate) async fn start(reads_per_second: u32) -> (TestCluster, Channel) {
     let cluster = TestCluster::start_with(1, |config| {
         config.terminals.as_mut().unwrap().holders.reads_per_second = reads_per_second;
     })

@@ -12,6 +12,7 @@
 
 mod caller;
 mod deadline;
+mod error_bodies;
 mod guard;
 mod holder_reads;
 mod lists;
@@ -36,9 +37,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
 
 pub(crate) use caller::{Caller, Kind};
-pub(crate) use deadline::{OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer};
-pub(crate) use guard::{ClientAddress, Gate, with_reason};
+pub(crate) use deadline::{
+    HEADER as TIMEOUT_HEADER, OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer,
+};
+pub(crate) use error_bodies::ErrorBodies;
+pub(crate) use guard::{ClientAddress, Gate, Guard, with_reason};
 pub(crate) use holder_reads::{HolderReader, ReadPermit};
+pub(crate) use message::collect as collect_message;
+pub(crate) use metadata::Malformed;
 pub(crate) use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, fair_lock::FairLock, limits};

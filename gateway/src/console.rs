@@ -68,6 +68,7 @@ const FILES: &[File] = &[
     file!("/quantity.js", "console/quantity.js"),
     file!("/reports.js", "console/reports.js"),
     file!("/rules.js", "console/rules.js"),
+    file!("/statements.js", "console/statements.js"),
     file!("/views.js", "console/views.js"),
     file!("/words/en.js", "console/words/en.js"),
     file!("/words/ko.js", "console/words/ko.js"),

@@ -6,9 +6,11 @@
 
 mod admin;
 pub(crate) mod card_page;
+pub(crate) mod connect;
 mod enrollment;
 mod feed;
 mod holders;
+mod http1_clients;
 mod pepper;
 mod ration;
 mod server;

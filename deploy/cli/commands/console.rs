@@ -14,6 +14,7 @@ mod report;
 mod runbooks;
 mod sites;
 mod staff;
+mod statements;
 
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
@@ -190,6 +191,8 @@ impl Desk {
             "holder" => return self.holder(request).await,
             "awaiting" => return self.awaiting().await,
             "report" => return self.report(request).await,
+            "statements" => return self.statements(request).await,
+            "site-statement" => return self.site_statement(request).await,
             "programs" => return self.programs().await,
             "program-text" => return self.program_text(&request).await,
             "decode-program" => return programs::decode(request),

@@ -1,4 +1,4 @@
-//! A till in a browser: its page, and the services of terminals as gRPC-web.
+//! A till in a browser: its page, and the services of terminals as gRPC-web and by the [Connect protocol](super::connect).
 //!
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
@@ -30,9 +30,9 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
 use self::languages::TextFile;
-use super::{Services, Shared};
+use super::{Services, Shared, connect};
 use crate::{
-    admission::{ClientAddress, Gate, OpenCalls},
+    admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
     http::{
         answer::Answer,
         gzip,
@@ -87,6 +87,7 @@ const FILES: &[File] = &[
     file!("/settling.js", "till/settling.js"),
     file!("/slip.js", "till/slip.js"),
     file!("/sound.js", "till/sound.js"),
+    file!("/statement.js", "till/statement.js"),
     file!("/stock.js", "till/stock.js"),
     file!("/store.js", "till/store.js"),
     file!("/sync.js", "till/sync.js"),
@@ -101,6 +102,7 @@ const FILES: &[File] = &[
     file!("/view-sales.js", "till/view-sales.js"),
     file!("/view-settle.js", "till/view-settle.js"),
     file!("/view-sheet.js", "till/view-sheet.js"),
+    file!("/view-statement.js", "till/view-statement.js"),
     file!("/view-stock.js", "till/view-stock.js"),
     file!("/view.js", "till/view.js"),
     file!("/words.js", "till/words.js"),
@@ -144,6 +146,7 @@ pub(crate) async fn serve(
         .add_service(StockServer::new(services.clone()).max_decoding_message_size(small))
         .add_service(SlipsServer::new(services).max_decoding_message_size(small))
         .prepare();
+    let connect = connect::guard(&gate, &ErrorBodies::new(env.clone()), routes.clone());
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
     let contract: Arc<[u8]> = contract().into();
     let texts: Arc<[TextFile]> = languages::files(languages).into();
@@ -155,6 +158,14 @@ pub(crate) async fn serve(
             let answered = async move { calls.call(request.map(Body::new)).await };
             return answered
                 .map(|answer| unbuffered(answer.unwrap_or_else(|never| match never {})))
+                .boxed();
+        }
+        // Pages of other sites cannot send its content types either.
+        if request.uri().path().starts_with("/quorate.") {
+            request.extensions_mut().insert(ClientAddress(client));
+            let answered = connect.clone().call(request.map(Body::new));
+            return answered
+                .map(|answer| answer.unwrap_or_else(|never| match never {}))
                 .boxed();
         }
         let (share, contract, shared) = (share.clone(), contract.clone(), shared.clone());

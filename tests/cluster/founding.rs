@@ -176,7 +176,6 @@ async fn an_operator_is_revoked(site: &Site) -> Result<()> {
 async fn a_connected_system_is_no_operator_and_is_revoked(site: &Site) -> Result<()> {
     const STATUS: &str =
         "admin status --timeout 3s --context quorate-cluster/integrations/app/context.toml";
-    site.run(2, "pki issue integration desk-2 --role holders")?;
     site.run(2, "pki issue gateway app --role holders")?;
     site.run(0, "pki issue integration app --role holders")?;
     site.run(2, "pki issue operator app --roles support")?;

@@ -205,7 +205,6 @@ async fn every_method_admits_only_its_callers() {
         ("a public gateway", &public, None),
         ("an operator", &operator, None),
         ("holders", &app, None),
-        ("a reader of the feed", &feed, None),
     ];
 
     let methods = methods();

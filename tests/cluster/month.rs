@@ -53,8 +53,9 @@ type Sums = BTreeMap<Place, i64>;
 #[test]
 #[expect(clippy::disallowed_methods, reason = "`make test-month` sets it")]
 fn statements_the_feed_and_the_stations_agree() {
-    let days = std::env::var("QUORATE_MONTH_DAYS").map_or(2, |days| days.parse().unwrap());
-    let starts_at = format!("{FIRST_DAY}T00:00Z").parse().unwrap();
+    let days =
+        std::env::var("QUORATE_MONTH_DAYS").map_or(2, |days| days.parse().expect("a number"));
+    let starts_at = format!("{FIRST_DAY}T00:00Z").parse().expect("a time");
     let options = ClusterOptions {
         shards: 3,
         ..ClusterOptions::new(PROGRAM).clock(starts_at, CLOCK_SPEED_MAX)

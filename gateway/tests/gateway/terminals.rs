@@ -404,6 +404,8 @@ async fn reflection_lists_exactly_the_public_services() {
     let expected = [
         "grpc.health.v1.Health",
         "quorate.admin.v1.Admin",
+        "quorate.v1.Feed",
+        "quorate.v1.Holders",
         "quorate.v1.Ration",
         "quorate.v1.Sessions",
         "quorate.v1.Slips",

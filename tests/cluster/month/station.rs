@@ -78,16 +78,16 @@ impl Station {
     pub(super) async fn serve(&mut self) -> Result<()> {
         let (plate, ml) = self.next_customer();
         let product = self.product();
-        if self.customers % 41 == 0 || self.received.is_empty() {
+        if self.customers.is_multiple_of(41) || self.received.is_empty() {
             let (id, litres) = (self.terminal.new_request_id(), litres(DELIVERY_ML)?);
             self.terminal
                 .receive_decimal_stock(id, product.parse()?, litres, TIME_LIMIT)
                 .await?;
             self.received.push(product);
         }
-        if self.customers % 7 == 0 && self.now_ms > 0 {
+        if self.customers.is_multiple_of(7) && self.now_ms > 0 {
             self.note(self.terminal.new_request_id(), &plate, ml, State::OnPaper);
-        } else if self.fill_up(&plate, ml).await? > 0 && self.customers % 11 == 0 {
+        } else if self.fill_up(&plate, ml).await? > 0 && self.customers.is_multiple_of(11) {
             self.undo_last().await?;
         }
         self.upload(false).await

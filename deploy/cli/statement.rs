@@ -10,9 +10,6 @@ use quorate_shell::{context::CliContext, ui::time::parse_date};
 
 use crate::rows::{Column, Row, RowFormat, Rows, number, text};
 
-/// Replaces a table without rows.
-pub(crate) const NOTHING: &str = "there was no stock, and nothing moved";
-
 /// The days and the products of a statement.
 #[derive(Args, Debug)]
 pub(crate) struct StatementArgs {
@@ -49,6 +46,15 @@ impl StatementArgs {
             last_date: text(self.month.map(Date::last_of_month).or(self.to)),
             program: self.program.map(|it| it.to_string()).unwrap_or_default(),
             by_day: self.by_day,
+        }
+    }
+
+    /// Replaces a table without rows.
+    pub(crate) const fn nothing(&self) -> &'static str {
+        if self.by_day {
+            "nothing moved on these days"
+        } else {
+            "there was no stock, and nothing moved"
         }
     }
 

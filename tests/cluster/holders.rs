@@ -108,6 +108,13 @@ fn a_holder_sees_a_theft_and_a_grant_gives_the_ration_back_without_moving_stock(
     ensure!(grant(0, "petrol=15", 2)?["repeated_answer"] == false);
     ensure!(grant(0, "petrol=15", 2)?["repeated_answer"] == true);
     grant(2, "petrol=16", 2)?;
+    // Without a request id, the case number shows that it was given. No text may have the ID.
+    for about in [
+        "--reason=theft --case=T-1".to_owned(),
+        format!("--reason={plate} --case=T-2"),
+    ] {
+        place.run(2, &format!("admin grant {plate} --line petrol=15 {about}"))?;
+    }
     place.ensure_litres_left(card, 15)?;
     let audit = place.run(0, "admin audit list")?.to_string();
     ensure!(audit.contains("of petrol=15, case T-1: theft"), "{audit}");

@@ -16,6 +16,7 @@ mod majority;
 mod operations;
 mod pepper;
 mod program;
+mod reason;
 mod record;
 pub(super) mod register;
 mod repair;

@@ -348,6 +348,10 @@ pub(crate) struct NewRequest {
 }
 
 impl NewRequest {
+    pub(crate) const fn is_given(self) -> bool {
+        self.request_id.is_some()
+    }
+
     /// The given id, or a new one.
     pub(crate) fn id(self, env: &Env) -> RequestId {
         self.request_id.unwrap_or_else(|| new_request_id(env))

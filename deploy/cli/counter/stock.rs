@@ -30,7 +30,7 @@ use crate::{
         terminal::peek_at_slips,
     },
     rows::{RowFormat, Rows},
-    statement::{self, StatementArgs},
+    statement::StatementArgs,
 };
 use exact::Exact;
 use on_paper::OnPaper;
@@ -412,7 +412,7 @@ async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Ex
     for line in &answer.lines {
         out.print(line)?;
     }
-    out.end::<StatementLine>(statement::NOTHING)?;
+    out.end::<StatementLine>(args.nothing())?;
     Ok(Exit::Ok)
 }
 

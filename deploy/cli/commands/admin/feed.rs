@@ -25,7 +25,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 const IS_OFF: &str = "the feed is off, so new sales are missing from it";
 
 #[derive(Args, Debug)]
-#[command(args_conflicts_with_subcommands = true)]
 pub(crate) struct FeedArgs {
     #[command(subcommand)]
     switch: Option<SwitchCommand>,
@@ -56,6 +55,11 @@ enum SwitchCommand {
 pub(super) async fn run(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {
     let is_on = match args.switch {
         None => return read(args, context).await,
+        Some(_) if args.out.is_some() || args.cursor.is_some() || args.follow => {
+            return Err(Failure::usage(
+                "only reading the feed takes --out, --cursor and --follow",
+            ));
+        }
         Some(SwitchCommand::Status) => return show(context).await,
         Some(SwitchCommand::On) => true,
         Some(SwitchCommand::Off) => false,

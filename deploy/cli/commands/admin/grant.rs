@@ -1,9 +1,12 @@
 //! `quorate admin grant`: gives one holder more than the ration, once.
 
 use clap::Args;
-use quorate_client::{AdminClient, SaleLine};
+use quorate_client::{AdminClient, NationalId, SaleLine};
 use quorate_policy::stored::Stored;
-use quorate_proto::admin::GrantRequest;
+use quorate_proto::{
+    admin::{GetHolderRequest, GrantRequest},
+    ids::ProgramId,
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -32,12 +35,21 @@ pub(crate) struct GrantArgs {
     #[arg(long, value_name = "NO")]
     case: String,
 
+    /// Give it although the holder already has a grant with this case number
+    #[arg(long)]
+    again: bool,
+
     #[command(flatten)]
     request: NewRequest,
 }
 
 pub(super) async fn run(args: GrantArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (citizen, program) = args.holder.read(context).await?;
+    super::reason::check(&citizen, &[&args.reason, &args.case])?;
+    // With a request id, the ledger itself recognises a repeat.
+    if !args.again && !args.request.is_given() {
+        refuse_second(&citizen, program, &args.case, context).await?;
+    }
     let stored = Stored::read(context).await?;
     let program = stored.get(program)?;
     let id = args.request.id(&context.env);
@@ -57,4 +69,28 @@ pub(super) async fn run(args: GrantArgs, context: &CliContext) -> Result<Exit, F
         case_file::granted(program, &answer, painter)
     })?;
     Ok(Exit::granted(answer.granted))
+}
+
+/// A grant cannot be taken back, so running the command twice must not give it twice.
+async fn refuse_second(
+    citizen: &NationalId,
+    program: ProgramId,
+    case: &str,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    let request = GetHolderRequest {
+        citizen: Some(citizen.to_message()),
+        program: program.to_string(),
+    };
+    let holder = context.admin(request, AdminClient::get_holder).await?;
+    let mut grants = holder.balance.into_iter().flat_map(|it| it.grants);
+    grants
+        .find(|it| it.case_number == case)
+        .map_or(Ok(()), |earlier| {
+            let what = format!(
+                "the holder got a grant with this case number on {}",
+                earlier.date
+            );
+            Err(Failure::usage(what).next("to give a further one, add --again"))
+        })
 }

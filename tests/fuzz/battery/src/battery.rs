@@ -23,6 +23,10 @@ pub struct Decoder {
 /// # Panics
 /// The decoder panicked, or used more memory than [`memory::allowed`]. The message contains the input.
 pub fn battery(decoder: &Decoder, seed: u64, cases: usize) {
+    // Tables that a process builds once, such as the descriptors of the contract, are not the cost of an input.
+    if let Some(first) = decoder.seeds.first() {
+        (decoder.read)(first);
+    }
     for valid in &decoder.seeds {
         run(decoder, valid);
     }

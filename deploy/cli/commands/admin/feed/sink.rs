@@ -123,7 +123,8 @@ impl Sink {
             .open(out)
             .map_err(failed)?;
         let bytes = file.metadata().map_err(failed)?.len();
-        if bytes < self.progress.bytes || bytes == 0 {
+        check_length(out, bytes, self.progress.bytes)?;
+        if bytes == 0 {
             // It is a new file. Its name must be durable before a cursor says that it has events.
             let directory = out.parent().filter(|it| !it.as_os_str().is_empty());
             File::open(directory.unwrap_or(Path::new(".")))
@@ -176,12 +177,27 @@ fn read_progress(path: &Path) -> Result<Progress, Failure> {
     }
 }
 
+/// An empty file follows one that was moved away. Any other that is shorter than its cursor says is cut off, or is another file.
+fn check_length(out: &Path, bytes: u64, expected_bytes: u64) -> Result<(), Failure> {
+    if (1..expected_bytes).contains(&bytes) {
+        let what = format!(
+            "{} has {bytes} bytes, but its cursor is at {expected_bytes}",
+            out.display()
+        );
+        return Err(Failure::usage(what)
+            .next("name a new file; to fill an older copy again, delete its cursor"));
+    }
+    Ok(())
+}
+
 /// Returns the ids of the events after so many bytes, and removes a last line that a crash has cut off.
 fn recover(out: &Path, bytes: u64) -> Result<HashSet<String>, Failure> {
     let mut file = match File::options().read(true).write(true).open(out) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashSet::new()),
         opened => opened.map_err(|error| cannot_write(out, &error))?,
     };
+    let metadata = file.metadata().map_err(|error| cannot_read(out, &error))?;
+    check_length(out, metadata.len(), bytes)?;
     let mut rest = Vec::new();
     let sought = file.seek(SeekFrom::Start(bytes));
     let read = sought.and_then(|_| (&file).take(AHEAD_BYTES_MAX).read_to_end(&mut rest));
@@ -291,6 +307,20 @@ mod tests {
             .store(&page("e"))
             .unwrap();
         assert_eq!([ids(&moved), ids(&out)], ["abc", "de"]);
+    }
+
+    #[test]
+    fn an_older_copy_is_refused_until_its_cursor_is_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        let out = dir.path().join("feed.jsonl");
+        let open = || Sink::open(Some(out.clone()), None);
+        open().unwrap().store(&page("abc")).unwrap();
+        let all = fs::read(&out).unwrap();
+        fs::write(&out, &all[..all.len() / 2]).unwrap();
+        assert!(open().err().unwrap().what.contains("but its cursor is at"));
+        fs::remove_file(out.with_added_extension("cursor")).unwrap();
+        open().unwrap().store(&page("abc")).unwrap();
+        assert_eq!(ids(&out), "abc");
     }
 
     #[test]

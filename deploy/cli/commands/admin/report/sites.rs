@@ -9,7 +9,7 @@ use quorate_shell::{
 };
 
 use super::print;
-use crate::statement::{NOTHING, StatementArgs};
+use crate::statement::StatementArgs;
 
 #[derive(Args, Debug)]
 pub(crate) struct SitesArgs {
@@ -34,7 +34,7 @@ pub(super) async fn run(args: SitesArgs, context: &CliContext) -> Result<Exit, F
         pages,
         |page| page.lines,
         args.statement.output(context),
-        NOTHING,
+        args.statement.nothing(),
     )
     .await
 }

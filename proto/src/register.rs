@@ -75,7 +75,6 @@ pub struct Entitlement {
     #[cbor(n(4), with = "optional_date", has_nil)]
     pub from: Option<Date>,
     /// What the feed says of the holder. No decision depends on it. From cluster version 6 on.
-    #[doc(hidden)]
     #[n(5)]
     pub reference: Option<FeedReference>,
 }

@@ -50,7 +50,6 @@ pub struct StockRecord {
     #[n(10)]
     pub accepted: Option<StockOffset>,
     /// What statements need. From cluster version 6 on.
-    #[doc(hidden)]
     #[n(11)]
     pub books: Option<Books>,
 }

@@ -90,6 +90,7 @@ async fn read(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {
     let reader = context.operator()?;
     let mut sink = Sink::open(args.out, args.cursor)?;
     let (mut stored, mut warned) = (0, None);
+    let mut deadline = context.env.monotonic() + context.time_limit;
     loop {
         let (problem, has_more) = match reader.read_feed(sink.cursor(), context.time_limit).await {
             Ok(page) => {
@@ -106,15 +107,21 @@ async fn read(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {
             Err(outage) => (Some(Failure::from(outage)), false),
         };
         if has_more {
+            deadline = context.env.monotonic() + context.time_limit;
             continue;
         }
-        if !args.follow {
+        // A shard that is electing a leader is worth the wait.
+        let is_outage = problem
+            .as_ref()
+            .is_some_and(|it| it.exit == Exit::Unavailable);
+        let keeps_reading = args.follow || (is_outage && context.env.monotonic() < deadline);
+        if !keeps_reading {
             sink.report(stored, context.output)?;
             return problem.map_or(Ok(Exit::Ok), Err);
         }
         let problem = problem.map(|it| it.what);
         if let Some(what) = problem.as_ref().filter(|_| problem != warned) {
-            tracing::warn!("{what}; still following");
+            tracing::warn!("{what}; trying again");
         }
         warned = problem;
         context.env.sleep(POLL_INTERVAL).await;

@@ -57,7 +57,7 @@ pub(super) async fn run(args: FeedArgs, context: &CliContext) -> Result<Exit, Fa
         None => return read(args, context).await,
         Some(_) if args.out.is_some() || args.cursor.is_some() || args.follow => {
             return Err(Failure::usage(
-                "only reading the feed takes --out, --cursor and --follow",
+                "the options for reading the feed cannot be combined with on, off or status",
             ));
         }
         Some(SwitchCommand::Status) => return show(context).await,

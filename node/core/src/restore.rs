@@ -48,6 +48,8 @@ pub struct Redistribution {
     totals: ShardTotals,
     /// The newest version of each.
     programs: BTreeMap<ProgramId, Program>,
+    /// The same with the rules of their time zones, by which the old cluster has closed its days.
+    with_zone_rules: BTreeMap<ProgramId, Program>,
     /// The newest that any copy has.
     peppers: Option<Peppers>,
     /// Rows of the sites' lists for sales that were changed under a later pepper. They replace those of the originals.
@@ -109,6 +111,7 @@ impl Redistribution {
             shards,
             totals: ShardTotals::default(),
             programs: BTreeMap::new(),
+            with_zone_rules: BTreeMap::new(),
             peppers: None,
             changed_later: BTreeMap::new(),
             earlier_programs: BTreeSet::new(),
@@ -250,6 +253,10 @@ impl Redistribution {
             self.programs
                 .insert(program.id(), program.without_zone_rules());
         }
+        let known = self.with_zone_rules.get(&program.id());
+        if known.is_none_or(|known| program.supersedes(known)) {
+            self.with_zone_rules.insert(program.id(), program.clone());
+        }
     }
 
     /// Ends the distribution.
@@ -316,7 +323,11 @@ impl Redistribution {
             });
             sold.insert(place, units);
         }
-        let programs = self.programs.values().cloned().map(KnownProgram::new);
+        let programs = self
+            .with_zone_rules
+            .values()
+            .cloned()
+            .map(KnownProgram::new);
         let programs: Vec<_> = programs.collect();
         for ((site, product), mut stock) in std::mem::take(&mut self.stock) {
             let units = sold.remove(&(site, product)).unwrap_or_default();

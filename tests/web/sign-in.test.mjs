@@ -336,11 +336,13 @@ test("while the provider is down, sessions, certificates and an operator's own c
 });
 
 test("signing out ends the session at the server, also while the provider is down", async () => {
-  const [{ name, value }] = await desk.context().cookies(SECURE);
+  // Waiting for the provider to be missed may have begun an attempt to sign in, which has a cookie of its own.
+  const sessions = async () => (await desk.context().cookies(SECURE)).filter((it) => it.name.endsWith("quorate-session"));
+  const [{ name, value }] = await sessions();
   assert.equal(await status(desk, { cookie: `${name}=${value}` }), 200);
   await press("Sign out", desk);
   await desk.getByRole("link", { name: "Sign in" }).waitFor();
-  assert.deepEqual(await desk.context().cookies(SECURE), []);
+  assert.deepEqual(await sessions(), []);
   assert.equal(await status(desk, { cookie: `${name}=${value}` }), 401);
   assert.ok(![value, CLIENT.secret].some((secret) => log.includes(secret)));
 });

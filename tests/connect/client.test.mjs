@@ -63,7 +63,10 @@ async function sells(options) {
 
   const undone = await ration.void({ requestId: randomUUID(), citizen, program: "mask", saleRequestId: sale.requestId }, session);
   assert.deepEqual([undone.voided, undone.remaining], [true, 2]);
-  assert.equal((await stock.getStock({}, session)).products[0].product, "mask");
+  // Sales reach a site's stock a little later, but a delivery is there when it is answered.
+  await stock.receiveStock({ requestId: randomUUID(), product: "mask", quantity: 10 }, session);
+  const [{ product, received }] = (await stock.getStock({}, session)).products;
+  assert.deepEqual([product, received], ["mask", 10n * BigInt(customers)]);
   // An empty message in both directions, which has no bytes in binary.
   await ration.waitForCapacity({}, session);
 }

@@ -173,6 +173,7 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench register
 	@cargo bench --locked --profile release --workspace --bench replicas
 	@cargo bench --locked --profile release --workspace --bench scaling
+	@cargo bench --locked --profile release --workspace --bench sites
 	@cargo bench --locked --profile release --workspace --bench statements
 	@cargo bench --locked --profile release --workspace --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
@@ -188,6 +189,10 @@ bench-history: build ## measure the cost of a sale and of a denial by the holder
 
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
+
+.PHONY: bench-sites
+bench-sites: build ## import, change, export and report on 533,000 sites beside sales; SITES_FLAGS=--help
+	@cargo bench --locked --profile release --workspace --bench sites -- $(SITES_FLAGS)
 
 .PHONY: bench-statements
 bench-statements: build ## read a month's statements of 27,000 sites beside sales, and measure what the feed costs

@@ -41,6 +41,24 @@ groups:
           summary: 'One sale in a hundred takes more than {{ $value | humanizeDuration }}.'
           runbook: docs/operating/runbooks.md#quoratesalesslow
 
+      # One long block is a pause of the machine, and is over.
+      - alert: QuorateWorkersBlocked
+        expr: |
+          sum by (instance) (
+            increase(quorate_gateway_workers_blocked_seconds_count[10m]) or increase(quorate_node_workers_blocked_seconds_count[10m])
+          )
+          - sum by (instance) (
+            increase(quorate_gateway_workers_blocked_seconds_bucket{le="0.25"}[10m])
+            or increase(quorate_node_workers_blocked_seconds_bucket{le="0.25"}[10m])
+          ) >= 5
+          or max by (instance) (quorate_gateway_workers_blocked_now_seconds or quorate_node_workers_blocked_now_seconds) > 10
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The worker threads of {{ $labels.instance }} are blocked again and again, or have stopped. Sales wait for them.'
+          runbook: docs/operating/runbooks.md#quorateworkersblocked
+
       - alert: QuorateSlipsUndecided
         expr: sum by (cluster) (rate(quorate_gateway_slips_total{outcome="NOT_DECIDED"}[30m])) > 0
         for: 30m

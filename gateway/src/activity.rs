@@ -88,7 +88,8 @@ impl Activity {
                 admission: admission.counts(),
             };
             self.summary.send_modify(|summary| {
-                summary.not_ready = state.err().map(|why| why.to_string()).unwrap_or_default();
+                let why = state.or_else(NotReady::unless_it_sells).err();
+                summary.not_ready = why.map(|why| why.to_string()).unwrap_or_default();
                 self.samples.lock().add(sample, now_ms, summary);
             });
             self.tills.sweep(now);
@@ -111,7 +112,7 @@ impl Activity {
         let reports = stream::unfold(start, |(this, mut summaries, mut reported)| async move {
             summaries.changed().await.ok()?;
             let reports = this.next_reports(&mut reported);
-            Some((stream::iter(reports), (this, summaries, reported)))
+            Some((reports, (this, summaries, reported)))
         });
         reports.flatten().boxed()
     }
@@ -152,7 +153,7 @@ impl Activity {
         }
     }
 
-    fn next_reports(&self, reported: &mut Reported) -> Vec<GatewayReport> {
+    fn next_reports(&self, reported: &mut Reported) -> BoxStream<'static, GatewayReport> {
         let now = self.env.monotonic();
         // The next sample may still belong to the step before the present one.
         let open_ms =
@@ -167,22 +168,27 @@ impl Activity {
             .since(first_ms)
             .cloned()
             .collect();
-        let mut reports = vec![GatewayReport {
+        let first = stream::iter([GatewayReport {
             summary,
             steps,
             tills: Vec::new(),
-        }];
+        }]);
         let pause =
             Duration::from_secs((self.tills.count() / limits::TILLS_REPORTED_PER_SECOND) as u64);
-        if reported.tills_at.is_none_or(|at| now >= at + pause) {
-            let since = reported.tills_at.replace(now).unwrap_or_default();
-            let contacts = self.tills.contacts(since, now);
-            let parts = contacts.chunks(limits::TILLS_PER_REPORT_MAX);
-            reports.extend(parts.map(|tills| GatewayReport {
-                tills: tills.to_vec(),
-                ..GatewayReport::default()
-            }));
+        if reported.tills_at.is_some_and(|at| now < at + pause) {
+            return first.boxed();
         }
-        reports
+        let since = reported.tills_at.replace(now).unwrap_or_default();
+        let contacts = stream::iter(self.tills.clone().contacts(since, now));
+        let parts = contacts.chunks(limits::TILLS_PER_REPORT_MAX);
+        let tills = parts.then(|tills| async {
+            // Sales run between two reports.
+            tokio::task::yield_now().await;
+            GatewayReport {
+                tills,
+                ..GatewayReport::default()
+            }
+        });
+        first.chain(tills).boxed()
     }
 }

@@ -440,9 +440,12 @@ pub(crate) const DELTA_BATCH_MAX: usize = 4096;
 /// How often clients get the age of the data, even if nothing changes.
 pub(crate) const DELTA_STATUS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Least time between two builds of the indexes, as a multiple of the time that one takes: an import of all sites then
-/// uses at most a fifth of a core.
-pub(crate) const INDEX_PAUSE_FACTOR: u32 = 4;
+/// The pause after a build of the indexes is as long as the build, and at most this long. During an import, the builds then leave a
+/// part of the processor even to other work of low priority.
+pub(crate) const INDEX_PAUSE_MAX: Duration = Duration::from_secs(2);
+
+/// Sites that are listed, counted or rendered before other tasks run again: up to a few milliseconds.
+pub(crate) const SITES_AT_ONCE_MAX: usize = 1000;
 
 /// Largest frame of the site feed, bytes. Nodes send much smaller ones.
 pub(crate) const SITE_FRAME_BYTES_MAX: usize = 16 << 20;
@@ -523,6 +526,13 @@ pub(crate) const LOSS_PATIENCE: Duration = Duration::from_secs(3);
 
 /// For this time after its start, a gateway lets calls wait until it has found the cluster.
 pub(crate) const START_TIME_MAX: Duration = Duration::from_secs(5);
+
+/// A gateway that has started becomes ready without the sites of some shards when no more have arrived for this long: those shards are
+/// down.
+pub(crate) const SITES_SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// How often it looks whether it has all sites, until then.
+pub(crate) const SITES_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// How long a node that let a single call time out gets no others, except as a leader.
 pub(crate) const SILENT_NODE_AVOIDED: Duration = Duration::from_secs(60);

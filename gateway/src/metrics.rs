@@ -30,7 +30,7 @@ use tally::{BySiteType, Tally};
 /// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
 #[must_use]
 pub fn metric_registry() -> Registry {
-    Metrics::new().page(&Reading::default()).into()
+    Metrics::new().page(&Reading::default()).described()
 }
 
 /// What a gateway counts.

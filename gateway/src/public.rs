@@ -24,12 +24,15 @@ mod tests;
 
 use std::{
     future::{Future, ready},
+    io,
+    pin::pin,
     sync::Arc,
     time::Duration,
 };
 
-use futures_util::FutureExt as _;
-use quorate_link::proxies::Listener;
+use futures_util::{FutureExt as _, future::select};
+use quorate_link::proxies::{Listener, Proxies};
+use tokio::{net::TcpListener, runtime::Builder, sync::oneshot};
 
 use crate::{
     directory::Directory,
@@ -48,6 +51,32 @@ pub(crate) fn data_age(
 ) -> Option<Duration> {
     let freshness = Freshness::of_cluster(directory, &snapshot.feeds(), now);
     freshness.lag_ms.map(Duration::from_millis)
+}
+
+/// As [`serve`], in a process that also serves terminals: on a thread of its own, and with a share of its time. A search can take as
+/// long as reading every site.
+pub(crate) async fn serve_apart(
+    app: App,
+    connections_max: usize,
+    (socket, proxies): (TcpListener, Arc<Proxies>),
+    shutdown: impl Future<Output = ()> + Send + 'static,
+) -> io::Result<()> {
+    let (env, socket) = (app.env.clone(), socket.into_std()?);
+    // Ends the thread if this future is dropped.
+    let (_alive, dropped) = oneshot::channel::<()>();
+    let served = async move {
+        let env = app.env.clone();
+        let listener = Listener::new(TcpListener::from_std(socket)?, proxies, env.clone());
+        let share = Some(TimeShare::new(env));
+        let serving = serve(app, connections_max, share, listener, shutdown);
+        select(dropped, pin!(serving)).await;
+        Ok(())
+    };
+    let thread = async move {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        runtime.block_on(served)
+    };
+    env.on_own_thread("public", thread).await?
 }
 
 /// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.

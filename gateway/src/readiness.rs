@@ -1,7 +1,10 @@
 //! Whether this gateway can sell: the one state behind `GET /ready`, gRPC's health service and the refusal of calls.
 //!
 //! One shard that sells is enough, and the system shard is not needed: no other gateway could serve a lost shard either. A gateway
-//! for the public is ready once it has found the cluster, because it shows the last known stock during an outage.
+//! for the public stays ready once it has found the cluster, because it shows the last known stock during an outage.
+//!
+//! After its start, a gateway is ready only when it has the sites of all shards that answer. Without them, it would show the public an
+//! incomplete list, and ask the shards about each terminal.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,7 +13,7 @@ use quorate_link::Env;
 use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
 
-use crate::{auth::Auth, dispatch::Dispatcher, limits};
+use crate::{auth::Auth, directory::Directory, dispatch::Dispatcher, limits, sites::Snapshot};
 
 /// Why a gateway cannot sell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -35,8 +38,20 @@ pub(crate) enum NotReady {
     FewNodes,
     #[error("it reaches the leader of no shard")]
     NoLeader,
+    #[error("it is still reading the sites")]
+    ReadingSites,
     #[error("it is stopping")]
     Stopping,
+}
+
+impl NotReady {
+    /// A gateway that reads the sites only keeps load balancers waiting: it sells to those who reach it.
+    pub(crate) fn unless_it_sells(self) -> State {
+        match self {
+            Self::ReadingSites => Ok(()),
+            why => Err(why),
+        }
+    }
 }
 
 /// A gateway's ability to sell.
@@ -72,7 +87,8 @@ impl Readiness {
     pub(crate) async fn admit(&self, needs_nodes: bool, time_left: Duration) -> State {
         let verdict = |state: State| match state {
             // Some calls need no leader, and each one checks the pepper itself.
-            Err(NotReady::NoLeader | NotReady::Pepper(_) | NotReady::Stopping) => Ok(()),
+            Err(NotReady::NoLeader | NotReady::Pepper(_)) => Ok(()),
+            Err(NotReady::ReadingSites | NotReady::Stopping) => Ok(()),
             Err(NotReady::OtherFounding | NotReady::NoNodes | NotReady::FewNodes)
                 if !needs_nodes =>
             {
@@ -99,12 +115,24 @@ impl Readiness {
     }
 
     /// Keeps the state up to date. `auth` is `None` in a gateway for the public. Never returns.
-    pub(crate) async fn run(self: Arc<Self>, shards: Dispatcher, auth: Option<Arc<Auth>>) {
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        shards: Dispatcher,
+        snapshot: Arc<Snapshot>,
+        auth: Option<Arc<Auth>>,
+    ) {
         let mut keys = auth.as_ref().map(|auth| auth.watch_keys());
-        let mut led_at = None;
+        let (mut led_at, mut start) = (None, Start::Connecting);
         loop {
             let seen = shards.directory.revision();
-            self.set(self.assess(&shards, auth.as_deref(), &mut led_at));
+            let state = self.assess(&shards, auth.as_deref(), &mut led_at);
+            let state = state.and_then(|()| start.assess(&shards.directory, &snapshot, self.now()));
+            self.set(state);
+            let interval = if state == Err(NotReady::ReadingSites) {
+                limits::SITES_CHECK_INTERVAL
+            } else {
+                limits::REACH_INTERVAL
+            };
             let new_keys = async {
                 match &mut keys {
                     Some(keys) => drop(keys.changed().await),
@@ -113,7 +141,7 @@ impl Readiness {
             };
             let new_view = shards.directory.changed_since(seen);
             let changed = select(Box::pin(new_view), Box::pin(new_keys));
-            let _ = self.env.timeout(limits::REACH_INTERVAL, changed).await;
+            let _ = self.env.timeout(interval, changed).await;
         }
     }
 
@@ -159,7 +187,7 @@ impl Readiness {
         match state {
             _ if !changed => {}
             Ok(()) => tracing::info!("this gateway is ready"),
-            Err(NotReady::Stopping) => {}
+            Err(NotReady::ReadingSites | NotReady::Stopping) => {}
             Err(NotReady::NoNodes | NotReady::FewNodes | NotReady::NoLeader) if is_starting => {}
             Err(why) => tracing::error!("this gateway cannot sell: {why}"),
         }
@@ -167,5 +195,43 @@ impl Readiness {
 
     fn now(&self) -> Duration {
         self.env.monotonic()
+    }
+}
+
+/// How far a gateway has come since its start.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Start {
+    Connecting,
+    /// Since this time, by the monotonic clock, nothing but sites is missing.
+    ReadingSites(Duration),
+    Done,
+}
+
+impl Start {
+    /// Call it only while the gateway is otherwise ready.
+    pub(crate) fn assess(
+        &mut self,
+        directory: &Directory,
+        snapshot: &Snapshot,
+        now: Duration,
+    ) -> State {
+        let since = match *self {
+            Start::Connecting => now,
+            Start::ReadingSites(since) => since,
+            Start::Done => return Ok(()),
+        };
+        let (map, feeds) = (directory.view().ok_or(NotReady::NoView)?, snapshot.feeds());
+        let arriving = feeds.values().filter(|feed| !feed.is_complete);
+        let arrived_at = arriving.fold(since, |last, feed| last.max(feed.received_at));
+        let is_awaited = |info: &ShardInfo| match feeds.get(&info.shard) {
+            Some(feed) if feed.is_complete => !snapshot.is_listed(feed),
+            _ => now < arrived_at + limits::SITES_SILENCE_MAX,
+        };
+        if map.shards().iter().any(is_awaited) {
+            *self = Start::ReadingSites(since);
+            return Err(NotReady::ReadingSites);
+        }
+        *self = Start::Done;
+        Ok(())
     }
 }

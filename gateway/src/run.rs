@@ -24,7 +24,6 @@ use crate::{
     config::{GatewayConfig, TerminalsConfig},
     directory::Directory,
     dispatch::Dispatcher,
-    http::http1,
     lockout::Lockout,
     metrics::{LastBackup, Metrics, Monitor},
     nodes::{self, GrpcDial, Nodes},
@@ -151,7 +150,10 @@ async fn run_until(
     };
     tasks.push(env.spawn("nodes", nodes.clone().run(config.seeds)));
     let auth = shared.as_ref().map(|shared| shared.auth.clone());
-    tasks.push(env.spawn("readiness", readiness.clone().run(dispatcher.clone(), auth)));
+    let assessing = readiness
+        .clone()
+        .run(dispatcher.clone(), snapshot.clone(), auth);
+    tasks.push(env.spawn("readiness", assessing));
     let rotation = certificates.clone().follow(config.tls.changes);
     tasks.push(env.spawn("certificates", rotation));
     let last_backup = Arc::<LastBackup>::default();
@@ -203,8 +205,7 @@ async fn run_until(
     let tills_listener = tills_listener.map(|it| behind(it, config.proxies.tills, "proxies.tills"));
     let card_listener =
         card_listener.map(|it| behind(it, config.proxies.holders, "proxies.holders"));
-    let public_listener =
-        public_listener.map(|it| behind(it, config.proxies.public, "proxies.public"));
+    let public_proxies = Proxies::new(config.proxies.public, "proxies.public");
     let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
@@ -227,13 +228,18 @@ async fn run_until(
         served.map_err(|error| GatewayError::Serve(Box::new(error)))
     };
     let serve_public = async {
-        if let Some((public, listener)) = public.zip(public_listener) {
-            let share = shared.is_some().then(|| http1::TimeShare::new(env.clone()));
-            let (languages, shutdown) = (&config.languages, shutdown.clone());
-            let connections_max = public.connections_max;
-            let app = public::App::new(public, languages, directory, snapshot, env);
-            public::serve(app, connections_max, share, listener, shutdown).await;
+        let Some((public, socket)) = public.zip(public_listener) else {
+            return Ok(());
+        };
+        let (connections_max, shutdown) = (public.connections_max, shutdown.clone());
+        let app = public::App::new(public, &config.languages, directory, snapshot, env.clone());
+        if shared.is_some() {
+            let listener = (socket, public_proxies);
+            let served = public::serve_apart(app, connections_max, listener, shutdown).await;
+            return served.map_err(|error| GatewayError::Serve(Box::new(error)));
         }
+        let listener = Listener::new(socket, public_proxies, env.clone());
+        public::serve(app, connections_max, None, listener, shutdown).await;
         Ok(())
     };
     let served = try_join4(serve_terminals, serve_tills, serve_card_page, serve_public).await;

@@ -1,8 +1,10 @@
 //! All sites and their stock in memory, as reported by the leaders of their shards.
 //!
 //! Only the site feeds of the nodes change it; after a restart they fill it again. Data of a shard whose feed is
-//! interrupted stays, and its age is reported. Requests hold a lock only while they read one site; for everything else
-//! they use a [`SiteIndex`], which never changes.
+//! interrupted stays, and its age is reported. Requests hold a lock only while they read one site or one page of sites; for
+//! everything else the public uses a [`SiteIndex`], which never changes.
+//!
+//! The maps are ordered. A hash table would move all sites at once when it grows, and could not be read in pages.
 
 mod address;
 mod areas;
@@ -10,6 +12,7 @@ mod feed;
 mod gazetteer;
 mod index;
 mod legacy_row;
+mod listing;
 pub(crate) mod plane;
 mod scale;
 mod signs;
@@ -20,15 +23,14 @@ mod towns;
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, HashMap},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+    sync::Arc,
     time::Duration,
 };
 
 use bytes::Bytes;
+use futures_util::{Stream, stream};
 use jiff::tz::TimeZone;
 use parking_lot::{Mutex, RwLock};
 use quorate_link::Env;
@@ -39,12 +41,12 @@ use quorate_proto::{
     site::{KeyId, SiteState},
     text,
 };
-use tokio::sync::Notify;
 
 pub(crate) use areas::Area;
 pub(crate) use gazetteer::Gazetteer;
 pub(crate) use index::SiteIndex;
 pub(crate) use legacy_row::StockReport;
+pub(crate) use listing::{Changes, Listing};
 pub(crate) use quorate_places::{region, romanize, spelling};
 pub(crate) use scale::{Scale, Scales};
 pub(crate) use site::{Shown, Site};
@@ -52,7 +54,7 @@ pub(crate) use spatial::Near;
 pub(crate) use stock::{Level, Stock};
 pub(crate) use towns::Town;
 
-use crate::config::PublicConfig;
+use crate::{config::PublicConfig, limits};
 use feed::{Feeds, RangeEnd};
 use site::Showing;
 
@@ -61,6 +63,8 @@ use site::Showing;
 pub(crate) struct FeedStatus {
     /// Whether all of the shard's sites are known.
     pub(crate) is_complete: bool,
+    /// How many edits the index needs in order to have them all, once they are known.
+    pub(crate) edits_needed: u64,
     /// When the last frame arrived, by the monotonic clock.
     pub(crate) received_at: Duration,
     /// The same instant in Unix milliseconds.
@@ -75,28 +79,26 @@ pub(crate) struct FeedStatus {
     pub(crate) outbox_lag_ms: u64,
 }
 
-/// Each site once; `None`: it was removed or closed.
-pub(crate) type Changes = BTreeMap<SiteCode, Option<Arc<Site>>>;
-
 /// An in-memory copy of all sites and their stock.
 pub(crate) struct Snapshot {
     env: Env,
-    /// Whether the public API is served. If not, no rows are rendered, no index is built and no changes are collected.
+    /// Whether the public API is served. If not, sites keep no details of their stock, no rows are rendered, and the listing stays empty.
     is_public: bool,
-    /// Locked while a frame is applied.
+    /// Locked while a frame is applied, and while a page of rows is rendered.
     applied: Mutex<Feeds>,
-    sites: RwLock<HashMap<SiteCode, Arc<Site>>>,
+    sites: RwLock<BTreeMap<SiteCode, Arc<Site>>>,
+    /// Apart from `sites`, because every call of a terminal reads it.
+    suspended: RwLock<BTreeSet<SiteCode>>,
     /// Every key that a site was reported to have revoked, with the first such site. A revocation is final, and only operators add one.
-    revoked_keys: RwLock<HashMap<KeyId, SiteCode>>,
+    revoked_keys: RwLock<BTreeMap<KeyId, SiteCode>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
     showing: RwLock<Arc<Showing>>,
-    index: RwLock<Arc<SiteIndex>>,
-    /// Whether a site was added, removed, closed or got another profile since the index was built.
-    is_outdated: AtomicBool,
-    /// Those that were not published yet.
-    changes: Mutex<Changes>,
-    has_changed: Notify,
+    pub(crate) listing: Listing,
 }
+
+/// The rows after this site were rendered for other programs. See [`Snapshot::render_more`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unrendered(SiteCode);
 
 impl Snapshot {
     pub(crate) fn new(env: Env, public: Option<&PublicConfig>) -> Snapshot {
@@ -116,20 +118,23 @@ impl Snapshot {
             is_public: public.is_some(),
             applied: Mutex::default(),
             sites: RwLock::default(),
+            suspended: RwLock::default(),
             revoked_keys: RwLock::default(),
             feeds: RwLock::default(),
             showing: RwLock::new(Arc::new(showing)),
-            index: RwLock::new(Arc::new(SiteIndex::empty())),
-            is_outdated: AtomicBool::new(false),
-            changes: Mutex::default(),
-            has_changed: Notify::new(),
+            listing: Listing::new(),
         }
     }
 
     /// Whether the site is suspended, according to the last report. False if there is none.
     pub(crate) fn is_suspended(&self, site: &SiteCode) -> bool {
-        let site = self.sites.read().get(site).cloned();
-        site.is_some_and(|site| site.state().suspended)
+        self.suspended.read().contains(site)
+    }
+
+    /// Whether every known site is suspended.
+    pub(crate) fn are_all_suspended(&self) -> bool {
+        let sites = self.sites.read().len();
+        self.suspended.read().len() >= sites
     }
 
     /// A site that has revoked this key, if one was reported.
@@ -184,16 +189,16 @@ impl Snapshot {
             }
         }
         let received_at = self.env.monotonic();
-        let complete_at = match applied.is_current(shard) {
-            true => Some(received_at),
-            false => self
-                .feeds
-                .read()
-                .get(&shard)
-                .and_then(|feed| feed.complete_at),
+        let before = self.feeds.read().get(&shard).copied();
+        let complete_at = if applied.is_current(shard) {
+            Some(received_at)
+        } else {
+            before.and_then(|feed| feed.complete_at)
         };
+        let completed = before.filter(|feed| feed.is_complete);
         let status = FeedStatus {
             is_complete: applied.is_complete(shard),
+            edits_needed: completed.map_or(self.listing.edits_made(), |feed| feed.edits_needed),
             received_at,
             complete_at,
             range_end: RangeEnd(frame.range_end),
@@ -215,105 +220,120 @@ impl Snapshot {
         for key in &state.revoked_keys {
             self.revoked_keys.write().entry(*key).or_insert(code);
         }
-        let closed = state.closed;
-        let known = self.sites.read().get(&code).cloned();
-        if let Some(site) = known.filter(|site| site.profile == state.profile) {
-            let was_closed = site.state().closed;
-            if site.update(state, showing) {
-                if closed != was_closed {
-                    self.is_outdated.store(true, Ordering::Release);
-                }
-                self.add_change(code, Some(site).filter(|_| !closed));
-            }
+        self.set_suspended(code, state.suspended);
+        let known = self.site(&code);
+        let known = known.filter(|site| site.profile == state.profile);
+        let was_closed = known.as_ref().map(|site| site.state().closed);
+        let site = known.unwrap_or_else(|| Arc::new(Site::new(state.profile.clone())));
+        let has_changed = site.update(&state, showing);
+        if was_closed.is_none() {
+            self.sites.write().insert(code, site.clone());
+        }
+        if !self.is_public {
             return;
         }
-        let site = Arc::new(Site::new(state, showing));
-        self.sites.write().insert(code, site.clone());
-        self.is_outdated.store(true, Ordering::Release);
-        self.add_change(code, Some(site).filter(|_| !closed));
+        // Until the next index, the site is listed with its earlier profile. Its stock must not stand still meanwhile.
+        let shows_change = self.index().find(&code).is_some_and(|listed| {
+            if Arc::ptr_eq(listed, &site) {
+                has_changed
+            } else {
+                listed.update(&state, showing)
+            }
+        });
+        if was_closed != Some(state.closed) {
+            // A closed site stays known, so that its terminals cannot sell, but is not listed.
+            let open = Some(site).filter(|_| !state.closed);
+            self.listing.add_edit(code, open);
+        } else if shows_change {
+            self.listing.add_changes([code]);
+        }
     }
 
     fn remove(&self, code: &SiteCode) {
         self.sites.write().remove(code);
-        self.is_outdated.store(true, Ordering::Release);
-        self.add_change(*code, None);
-    }
-
-    fn add_change(&self, code: SiteCode, site: Option<Arc<Site>>) {
+        self.set_suspended(*code, false);
         if self.is_public {
-            self.changes.lock().insert(code, site);
-            self.has_changed.notify_one();
+            self.listing.add_edit(*code, None);
         }
     }
 
-    /// Sets how stock is shown. If that differs from before, all rows are rendered again, and those with other stock count as
-    /// changed.
-    pub(crate) fn show(&self, shown: Shown, scales: Scales) {
-        // No frame may be applied in the meantime.
-        let _applied = self.applied.lock();
+    fn set_suspended(&self, code: SiteCode, is_suspended: bool) {
+        if is_suspended {
+            self.suspended.write().insert(code);
+        } else if self.is_suspended(&code) {
+            self.suspended.write().remove(&code);
+        }
+    }
+
+    /// Sets how stock is shown. If that differs from before, all rows must be rendered again, and this renders the first page of them.
+    pub(crate) fn show(&self, shown: Shown, scales: Scales) -> Option<Unrendered> {
         let known = self.showing.read().clone();
         let has_same_rows = known.shown.product == shown.product
             && known.shown.zone == shown.zone
             && known.scales == scales;
-        let showing = Arc::new(Showing {
+        *self.showing.write() = Arc::new(Showing {
             shown,
             scales,
             levels_only: known.levels_only,
         });
-        *self.showing.write() = showing.clone();
         if has_same_rows {
-            return;
+            return None;
         }
-        for (code, site) in self.sites.read().iter() {
+        self.render_page(None)
+    }
+
+    /// Renders the next page of rows. Sites with other stock than before count as changed.
+    pub(crate) fn render_more(&self, Unrendered(after): Unrendered) -> Option<Unrendered> {
+        self.render_page(Some(after))
+    }
+
+    fn render_page(&self, after: Option<SiteCode>) -> Option<Unrendered> {
+        // Waits for a frame that is still being applied with the earlier `Showing`.
+        let _applied = self.applied.lock();
+        let (showing, page) = (self.showing.read().clone(), self.page(after));
+        for site in &page {
             if site.show(&showing) && !site.state().closed {
-                self.add_change(*code, Some(site.clone()));
+                self.listing.add_changes([site.profile.code]);
             }
         }
+        page.last().map(|last| Unrendered(last.profile.code))
     }
 
     pub(crate) fn shown(&self) -> Shown {
         self.showing.read().shown.clone()
     }
 
-    /// All sites, also the closed ones, in no order.
-    pub(crate) fn sites(&self) -> Vec<Arc<Site>> {
-        self.sites.read().values().cloned().collect()
+    /// All sites, also the closed ones, in the order of their codes. Other tasks run between two pages.
+    pub(crate) fn pages(self: Arc<Self>) -> impl Stream<Item = Vec<Arc<Site>>> + Send {
+        stream::unfold((self, None), |(snapshot, after)| async move {
+            tokio::task::yield_now().await;
+            let page = snapshot.page(after);
+            let last = page.last()?.profile.code;
+            Some((page, (snapshot, Some(last))))
+        })
     }
 
-    /// The newest index of all sites.
-    pub(crate) fn index(&self) -> Arc<SiteIndex> {
-        self.index.read().clone()
-    }
-
-    /// Waits for a change after the last call.
-    pub(crate) async fn changed(&self) {
-        self.has_changed.notified().await;
-    }
-
-    /// The changes since the last call.
-    pub(crate) fn take_changes(&self) -> Changes {
-        std::mem::take(&mut *self.changes.lock())
-    }
-
-    /// Whether the index lacks a change.
-    pub(crate) fn is_outdated(&self) -> bool {
-        self.is_outdated.load(Ordering::Acquire)
-    }
-
-    pub(crate) fn rebuild_index(&self) {
-        self.is_outdated.store(false, Ordering::Release);
-        // A closed site stays known, so that its terminals cannot sell, but is not shown.
+    fn page(&self, after: Option<SiteCode>) -> Vec<Arc<Site>> {
+        let first = after.map_or(Bound::Unbounded, Bound::Excluded);
         let sites = self.sites.read();
-        let open = sites.values().filter(|site| !site.state().closed);
-        let open = open.cloned().collect();
-        drop(sites);
-        let next = Arc::new(self.index().next(open));
-        *self.index.write() = next;
+        let page = sites.range((first, Bound::Unbounded));
+        let page = page.take(limits::SITES_AT_ONCE_MAX);
+        page.map(|(_, site)| site.clone()).collect()
+    }
+
+    /// The newest index of the open sites.
+    pub(crate) fn index(&self) -> Arc<SiteIndex> {
+        self.listing.index()
     }
 
     /// The state of every feed that has sent a frame.
     pub(crate) fn feeds(&self) -> BTreeMap<ShardId, FeedStatus> {
         self.feeds.read().clone()
+    }
+
+    /// Whether all sites of this feed are known, and the public can find them.
+    pub(crate) fn is_listed(&self, feed: &FeedStatus) -> bool {
+        feed.is_complete && self.listing.has_edits(feed.edits_needed)
     }
 }
 

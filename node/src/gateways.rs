@@ -95,8 +95,13 @@ impl Gateways {
             return;
         };
         while let Some(report) = next {
+            let has_tills = !report.tills.is_empty();
             self.state()
                 .take(&open.source, report, self.env.monotonic());
+            if has_tills {
+                // The reports of all other tills may have arrived already.
+                tokio::task::yield_now().await;
+            }
             next = reports.next().await;
         }
     }

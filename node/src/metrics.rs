@@ -26,7 +26,7 @@ pub(crate) fn millis(duration: Duration) -> u64 {
 /// The metrics of a node that has just started, from which `docs/reference/metrics.md` is generated.
 #[must_use]
 pub fn metric_registry() -> Registry {
-    Metrics::new().page(&Reading::default()).into()
+    Metrics::new().page(&Reading::default()).described()
 }
 
 /// What a node counts.

@@ -85,6 +85,8 @@ pub struct RunningNode {
     pub(crate) incoming_snapshots: Semaphore,
     /// Limits the shards that are copied for backups at the same time.
     pub(crate) backups: Arc<Semaphore>,
+    /// Lets the site feeds of all shards and gateways read one full frame at a time.
+    pub(crate) site_feed_turn: Arc<Semaphore>,
     pub(crate) usage: ProcessUsage,
     pub(crate) tracer: Tracer,
     /// Whether this node may found the cluster.
@@ -182,6 +184,7 @@ impl RunningNode {
             headers,
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
             backups: Arc::new(Semaphore::new(limits::COPIES_MAX)),
+            site_feed_turn: Arc::new(Semaphore::new(1)),
             usage: ProcessUsage::open(),
             tracer: parts.tracer.clone(),
             may_found: watch::Sender::new(parts.founding),

@@ -21,6 +21,24 @@ pub(crate) struct Sales {
     pub(crate) longest_ms: f64,
 }
 
+impl Sales {
+    /// Of one call or more: how long each took, and whether it succeeded.
+    pub(crate) fn of(mut answered: Vec<(Duration, bool)>) -> Self {
+        answered.sort();
+        let ms_at = |percent: usize| {
+            let (time, _) = answered[(answered.len() - 1) * percent / 100];
+            time.as_secs_f64() * 1e3
+        };
+        Self {
+            count: answered.len(),
+            failed: answered.iter().filter(|(_, granted)| !granted).count(),
+            median_ms: ms_at(50),
+            p99_ms: ms_at(99),
+            longest_ms: ms_at(100),
+        }
+    }
+}
+
 pub(crate) struct Seller {
     terminal: Terminal,
     sale: fn(u64) -> SaleRequest,
@@ -70,20 +88,6 @@ impl Seller {
         };
         answered.extend(open.collect::<Vec<_>>().await);
         ensure!(!answered.is_empty(), "there was no time for a sale");
-        answered.sort();
-        let ms_at = |percent: usize| {
-            answered[(answered.len() - 1) * percent / 100]
-                .0
-                .as_secs_f64()
-                * 1e3
-        };
-        let sales = Sales {
-            count: answered.len(),
-            failed: answered.iter().filter(|(_, granted)| !granted).count(),
-            median_ms: ms_at(50),
-            p99_ms: ms_at(99),
-            longest_ms: ms_at(100),
-        };
-        Ok((sales, done))
+        Ok((Sales::of(answered), done))
     }
 }

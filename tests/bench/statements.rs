@@ -23,6 +23,7 @@ use quorate_harness::{
     targets::Targets,
 };
 use quorate_link::IntegrationRole;
+use quorate_proto::admin::Site;
 use serde::Serialize;
 
 use crate::seller::{Sales, Seller};
@@ -36,6 +37,7 @@ const SECONDS_MAX: f64 = 30.0;
 const SHARE_MIN: f64 = 0.95;
 
 const SALES_PER_SECOND: u32 = 200;
+const IMPORT_TIME_MAX: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(20);
 
 /// Whether the feed is on, and whether it is read.
@@ -84,7 +86,13 @@ async fn main() -> Result<()> {
     let options = Options::parse();
     let mut empty = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
     println!("writing a month of {} sites", options.sites);
-    let (cluster, first_day) = month::restore(&mut empty, options.sites).await?;
+    let sites: Vec<Site> = (0..options.sites).map(site).collect();
+    let operator = empty.operator()?;
+    operator
+        .import_sites(&sites, IMPORT_TIME_MAX, |_| {})
+        .await?;
+    let codes = sites.into_iter().map(|site| site.code);
+    let (cluster, first_day) = month::restore(&mut empty, codes, 1).await?;
     let mut seller = Seller::new(cluster.terminal(0)?, SALES_PER_SECOND, |number| {
         SaleRequest::new(citizens::national_id(number), program_id(), 1)
     });
@@ -134,6 +142,17 @@ async fn main() -> Result<()> {
     options
         .output
         .write("statements", &report.to_markdown(), &report)
+}
+
+fn site(number: u64) -> Site {
+    Site {
+        code: (11_000_000 + number).to_string(),
+        name: format!("Station {number}"),
+        address: format!("{number} Test Road"),
+        site_type: "01".to_owned(),
+        region: format!("Region {}", number % 17),
+        ..Site::default()
+    }
 }
 
 /// Writes the statements to a CSV file. Returns its rows, the time, and the command's peak of resident bytes.

@@ -3,7 +3,10 @@
 use std::{
     collections::HashMap,
     hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
-    sync::atomic::{AtomicU64, Ordering::Relaxed},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
     time::Duration,
 };
 
@@ -52,23 +55,24 @@ impl Tills {
         }
     }
 
-    /// The tills that have called in the second of `since`, or later.
-    pub(super) fn contacts(&self, since: Duration, now: Duration) -> Vec<TillContact> {
-        let mut contacts = Vec::new();
-        for part in &self.parts {
-            for ((site, device), called_at) in part.read().iter() {
-                let called_at = called_at.load(Relaxed);
-                if called_at >= since.as_secs() {
-                    let quiet_seconds = now.as_secs().saturating_sub(called_at);
-                    contacts.push(TillContact {
-                        site_code: site.to_string(),
-                        device_id: device.to_string(),
-                        quiet_seconds: u32::try_from(quiet_seconds).unwrap_or(u32::MAX),
-                    });
-                }
-            }
-        }
-        contacts
+    /// The tills that have called in the second of `since`, or later. A part of the table is read when its tills are needed.
+    pub(super) fn contacts(
+        self: Arc<Self>,
+        since: Duration,
+        now: Duration,
+    ) -> impl Iterator<Item = TillContact> + Send {
+        let contact = move |((site, device), called_at): (&Till, &AtomicU64)| {
+            let called_at = Some(called_at.load(Relaxed)).filter(|at| *at >= since.as_secs())?;
+            let quiet_seconds = now.as_secs().saturating_sub(called_at);
+            Some(TillContact {
+                site_code: site.to_string(),
+                device_id: device.to_string(),
+                quiet_seconds: u32::try_from(quiet_seconds).unwrap_or(u32::MAX),
+            })
+        };
+        (0..TILL_TABLE_PARTS).flat_map(move |part| {
+            Vec::from_iter(self.parts[part].read().iter().filter_map(contact))
+        })
     }
 
     pub(super) fn count(&self) -> usize {
@@ -103,7 +107,8 @@ mod tests {
         tills.note_call(till(1), SECOND);
         tills.note_call(till(2), SECOND);
         tills.note_call(till(2), SECOND * 5);
-        let [contact] = &tills.contacts(SECOND * 5, SECOND * 8)[..] else {
+        let contacts = Arc::new(tills).contacts(SECOND * 5, SECOND * 8);
+        let [contact] = &Vec::from_iter(contacts)[..] else {
             panic!("one till has called since");
         };
         assert_eq!((&*contact.device_id, contact.quiet_seconds), ("2", 3));

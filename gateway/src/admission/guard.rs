@@ -33,7 +33,7 @@ use crate::{
     errors, limits,
     lockout::Lockout,
     metrics::{CallEnd, Metrics},
-    readiness::Readiness,
+    readiness::{NotReady, Readiness},
 };
 
 const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
@@ -66,7 +66,6 @@ pub(crate) struct ClientAddress(pub(crate) IpAddr);
 
 /// A call that may go on to its service.
 struct Admitted {
-    request: Request<Body>,
     call: OpenCall,
     /// `None` if the call has a limit of its own.
     permit: Option<Permit>,
@@ -76,7 +75,8 @@ struct Admitted {
 #[derive(Clone)]
 pub(crate) struct Guard<S> {
     service: S,
-    gate: Gate,
+    /// Shared, because the guard is cloned for every call.
+    gate: Arc<Gate>,
 }
 
 type Answer = Result<Response<Body>, Infallible>;
@@ -108,17 +108,18 @@ where
             let calls = &gate.metrics.calls;
             let meter = calls.start(request.uri().path(), site_type, &gate.env);
             let counted = gate.admission.reject_rate.count(owner, peer).await;
-            let Admitted {
-                request,
-                call,
-                permit,
-            } = match gate.admit(request, arrived_at, owner, session).await {
-                Ok(admitted) => admitted,
-                Err(status) => {
-                    meter.finish(CallEnd::Failed(errors::own_reason(&status)));
-                    return Ok(status.into_http());
-                }
+            let session = match session {
+                Ok(ref session) => Ok(session),
+                Err(status) => Err(status),
             };
+            let Admitted { call, permit } =
+                match gate.admit(&mut request, arrived_at, owner, session).await {
+                    Ok(admitted) => admitted,
+                    Err(status) => {
+                        meter.finish(CallEnd::Failed(errors::own_reason(&status)));
+                        return Ok(status.into_http());
+                    }
+                };
             let response = service.call(request).await.map(response_with_reason)?;
             let response = gate.with_readiness(response);
             // An error has its status in the headers.
@@ -140,7 +141,7 @@ where
 impl Gate {
     /// Puts a guard in front of services.
     pub(crate) fn guard<S>(&self, service: S) -> Guard<S> {
-        let gate = self.clone();
+        let gate = Arc::new(self.clone());
         Guard { service, gate }
     }
 
@@ -181,15 +182,16 @@ impl Gate {
         }
     }
 
-    /// The caller's deadline runs from `arrived_at`, so each step and the service get only the time that is left.
+    /// The caller's deadline runs from `arrived_at`, so each step and the service get only the time that is left. The request and the session
+    /// are borrowed: a future stores its arguments twice, and is copied whole.
     async fn admit(
         &self,
-        request: Request<Body>,
+        request: &mut Request<Body>,
         arrived_at: Duration,
         owner: Owner,
-        session: Result<Session, Status>,
+        session: Result<&Session, Status>,
     ) -> Result<Admitted, Status> {
-        metadata::check(&request)?;
+        metadata::check(request)?;
         let headers = request.headers();
         let timeout = headers
             .get(deadline::HEADER)
@@ -211,7 +213,7 @@ impl Gate {
             self.lockout.check_cluster()?;
         }
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let caller = self.caller(kind_of(path), session, address_of(&request))?;
+        let caller = self.caller(kind_of(path), session, address_of(request))?;
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
         let open_calls = match owner {
@@ -220,7 +222,7 @@ impl Gate {
         };
         let call = open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
-        let (mut head, body) = request.into_parts();
+        let body = std::mem::take(request.body_mut());
         let (body, permit) = match caller {
             Some(caller) => {
                 let time = time_left().min(limits::MESSAGE_TIMEOUT);
@@ -237,17 +239,14 @@ impl Gate {
                 (Body::new(Timed::new(body, limit, self.env.clone())), None)
             }
         };
-        deadline::shorten(&mut head.headers, waited());
-        Ok(Admitted {
-            request: Request::from_parts(head, body),
-            call,
-            permit,
-        })
+        *request.body_mut() = body;
+        deadline::shorten(request.headers_mut(), waited());
+        Ok(Admitted { call, permit })
     }
 
     /// If a call found no shard while this gateway cannot sell at all, tells the caller to try another one.
     fn with_readiness(&self, response: Response<Body>) -> Response<Body> {
-        if let Err(why) = self.readiness.state()
+        if let Err(why) = self.readiness.state().or_else(NotReady::unless_it_sells)
             && let Some(status) = Status::from_header_map(response.headers())
             && reason_of(&status) == Some(ErrorReason::ShardUnavailable)
         {
@@ -260,7 +259,7 @@ impl Gate {
     fn caller(
         &self,
         kind: Option<Kind>,
-        session: Result<Session, Status>,
+        session: Result<&Session, Status>,
         address: Option<SocketAddr>,
     ) -> Result<Option<Caller>, Status> {
         Ok(match kind {
@@ -268,8 +267,8 @@ impl Gate {
             Some(Kind::Login) => Some(Caller::login(address)),
             Some(kind) => {
                 let session = session?;
-                self.lockout.check_known(&session)?;
-                Some(Caller::new(&session, kind))
+                self.lockout.check_known(session)?;
+                Some(Caller::new(session, kind))
             }
         })
     }

@@ -65,6 +65,10 @@ async fn read(
                 context.reach.set_served();
                 context.snapshot.apply(&frame);
                 backoff.reset();
+                // More frames may have arrived already. A frame takes up to a few milliseconds.
+                if !frame.sites.is_empty() {
+                    tokio::task::yield_now().await;
+                }
             }
             Ok(None) => return FeedEnd::Ended,
             Ok(Some(Err(error))) => return FeedEnd::Broken(error),

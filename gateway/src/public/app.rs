@@ -18,7 +18,7 @@ use crate::{
     config::{MapTiles, PublicConfig},
     directory::Directory,
     languages::Languages,
-    sites::{Scale, Scales, Shown, Snapshot},
+    sites::{Scale, Scales, Shown, Snapshot, Unrendered},
 };
 
 /// The state that the handlers of the public API share.
@@ -57,24 +57,23 @@ impl App {
         }
     }
 
-    /// Shows stock as the programs now say.
-    pub(super) fn follow_programs(&self) {
+    /// Shows stock as the programs now say. Returns the rows that the caller must still render.
+    pub(super) fn follow_programs(&self) -> Option<Unrendered> {
         let wanted = Wanted {
             program: None,
             product: self.product,
         };
-        let Some(view) = self.directory.view() else {
-            return;
-        };
+        let view = self.directory.view()?;
         let before = self.snapshot.shown();
         // The configured product may not exist yet; requests can still name the others.
         let shown = self.shown_as(wanted).unwrap_or_else(|| before.clone());
         let is_other_product = before.product.is_some() && before.product != shown.product;
-        self.snapshot.show(shown, Scales::of(&view));
+        let unrendered = self.snapshot.show(shown, Scales::of(&view));
         if is_other_product {
             // Every row that a subscriber has is that of the other product.
             self.deltas.reset();
         }
+        unrendered
     }
 
     /// How stock is shown to a request; `None`: no program has what it names.

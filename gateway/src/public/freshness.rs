@@ -31,10 +31,12 @@ pub(super) fn lag_ms(feed: &FeedStatus, now: Duration) -> u64 {
     silent_ms.saturating_add(feed.outbox_lag_ms)
 }
 
-/// The feeds as the public may know them: the exact age of a waiting sale would give away its time.
+/// The feeds as the public may know them: complete only once their sites can be found, and without the exact age of a waiting sale,
+/// which would give away its time.
 pub(super) fn public_feeds(snapshot: &Snapshot) -> BTreeMap<ShardId, FeedStatus> {
     let mut feeds = snapshot.feeds();
     for feed in feeds.values_mut() {
+        feed.is_complete = snapshot.is_listed(feed);
         let steps = feed.outbox_lag_ms.div_ceil(limits::PUBLIC_LAG_STEP_MS);
         feed.outbox_lag_ms = steps.saturating_mul(limits::PUBLIC_LAG_STEP_MS);
     }
@@ -96,6 +98,7 @@ mod tests {
     fn feed(is_complete: bool, at_ms: u64, outbox_lag_ms: u64) -> FeedStatus {
         FeedStatus {
             is_complete,
+            edits_needed: 0,
             received_at: Duration::from_millis(at_ms),
             complete_at: None,
             range_end: Default::default(),

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 pub(super) mod abroad;
+mod many;
 
 use std::sync::Arc;
 
@@ -118,7 +119,7 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
     ));
     app.follow_programs();
     app.snapshot.apply(&frame(1, true, sites));
-    app.snapshot.rebuild_index();
+    app.snapshot.listing.rebuild_index();
     app
 }
 
@@ -146,22 +147,22 @@ fn a_closed_site_is_not_shown_and_cannot_sell() {
     let open = || site("A", "서울 중구", place, Some(stock(100, 0)));
     let app = app(vec![open(), site("B", "서울 중구", place, None)]);
     let shown = || {
-        app.snapshot.rebuild_index();
+        app.snapshot.listing.rebuild_index();
         app.snapshot.index().sites.len()
     };
     assert_eq!(shown(), 2);
-    app.snapshot.take_changes();
+    app.snapshot.listing.take_changes().unwrap();
     let closed = SiteState {
         suspended: true,
         closed: true,
         ..open()
     };
     app.snapshot.apply(&frame(1, false, vec![closed]));
-    assert!(app.snapshot.is_outdated());
+    assert!(app.snapshot.listing.is_outdated());
     assert_eq!(shown(), 1);
     let code = SiteCode::parse("A").unwrap();
     assert!(app.snapshot.is_suspended(&code));
-    let changes = app.snapshot.take_changes();
+    let changes = app.snapshot.listing.take_changes().unwrap();
     assert!(changes[&code].is_none(), "listeners remove it, too");
     app.snapshot.apply(&frame(1, false, vec![open()]));
     assert_eq!(shown(), 2);
@@ -204,14 +205,14 @@ fn only_a_new_profile_changes_the_index() {
         false,
         vec![site("A", "서울 중구", place, Some(stock(1, 0)))],
     ));
-    assert!(!app.snapshot.is_outdated());
+    assert!(!app.snapshot.listing.is_outdated());
     app.snapshot.apply(&frame(
         1,
         false,
         vec![site("A", "서울 종로구", place, None)],
     ));
-    assert!(app.snapshot.is_outdated());
-    app.snapshot.rebuild_index();
+    assert!(app.snapshot.listing.is_outdated());
+    app.snapshot.listing.rebuild_index();
     let after = app.snapshot.index();
     assert!(Arc::ptr_eq(&before.places, &after.places));
     assert!(!Arc::ptr_eq(&before.addresses, &after.addresses));
@@ -221,7 +222,7 @@ fn only_a_new_profile_changes_the_index() {
         false,
         vec![site("A", "서울 종로구", Some((35.0, 129.0)), None)],
     ));
-    app.snapshot.rebuild_index();
+    app.snapshot.listing.rebuild_index();
     assert!(!Arc::ptr_eq(&after.places, &app.snapshot.index().places));
 }
 
@@ -229,7 +230,7 @@ fn only_a_new_profile_changes_the_index() {
 fn with_levels_only_single_sales_are_not_published() {
     let shop = |stock| vec![site("A", "서울 중구", None, Some(stock))];
     let app = app_showing(shop(stock(40, 0)), true);
-    app.snapshot.take_changes();
+    app.snapshot.listing.take_changes().unwrap();
     for (sold, time, changes) in [
         (2, "2020-03-10T21:31:00", 0),
         (11, "2020-03-10T21:32:00", 1),
@@ -241,7 +242,11 @@ fn with_levels_only_single_sales_are_not_published() {
             ..stock(40, 0)
         };
         app.snapshot.apply(&frame(1, false, shop(after)));
-        assert_eq!(app.snapshot.take_changes().len(), changes, "{sold} sold");
+        assert_eq!(
+            app.snapshot.listing.take_changes().unwrap().len(),
+            changes,
+            "{sold} sold"
+        );
     }
 }
 

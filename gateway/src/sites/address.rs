@@ -7,6 +7,7 @@
 
 use std::{
     borrow::Cow,
+    cell::LazyCell,
     collections::{HashMap, HashSet},
 };
 
@@ -38,13 +39,13 @@ pub(super) struct Words<'a> {
 }
 
 impl<'a> Addresses<'a> {
-    pub(super) fn new(profiles: &[&'a SiteProfile], places: &SpatialIndex) -> Addresses<'a> {
+    pub(super) fn new(profiles: &[&'a SiteProfile]) -> Addresses<'a> {
         let words: Vec<Words<'_>> = profiles
             .iter()
             .map(|site| Words::of(&site.address))
             .collect();
         Addresses {
-            regions: regions(profiles, &words, places),
+            regions: regions(profiles, &words),
             known: known_words(&words),
             words,
         }
@@ -240,11 +241,7 @@ pub(super) fn legal_quarter(word: &str) -> Option<String> {
 }
 
 /// The region of every site: from its address, its city or the nearest site; empty if none of them has one.
-fn regions(
-    profiles: &[&SiteProfile],
-    words: &[Words<'_>],
-    places: &SpatialIndex,
-) -> Vec<&'static str> {
+fn regions(profiles: &[&SiteProfile], words: &[Words<'_>]) -> Vec<&'static str> {
     let mut of_district: HashMap<&str, Option<&'static str>> = HashMap::new();
     for words in words.iter().filter(|words| !words.region.is_empty()) {
         if let Some(district) = words.district() {
@@ -255,10 +252,15 @@ fn regions(
         }
     }
     let by_district = |words: &Words<'_>| of_district.get(words.district()?).copied().flatten();
+    // Outside Korea it is empty.
+    let with_region = LazyCell::new(|| {
+        let named = (0..).zip(profiles.iter().zip(words));
+        let named = named.filter(|(_, (_, words))| !words.region.is_empty());
+        SpatialIndex::new(named.filter_map(|(site, (it, _))| Some((site, it.coordinates?))))
+    });
     let by_neighbour = |profile: &SiteProfile| {
-        let near = places.within(profile.coordinates?, NEIGHBOUR_DISTANCE_M_MAX);
-        let named = near.iter().map(|near| words[near.site as usize].region);
-        named.into_iter().find(|region| !region.is_empty())
+        let nearest = with_region.nearest(profile.coordinates?, NEIGHBOUR_DISTANCE_M_MAX)?;
+        Some(words[nearest as usize].region)
     };
     let region = |(profile, words): (&&SiteProfile, &Words<'_>)| match words.region {
         "" => by_district(words)
@@ -323,12 +325,8 @@ mod tests {
             .enumerate()
             .map(profile)
             .collect();
-        let places = (0..).zip(&profiles);
-        let places =
-            places.filter_map(|(number, profile): (u32, _)| Some((number, profile.coordinates?)));
-        let places = SpatialIndex::new(places);
         let profiles: Vec<&SiteProfile> = profiles.iter().collect();
-        AddressIndex::new(&Addresses::new(&profiles, &places))
+        AddressIndex::new(&Addresses::new(&profiles))
     }
 
     #[test]

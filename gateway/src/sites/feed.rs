@@ -4,7 +4,7 @@
 //! frames of a newer term before its snapshot. Sites that are missing in a complete snapshot were removed, unless
 //! a split has given them to another shard. That one has a higher id, and its reports are the newer ones.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 
 use quorate_proto::{
     ids::{ShardId, SiteCode, SiteKey},
@@ -14,10 +14,23 @@ use quorate_proto::{
 #[derive(Debug, Default)]
 struct ShardFeed {
     term: u64,
-    /// Sites reported since the snapshot began; `None`: no snapshot is in progress.
-    snapshot: Option<HashSet<SiteCode>>,
+    /// How many snapshots have begun.
+    snapshots: u32,
+    is_in_snapshot: bool,
+    /// The sites that this shard has reported last.
+    sites: usize,
+    /// Those of them that it has not reported since the last snapshot began.
+    unconfirmed: usize,
     is_complete: bool,
     range_end: RangeEnd,
+}
+
+/// The last report of a site.
+#[derive(Clone, Copy, Debug)]
+struct Report {
+    shard: ShardId,
+    /// [`ShardFeed::snapshots`] at that time.
+    snapshot: u32,
 }
 
 /// Where the range of a feed ends; see [`SiteFrame::range_end`].
@@ -35,8 +48,7 @@ impl RangeEnd {
 #[derive(Debug, Default)]
 pub(super) struct Feeds {
     shards: BTreeMap<ShardId, ShardFeed>,
-    /// The shard that reported a site last.
-    owners: HashMap<SiteCode, ShardId>,
+    reports: BTreeMap<SiteCode, Report>,
 }
 
 impl Feeds {
@@ -45,9 +57,11 @@ impl Feeds {
         let feed = self.shards.entry(ShardId(frame.shard)).or_default();
         if frame.snapshot_start && frame.term >= feed.term {
             feed.term = frame.term;
-            feed.snapshot = Some(HashSet::new());
+            feed.snapshots = feed.snapshots.wrapping_add(1);
+            feed.is_in_snapshot = true;
+            feed.unconfirmed = feed.sites;
         }
-        let counts = frame.term == feed.term && (feed.is_complete || feed.snapshot.is_some());
+        let counts = frame.term == feed.term && (feed.is_complete || feed.is_in_snapshot);
         if counts {
             feed.range_end = RangeEnd(frame.range_end);
         }
@@ -56,13 +70,15 @@ impl Feeds {
 
     /// Adds a site of an accepted frame. Returns false if the site belongs to another shard by now.
     pub(super) fn add(&mut self, shard: ShardId, site: SiteCode) -> bool {
-        if self.owners.get(&site) > Some(&shard) {
+        let last = self.reports.get(&site);
+        if last.is_some_and(|last| last.shard > shard) {
             return false;
         }
-        self.owners.insert(site, shard);
         let feed = self.shards.entry(shard).or_default();
-        if let Some(snapshot) = &mut feed.snapshot {
-            snapshot.insert(site);
+        feed.sites += 1;
+        let snapshot = feed.snapshots;
+        if let Some(last) = self.reports.insert(site, Report { shard, snapshot }) {
+            self.forget(last);
         }
         true
     }
@@ -70,30 +86,35 @@ impl Feeds {
     /// Ends a snapshot. Returns the sites that were removed.
     pub(super) fn finish_snapshot(&mut self, shard: ShardId) -> Vec<SiteCode> {
         let feed = self.shards.entry(shard).or_default();
-        let Some(snapshot) = feed.snapshot.take() else {
+        if !std::mem::take(&mut feed.is_in_snapshot) {
             return Vec::new();
-        };
-        feed.is_complete = true;
-        let is_gone = |(site, owner): &(&SiteCode, &ShardId)| {
-            **owner == shard && !snapshot.contains(*site) && feed.range_end.keeps(SiteKey::of(site))
-        };
-        let mut gone: Vec<SiteCode> = self
-            .owners
-            .iter()
-            .filter(is_gone)
-            .map(|(site, _)| *site)
-            .collect();
-        gone.sort_unstable();
-        for site in &gone {
-            self.owners.remove(site);
         }
+        feed.is_complete = true;
+        // As after every change of leader. Only a repair or a split takes sites from a shard.
+        if feed.unconfirmed == 0 {
+            return Vec::new();
+        }
+        let is_gone = |site: &SiteCode, last: &mut Report| {
+            last.shard == shard
+                && last.snapshot != feed.snapshots
+                && feed.range_end.keeps(SiteKey::of(site))
+        };
+        let (gone, reports): (Vec<_>, Vec<_>) = self.reports.extract_if(.., is_gone).unzip();
+        reports.into_iter().for_each(|last| self.forget(last));
         gone
+    }
+
+    /// Takes a report that is no longer the last one of its site out of the counts.
+    fn forget(&mut self, report: Report) {
+        let feed = self.shards.entry(report.shard).or_default();
+        feed.sites -= 1;
+        feed.unconfirmed -= usize::from(report.snapshot != feed.snapshots);
     }
 
     /// Whether the shard's sites are complete and none is waiting for a snapshot that is still arriving.
     pub(super) fn is_current(&self, shard: ShardId) -> bool {
         let feed = self.shards.get(&shard);
-        feed.is_some_and(|feed| feed.is_complete && feed.snapshot.is_none())
+        feed.is_some_and(|feed| feed.is_complete && !feed.is_in_snapshot)
     }
 
     /// Whether a complete snapshot of the shard has arrived.
@@ -167,6 +188,19 @@ mod tests {
         );
         // The same leader after a lost connection.
         assert!(snapshot(&mut feeds, SHARD, 2, &["B", "D"]).is_empty());
+    }
+
+    #[test]
+    fn a_site_that_is_reported_twice_does_not_stand_in_for_a_missing_one() {
+        let mut feeds = Feeds::default();
+        snapshot(&mut feeds, SHARD, 1, &["A", "B", "C"]);
+        snapshot(&mut feeds, ShardId(2), 1, &["C"]);
+        assert_eq!(
+            snapshot(&mut feeds, SHARD, 2, &["A", "A", "D"]),
+            [code("B")]
+        );
+        let feed = &feeds.shards[&SHARD];
+        assert_eq!((feed.sites, feed.unconfirmed), (2, 0));
     }
 
     #[test]

@@ -262,7 +262,6 @@ mod tests {
     use quorate_proto::site::Region;
 
     use super::*;
-    use crate::sites::spatial::SpatialIndex;
 
     fn gazetteer(sites: &[(&str, f64, f64)]) -> Gazetteer {
         let profile =
@@ -276,8 +275,7 @@ mod tests {
             };
         let profiles: Vec<SiteProfile> = sites.iter().enumerate().map(profile).collect();
         let profiles: Vec<&SiteProfile> = profiles.iter().collect();
-        let places = SpatialIndex::new(std::iter::empty());
-        let addresses = Addresses::new(&profiles, &places);
+        let addresses = Addresses::new(&profiles);
         Gazetteer::new(&profiles, &addresses)
     }
 

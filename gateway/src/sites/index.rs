@@ -6,6 +6,7 @@ use std::sync::Arc;
 use quorate_proto::{ids::SiteCode, site::SiteProfile};
 
 use super::{
+    Changes,
     address::{AddressIndex, Addresses},
     areas::Areas,
     gazetteer::Gazetteer,
@@ -38,9 +39,13 @@ impl SiteIndex {
         }
     }
 
-    /// The index of these sites. Reuses the parts of this one that would be the same.
-    pub(super) fn next(&self, mut sites: Vec<Arc<Site>>) -> SiteIndex {
-        sites.sort_unstable_by_key(|site| site.profile.code);
+    /// This index with these edits. Reuses the parts that stay the same. Takes seconds for half a million sites.
+    pub(super) fn next(&self, edits: &Changes) -> SiteIndex {
+        let kept = self.sites.iter();
+        let kept = kept.filter(|site| !edits.contains_key(&site.profile.code));
+        let mut sites: Vec<Arc<Site>> = kept.chain(edits.values().flatten()).cloned().collect();
+        // The stable sort merges the two ascending runs in one pass.
+        sites.sort_by_key(|site| site.profile.code);
         let same = |is_same: fn(&SiteProfile, &SiteProfile) -> bool| {
             let mut pairs = self.sites.iter().zip(&sites);
             self.sites.len() == sites.len()
@@ -68,7 +73,7 @@ impl SiteIndex {
                 self.areas.clone(),
             )
         } else {
-            let parsed = Addresses::new(&profiles, &places);
+            let parsed = Addresses::new(&profiles);
             let addresses = Arc::new(AddressIndex::new(&parsed));
             let gazetteer = Arc::new(Gazetteer::new(&profiles, &parsed));
             (

@@ -9,14 +9,14 @@ use jiff::tz::TimeZone;
 use parking_lot::{RwLock, RwLockReadGuard};
 use quorate_proto::{
     ids::{ProductId, ProgramId},
-    site::{KeyId, SiteProfile, SiteState},
+    site::{SiteProfile, SiteState},
     stock::StockRecord,
 };
 
 use super::{
     legacy_row,
     scale::{Scale, Scales},
-    stock::{Level, Stock},
+    stock::{Level, Shelf, Stock},
 };
 
 /// How stock is shown.
@@ -56,22 +56,22 @@ pub(crate) struct Site {
 }
 
 /// What can change without a new profile.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct State {
     pub(crate) suspended: bool,
     /// Closed for good: it is not shown.
     pub(crate) closed: bool,
-    /// Not shown to the public.
-    pub(crate) revoked_keys: Vec<KeyId>,
+    /// Of the products that the site has reported.
+    shelves: Box<[(ProductId, Shelf)]>,
+    // The rest is empty if the public API is not served.
     pub(crate) notice: String,
     updated_at_ms: i64,
     /// As reported, in steps. Kept because a program can change after its stock has arrived.
     records: Vec<(ProductId, StockRecord)>,
-    /// Empty if the public API is not served.
     products: Vec<(ProductId, Stock)>,
     /// A hash of what the public sees of the site, for entity tags. A counter of changes would tell in which order sites sold.
     pub(crate) digest: u64,
-    /// The row in the stock API of March 2020; empty if the public API is not served.
+    /// The row in the stock API of March 2020.
     pub(crate) legacy_row: Box<str>,
 }
 
@@ -92,8 +92,8 @@ impl State {
 
     /// Whether nothing is left of any of the products that have a scale; `None`: the site has reported none of them.
     pub(crate) fn is_sold_out(&self, scale: impl Fn(ProductId) -> Option<Scale>) -> Option<bool> {
-        let reported = self.records.iter().filter(|(_, it)| it.is_reported());
-        let levels = reported.filter_map(|(id, record)| Some(Level::of(record, &scale(*id)?)));
+        let shelves = self.shelves.iter();
+        let levels = shelves.filter_map(|(id, shelf)| Some(shelf.level(&scale(*id)?)));
         levels.map(|level| level == Level::Empty).min()
     }
 
@@ -111,55 +111,46 @@ impl State {
 }
 
 impl Site {
-    /// `showing` is `None` if the public API is not served.
-    pub(super) fn new(state: SiteState, showing: Option<&Showing>) -> Site {
-        let site = Site {
-            profile: state.profile,
-            state: RwLock::new(State {
-                suspended: state.suspended,
-                closed: state.closed,
-                revoked_keys: state.revoked_keys,
-                notice: state.notice,
-                updated_at_ms: state.updated_at_ms,
-                records: state.products,
-                products: Vec::new(),
-                digest: 0,
-                legacy_row: Box::default(),
-            }),
-        };
-        if let Some(showing) = showing {
-            site.show(showing);
+    /// A site whose state must still be set by [`Site::update`].
+    pub(super) fn new(profile: SiteProfile) -> Site {
+        Site {
+            profile,
+            state: RwLock::default(),
         }
-        site
     }
 
     pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
         self.state.read()
     }
 
-    /// Replaces the state by another with the same profile. Returns whether the public sees a difference.
-    pub(super) fn update(&self, new: SiteState, showing: Option<&Showing>) -> bool {
+    /// Takes all of `new` but its profile. Returns whether the public sees a difference. `showing` is `None` if the public API is not served.
+    pub(super) fn update(&self, new: &SiteState, showing: Option<&Showing>) -> bool {
+        let reported = new.products.iter().filter(|(_, it)| it.is_reported());
+        let shelves = reported.map(|(id, it)| (*id, Shelf::of(it))).collect();
         let products = showing.map_or_else(Vec::new, |it| it.stock(&new.products));
         let mut state = self.state.write();
-        state.revoked_keys = new.revoked_keys;
-        state.records = new.products;
-        let is_same = state.suspended == new.suspended
+        // A new site has no row yet.
+        let is_same = !state.legacy_row.is_empty()
+            && state.suspended == new.suspended
             && state.closed == new.closed
             && state.notice == new.notice
             && state.updated_at_ms == new.updated_at_ms
             && state.products == products;
-        if is_same {
-            return false;
-        }
         state.suspended = new.suspended;
         state.closed = new.closed;
-        state.notice = new.notice;
-        state.updated_at_ms = new.updated_at_ms;
-        state.products = products;
-        if let Some(showing) = showing {
+        state.shelves = shelves;
+        let Some(showing) = showing else {
+            return false;
+        };
+        // Not `clone_from`, which would reserve room for four.
+        state.records = new.products.clone();
+        if !is_same {
+            state.notice.clone_from(&new.notice);
+            state.updated_at_ms = new.updated_at_ms;
+            state.products = products;
             self.render(&mut state, &showing.shown);
         }
-        true
+        !is_same
     }
 
     /// Reads the stock and renders the row again. Returns whether the public sees other stock than before.

@@ -49,6 +49,14 @@ impl SpatialIndex {
         });
         found
     }
+
+    /// The first site that [`Self::within`] would return.
+    pub(super) fn nearest(&self, center: Coordinates, radius_m: f64) -> Option<u32> {
+        let (center, chord) = (on_sphere(center), chord(radius_m));
+        let nearest = self.0.nearest_neighbors(&center).into_iter();
+        let inside = nearest.filter(|place| place.distance_2(&center) <= chord * chord);
+        inside.map(|place| place.data).min()
+    }
 }
 
 fn on_sphere(location: Coordinates) -> [f64; 3] {
@@ -108,6 +116,7 @@ mod tests {
         ) {
             let index = SpatialIndex::new((0..).zip(places.iter().copied()));
             let found = index.within(center, radius_m);
+            prop_assert_eq!(index.nearest(center, radius_m), found.first().map(|near| near.site));
             prop_assert!(found.is_sorted_by(|a, b| a.distance_m <= b.distance_m));
             for near in &found {
                 let apart = haversine(center, places[near.site as usize]);

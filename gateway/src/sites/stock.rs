@@ -31,10 +31,31 @@ impl Level {
     }
 
     pub(super) fn of(stock: &StockRecord, scale: &Scale) -> Level {
-        if stock.sales_stopped {
+        Shelf::of(stock).level(scale)
+    }
+}
+
+/// The part of a [`StockRecord`] that decides its [`Level`].
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Shelf {
+    /// In steps.
+    available: u64,
+    sales_stopped: bool,
+}
+
+impl Shelf {
+    pub(super) fn of(stock: &StockRecord) -> Shelf {
+        Shelf {
+            available: stock.available(),
+            sales_stopped: stock.sales_stopped,
+        }
+    }
+
+    pub(super) fn level(self, scale: &Scale) -> Level {
+        if self.sales_stopped {
             return Level::Break;
         }
-        let (units, levels) = (scale.whole(stock.available()), scale.levels);
+        let (units, levels) = (scale.whole(self.available), scale.levels);
         let bounds = [
             (levels.plenty, Level::Plenty),
             (levels.some, Level::Some),

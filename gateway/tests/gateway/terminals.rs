@@ -368,13 +368,8 @@ async fn health_is_serving_once_every_shard_has_a_leader() {
     let cluster = TestCluster::start_leaderless().await;
     assert_eq!(health(&cluster).await.unwrap(), ServingStatus::NotServing);
     cluster.elect(2, 1);
-    for _ in 0..100 {
-        if health(&cluster).await.unwrap() == ServingStatus::Serving {
-            return;
-        }
-        cluster.env.sleep(Duration::from_millis(20)).await;
-    }
-    panic!("the gateway did not become healthy");
+    let is_serving = async || health(&cluster).await.unwrap() == ServingStatus::Serving;
+    cluster.until("a healthy gateway", is_serving).await;
 }
 
 #[tokio::test]

@@ -3,7 +3,8 @@
 //! Each shard starts with a snapshot of all sites, which is read once this node has confirmed its leadership and
 //! applied everything committed before. Changes made while the snapshot is sent follow it. A frame is sent at least
 //! every [`limits::SITE_FEED_HEARTBEAT`]. A slow gateway gets fewer frames, not larger ones, because several changes of
-//! a site are sent as one. Nothing about citizens is sent.
+//! a site are sent as one. Nothing about citizens is sent. Feeds with many sites to send take turns, so that a sale waits for one
+//! frame at a time, however many shards and gateways there are.
 //!
 //! Gateways refuse revoked devices by this feed, and trust it as long as frames arrive. A leader that was replaced
 //! without noticing must therefore stop sending: a majority must have confirmed its leadership within the time between two
@@ -20,7 +21,7 @@ use quorate_link::env::Env;
 use quorate_proto::encoding;
 use quorate_proto::ids::SiteKey;
 use quorate_proto::internal::SiteFrame;
-use tokio::sync::mpsc;
+use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
 use crate::limits;
@@ -34,6 +35,7 @@ impl RunningNode {
     pub fn watch_sites(&self) -> BoxStream<'static, SiteFrame> {
         let (frames, queue) = mpsc::channel(limits::SITE_FRAMES_QUEUED);
         let (replicas, env) = (Arc::clone(&self.replicas), self.env.clone());
+        let turn = Arc::clone(&self.site_feed_turn);
         self.env.spawn("site feed", async move {
             let start = |group| {
                 let feed = ShardFeed {
@@ -41,6 +43,7 @@ impl RunningNode {
                     group,
                     env: env.clone(),
                     frames: frames.clone(),
+                    turn: Arc::clone(&turn),
                 };
                 env.spawn("shard site feed", feed.run());
             };
@@ -60,6 +63,7 @@ struct ShardFeed {
     group: Arc<Group>,
     env: Env,
     frames: mpsc::Sender<SiteFrame>,
+    turn: Arc<Semaphore>,
 }
 
 /// Why a feed was interrupted.
@@ -128,6 +132,7 @@ impl ShardFeed {
             if last {
                 return Ok(());
             }
+            self.await_turn().await;
         }
     }
 
@@ -169,8 +174,15 @@ impl ShardFeed {
                     Some(next) => chunk = next,
                     None => break,
                 }
+                self.await_turn().await;
             }
         }
+    }
+
+    /// Returns when the feeds that waited before have had their turns, and the worker has served its sockets since the last one.
+    async fn await_turn(&self) {
+        let _turn = self.turn.acquire().await;
+        tokio::task::yield_now().await;
     }
 
     /// Reads sites at one log index and puts them in a frame.

@@ -4,7 +4,6 @@ use std::future::Future;
 use std::sync::Arc;
 
 use quorate_link::env::Env;
-use tokio::sync::oneshot;
 
 use super::{Engine, LogQueue, StorageError};
 
@@ -19,23 +18,12 @@ pub(crate) async fn flush(
     on_own_thread(env, "flush", async move { engine.flush_state().await }).await?
 }
 
-/// Runs `work` on its own thread and waits for the result. If the caller stops waiting, the work still completes.
-///
-/// # Errors
-/// The thread cannot be started, or the work panicked.
+/// [`Env::on_own_thread`], for callers that treat a failure as one of the storage.
 pub(crate) async fn on_own_thread<T: Send + 'static>(
     env: &Env,
     name: &'static str,
     work: impl Future<Output = T> + Send + 'static,
 ) -> Result<T, StorageError> {
-    const ACTION: &str = "running a background thread";
-    let (done, returned) = oneshot::channel();
-    env.spawn_blocking(name, async move {
-        // The caller may have stopped waiting.
-        let _ = done.send(work.await);
-    })
-    .map_err(|e| StorageError::new(ACTION, format!("{name}: {e}")))?;
-    returned
-        .await
-        .map_err(|_| StorageError::new(ACTION, format!("{name} did not complete")))
+    let done = env.on_own_thread(name, work).await;
+    done.map_err(|e| StorageError::new("running a background thread", format!("{name}: {e}")))
 }

@@ -212,6 +212,24 @@ impl Env {
         self.spawner.spawn_blocking(name, future.boxed())
     }
 
+    /// Runs `work` on its own thread and waits for its result. If the caller stops waiting, the work still completes.
+    ///
+    /// # Errors
+    /// The thread cannot be created, or the work panicked.
+    pub async fn on_own_thread<T: Send + 'static>(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> io::Result<T> {
+        let (done, returned) = oneshot::channel();
+        self.spawn_blocking(name, async move {
+            // The caller may have stopped waiting.
+            let _ = done.send(work.await);
+        })?;
+        let lost = |_| io::Error::other("it did not complete");
+        returned.await.map_err(lost)
+    }
+
     /// Lowers the calling thread's scheduling priority; see [`Spawner::lower_priority`].
     pub fn lower_priority(&self) {
         self.spawner.lower_priority();

@@ -94,6 +94,12 @@ pub const METRICS_CONNECTION_TIME_MAX: Duration = Duration::from_secs(60);
 /// Pause after `accept` failed on the listener for metrics. Each failure is logged.
 pub const METRICS_ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
+/// How often a process that serves metrics tests whether its worker threads run. A block is measured up to this much too short.
+pub(crate) const WORKER_WATCH_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Shorter blocks are not counted: the operating system can delay a thread as long.
+pub(crate) const WORKER_BLOCKED_MIN: Duration = Duration::from_millis(10);
+
 /// Different causes that are logged while one peer cannot be reached. An outage has two or three, such as a lost connection, a
 /// refused one, and an expired certificate.
 pub const CAUSES_LOGGED_MAX: usize = 8;

@@ -6,6 +6,7 @@
 mod histogram;
 mod page;
 mod server;
+mod workers;
 
 pub use histogram::{Distribution, Histogram};
 pub use page::{Labels, Page, Value, label};

@@ -1,14 +1,11 @@
 //! A cluster whose sites have a month of daily totals.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, Result};
 use jiff::civil::Date;
 use quorate_backup::{Archive, Directory};
 use quorate_core::{codec, keys};
 use quorate_harness::{archive, cluster::Cluster};
 use quorate_proto::{
-    admin::Site,
     backup::StoredRow,
     books::{Books, Movements, Parts},
     ids::{ProductId, SiteCode, SiteKey},
@@ -18,30 +15,17 @@ use quorate_proto::{
 
 pub(crate) const DAYS: u64 = 30;
 
-const IMPORT_TIME_MAX: Duration = Duration::from_secs(120);
-
 /// That of [`archive::Archive`].
 const KEY: [u8; 32] = [0x5a; 32];
 
-/// Replaces a new cluster by one with so many further sites and their month. Also returns its first day.
-pub(crate) async fn restore(empty: &mut Cluster, sites: u64) -> Result<(Cluster, Date)> {
-    let site = |number: u64| Site {
-        code: (11_000_000 + number).to_string(),
-        name: format!("Station {number}"),
-        address: format!("{number} Test Road"),
-        site_type: "01".to_owned(),
-        region: format!("Region {}", number % 17),
-        ..Site::default()
-    };
-    let sites: Vec<Site> = (0..sites).map(site).collect();
-    empty
-        .operator()?
-        .import_sites(&sites, IMPORT_TIME_MAX, |_| {})
-        .await?;
-    let codes = sites
-        .iter()
-        .map(|it| Ok(SiteKey::of(&SiteCode::parse(&it.code)?)));
-    let sites = codes.collect::<Result<Vec<_>>>()?;
+/// Replaces a cluster by one in which these of its sites have a month, with sales on every `step_days`-th day. Also returns its first day.
+pub(crate) async fn restore(
+    empty: &mut Cluster,
+    codes: impl Iterator<Item = String>,
+    step_days: usize,
+) -> Result<(Cluster, Date)> {
+    let sites = codes.map(|code| Ok(SiteKey::of(&SiteCode::parse(&code)?)));
+    let sites = sites.collect::<Result<Vec<_>>>()?;
 
     let seed = archive::Archive::new(empty)?;
     seed.create(empty)?;
@@ -61,7 +45,7 @@ pub(crate) async fn restore(empty: &mut Cluster, sites: u64) -> Result<(Cluster,
         }
         for site in sites.iter().filter(|it| copy.range.contains(it.position())) {
             for product in ["petrol", "diesel"] {
-                rows.extend(month_of(site, &product.parse()?, first_day));
+                rows.extend(month_of(site, &product.parse()?, first_day, step_days));
             }
         }
         rows.sort_by(|one, other| one.key.cmp(&other.key));
@@ -82,9 +66,14 @@ pub(crate) async fn restore(empty: &mut Cluster, sites: u64) -> Result<(Cluster,
 }
 
 /// A stock, and its totals at the start of each day. Its sales count as an accepted difference, because no holder has them.
-fn month_of(site: &SiteKey, product: &ProductId, first_day: LocalDay) -> Vec<StoredRow> {
+fn month_of(
+    site: &SiteKey,
+    product: &ProductId,
+    first_day: LocalDay,
+    step_days: usize,
+) -> Vec<StoredRow> {
     let (mut stock, mut rows) = (StockRecord::default(), Vec::new());
-    for number in 0..DAYS {
+    for number in (0..DAYS).step_by(step_days) {
         let day = first_day.plus(number as i32);
         let (key, value) = (
             keys::day_totals(site, product, day),

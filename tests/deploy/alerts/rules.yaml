@@ -356,6 +356,23 @@ tests:
         exp_samples:
           - {labels: '{instance="a"}', value: 1}
 
+  - name: repeated long blocks and a lasting one fire; short ones and a single pause do not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_gateway_workers_blocked_seconds_count{instance="repeated"}', values: 0+9x20}
+      - {series: 'quorate_gateway_workers_blocked_seconds_bucket{instance="repeated", le="0.25"}', values: 0+8x20}
+      - {series: 'quorate_node_workers_blocked_seconds_count{instance="short"}', values: 0+9x20}
+      - {series: 'quorate_node_workers_blocked_seconds_bucket{instance="short", le="0.25"}', values: 0+9x20}
+      - {series: 'quorate_node_workers_blocked_seconds_count{instance="pause"}', values: 0x5 1x15}
+      - {series: 'quorate_node_workers_blocked_seconds_bucket{instance="pause", le="0.25"}', values: 0x20}
+      - {series: 'quorate_node_workers_blocked_now_seconds{instance="lasting"}', values: 0+60x20}
+    promql_expr_test:
+      - expr: count by (instance) (ALERTS{alertname="QuorateWorkersBlocked", alertstate="firing"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{instance="repeated"}', value: 1}
+          - {labels: '{instance="lasting"}', value: 1}
+
   - name: stalled writes fire
     interval: 1m
     input_series:

@@ -66,7 +66,7 @@ pub(crate) const SCENARIOS: [Scenario; 13] = [
         description: "every sync of a node blocks",
         fault: Fault::Chaos(Kind::HungDisk),
         expected: &["QuorateDiskHangs"],
-        tolerated: &[NODE_LOST, FAILOVER],
+        tolerated: &[NODE_LOST, FAILOVER, &["QuorateWorkersBlocked"]],
     },
     Scenario {
         name: "nearly-full-disk",

@@ -258,7 +258,7 @@ fn new_levels_take_effect_and_are_published() {
     let app = app(false);
     let tag = || list(&app, "").headers["etag"].clone();
     let before = tag();
-    app.snapshot.take_changes();
+    app.snapshot.listing.take_changes().unwrap();
     let mut draft = program().to_draft();
     draft.products[0].levels = Some(StockLevels {
         few: 1,
@@ -268,7 +268,7 @@ fn new_levels_take_effect_and_are_published() {
     apply(&app, 3, Program::new(draft).unwrap());
     assert_eq!(first_site(&app)["level"], "few");
     assert_ne!(tag(), before);
-    assert_eq!(app.snapshot.take_changes().len(), 1);
+    assert_eq!(app.snapshot.listing.take_changes().unwrap().len(), 1);
 }
 
 #[test]
@@ -299,12 +299,12 @@ fn with_levels_only_no_answer_changes_with_a_sale() {
         !format!("{:?}", (&before.1, &before.2)).contains("12.5"),
         "{before:?}"
     );
-    app.snapshot.take_changes();
+    app.snapshot.listing.take_changes().unwrap();
     app.snapshot.apply(&SiteFrame {
         sent_at_ms: now_ms(),
         ..frame(1, false, sites(500))
     });
-    assert!(app.snapshot.take_changes().is_empty());
+    assert!(app.snapshot.listing.take_changes().unwrap().is_empty());
     assert_eq!(published(), before);
 }
 

@@ -14,7 +14,7 @@ use crate::{
         offers::Wanted,
         search::{self, Chosen},
     },
-    sites::{Level, Shown, Site, SiteIndex},
+    sites::{Level, Shown, SiteIndex},
 };
 
 pub(in crate::public) const PATH: &str = "/v1/sites";
@@ -50,8 +50,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
         Err(error) => return error.into(),
     };
     let (chosen, place) = named.unzip();
-    let all = matching(&index, &query, chosen.as_ref(), &shown);
-    let page = page(&index, &all, &query);
+    let (total, page) = page(&index, &query, chosen.as_ref(), &shown);
 
     let digests: Vec<u64> = page.iter().map(|(site, _)| site.state().digest).collect();
     let freshness = app.freshness();
@@ -62,7 +61,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
         shown.program,
         shown.product,
         shown.scale.is_exact,
-        all.len(),
+        total,
         freshness.is_complete(),
     );
     Tag::of(app.deltas.epoch(), content).answer(headers, || {
@@ -75,7 +74,7 @@ pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &Header
             version: version.to_string(),
             program: shown.program.map(|it| it.to_string()),
             product: shown.product.map(|product| product.as_str().to_owned()),
-            total: all.len(),
+            total,
             page: query.page,
             per_page: query.per_page,
             place,
@@ -143,13 +142,13 @@ fn place(
     Ok((chosen, described))
 }
 
-/// The matching sites and their distances in metres, in the order of the answer.
-fn matching(
-    index: &SiteIndex,
+/// The number of matching sites, and the wanted page of them.
+fn page<'a>(
+    index: &'a SiteIndex,
     query: &SitesQuery,
     chosen: Option<&Chosen>,
     shown: &Shown,
-) -> Vec<(u32, Option<f64>)> {
+) -> (usize, Vec<Found<'a>>) {
     let by_address = query.address.as_ref().map(|address| {
         let korean = index.addresses.find(address);
         if korean.is_empty() {
@@ -187,28 +186,38 @@ fn matching(
         let circle = query.near.or(named).into_iter();
         let near = circle.flat_map(|(centre, radius_m)| index.places.within(centre, radius_m));
         let unlocated = chosen.into_iter().flat_map(|it| &it.unlocated);
-        return near
+        let sites = near
             .map(|near| (near.site, Some(near.distance_m)))
             .chain(unlocated.map(|site| (*site, None)))
-            .filter(|(site, _)| is_at_address(site) && matches(site))
-            .collect();
+            .filter(|(site, _)| is_at_address(site) && matches(site));
+        return count_and_take(index, query, sites);
     }
-    let all = (0..).take(index.sites.len());
-    let sites: Vec<u32> = by_address.unwrap_or_else(|| all.collect());
-    let matching = sites.into_iter().filter(matches);
-    matching.map(|site| (site, None)).collect()
+    let listed = |sites: &mut dyn Iterator<Item = u32>| {
+        count_and_take(index, query, sites.filter(matches).map(|site| (site, None)))
+    };
+    if let Some(sites) = by_address {
+        listed(&mut sites.into_iter())
+    } else if query.bounds.is_some() || query.site_type.is_some() || query.in_stock {
+        listed(&mut (0..).take(index.sites.len()))
+    } else {
+        // Copies of the whole list are read like this. A page of it must not take longer in a larger country.
+        let page = index.sites.iter().skip(skipped(query)).take(query.per_page);
+        (index.sites.len(), page.map(|it| (&**it, None)).collect())
+    }
 }
 
-fn page<'a>(
+/// `sites`: their positions and their distances in metres, in the order of the answer.
+fn count_and_take<'a>(
     index: &'a SiteIndex,
-    all: &[(u32, Option<f64>)],
     query: &SitesQuery,
-) -> Vec<Found<'a>> {
-    let skipped = (query.page - 1).saturating_mul(query.per_page);
-    let page = all.iter().skip(skipped).take(query.per_page);
-    page.map(|(site, distance_m)| {
-        let site: &Site = index.site(*site);
-        (site, *distance_m)
-    })
-    .collect()
+    mut sites: impl Iterator<Item = (u32, Option<f64>)>,
+) -> (usize, Vec<Found<'a>>) {
+    let before = sites.by_ref().take(skipped(query)).count();
+    let page = sites.by_ref().take(query.per_page);
+    let page = Vec::from_iter(page.map(|(site, distance_m)| (&**index.site(site), distance_m)));
+    (before + page.len() + sites.count(), page)
+}
+
+fn skipped(query: &SitesQuery) -> usize {
+    (query.page - 1).saturating_mul(query.per_page)
 }

@@ -3,7 +3,7 @@
 //! Every node adds up the reports of all gateways. One that has restarted or was cut off knows less, never more, so the answer
 //! with the most calls or tills is used.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use futures_util::{
     StreamExt as _,
@@ -32,7 +32,7 @@ use super::status::time_for_nodes;
 use crate::{
     errors, limits,
     service::Shared,
-    sites::{Scale, Scales, Site},
+    sites::{Scale, Scales},
 };
 
 pub(super) async fn get(
@@ -56,12 +56,9 @@ pub(super) async fn get(
         tills_max: 0,
     };
     let time_limit = time_for_nodes(shared, deadline);
-    let (until, sites) = (
-        shared.env().monotonic() + time_limit,
-        shared.snapshot.sites(),
-    );
+    let until = shared.env().monotonic() + time_limit;
     let programs = map.programs().iter();
-    let today = programs.map(|program| today(shared, map, program, &sites, until));
+    let today = programs.map(|program| today(shared, map, program, until));
     let (answers, today) = join(ask_nodes(shared, map, asked, time_limit), join_all(today)).await;
     let own = shared.activity.steps(asked.first_ms..now_ms, step_ms);
     let reported = answers.iter().flat_map(|answer| &answer.steps);
@@ -162,7 +159,6 @@ async fn today(
     shared: &Shared,
     map: &ShardMap,
     program: &Program,
-    sites: &[Arc<Site>],
     deadline: Duration,
 ) -> ProgramToday {
     let now = Timestamp::from_millisecond(shared.snapshot.now_ms()).unwrap_or_default();
@@ -172,19 +168,6 @@ async fn today(
         date: date.to_string(),
         ..ProgramToday::default()
     };
-    let scale = |product| {
-        program
-            .has_product(product)
-            .then(|| Scale::of(program, product))
-    };
-    for site in sites {
-        let state = site.state();
-        let is_sold_out = state.is_sold_out(scale);
-        if let Some(is_sold_out) = is_sold_out.filter(|_| !state.closed) {
-            today.sites += 1;
-            today.sites_sold_out += u32::from(is_sold_out);
-        }
-    }
     let shards: Vec<ShardId> = map.shards().iter().map(|info| info.shard).collect();
     let mut counted = stream::iter(shards)
         .map(|shard| day_at(shared, shard, program.id(), date_number(date), deadline))
@@ -197,7 +180,26 @@ async fn today(
             today.units += counts.online_units + counts.paper_units;
         }
     }
+    // After the shards, which have a deadline.
+    (today.sites, today.sites_sold_out) = count_sites(shared, program).await;
     today
+}
+
+/// The open sites that have reported a product of the program, and those of them that are sold out.
+async fn count_sites(shared: &Shared, program: &Program) -> (u32, u32) {
+    let scales = program.product_ids().into_iter();
+    let scales: BTreeMap<_, _> = scales.map(|it| (it, Scale::of(program, it))).collect();
+    let (mut sites, mut sold_out) = (0, 0);
+    let mut pages = pin!(shared.snapshot.clone().pages());
+    while let Some(page) = pages.next().await {
+        for state in page.iter().map(|site| site.state()).filter(|it| !it.closed) {
+            if let Some(is_sold_out) = state.is_sold_out(|it| scales.get(&it).cloned()) {
+                sites += 1;
+                sold_out += u32::from(is_sold_out);
+            }
+        }
+    }
+    (sites, sold_out)
 }
 
 /// The counts of one day at one shard; `None` if it does not answer. It needs no leader, so the figure stays during an outage.

@@ -1,6 +1,6 @@
 //! The list of all sites, from this gateway's snapshot.
 
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _};
 use quorate_proto::{
     admin::{self, ListSitesResponse, ListedSite},
     shard_map::ShardMap,
@@ -8,7 +8,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::{errors, limits, service::Shared, sites::Site};
+use crate::{errors, service::Shared, sites::Site};
 
 /// In the order of their codes. Fails unless the sites of every shard are known.
 pub(super) fn list(
@@ -20,10 +20,7 @@ pub(super) fn list(
     if !shards.all(|info| feeds.get(&info.shard).is_some_and(|feed| feed.is_complete)) {
         return Err(errors::unavailable(shared.env()));
     }
-    let mut sites = shared.snapshot.sites();
-    sites.sort_unstable_by_key(|site| site.profile.code);
-    let pages = stream::iter(sites).chunks(limits::IMPORT_BATCH_SITES_MAX);
-    Ok(pages.map(|page| {
+    Ok(shared.snapshot.clone().pages().map(|page| {
         let sites = page.iter().map(|site| listed(site)).collect();
         Ok(ListSitesResponse { sites })
     }))

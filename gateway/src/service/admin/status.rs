@@ -67,7 +67,7 @@ pub(super) async fn of_system(shared: &Shared, map: &ShardMap, deadline: Duratio
 fn has_no_open_site(snapshot: &Snapshot, map: &ShardMap) -> bool {
     let feeds = snapshot.feeds();
     let is_known = |info: &ShardInfo| feeds.get(&info.shard).is_some_and(|feed| feed.is_complete);
-    map.shards().iter().all(is_known) && snapshot.sites().iter().all(|site| site.state().suspended)
+    map.shards().iter().all(is_known) && snapshot.are_all_suspended()
 }
 
 /// How long to wait for a node. Silent ones leave time for the answer to reach the caller before its deadline.

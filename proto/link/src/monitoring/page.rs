@@ -103,6 +103,13 @@ impl Page {
         self.0.register_with_unit(name, help, Unit::Seconds, family);
     }
 
+    /// Its metrics and those that a [`super::Server`] adds, for a reference of all of them.
+    #[must_use]
+    pub fn described(mut self) -> Registry {
+        super::workers::WorkerWatch::new().add_to(&mut self, Duration::ZERO);
+        self.0
+    }
+
     /// The page in the OpenMetrics text format.
     #[must_use]
     pub fn openmetrics(&self) -> String {

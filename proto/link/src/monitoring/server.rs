@@ -26,9 +26,9 @@ use tokio::{
     sync::oneshot,
 };
 
-use super::Page;
+use super::{Page, workers::WorkerWatch};
 use crate::{
-    env::{BoxFuture, Env},
+    env::{BoxFuture, Env, TaskHandle},
     limits,
 };
 
@@ -51,10 +51,39 @@ pub trait Monitored: Send + Sync + 'static {
 #[derive(Debug)]
 pub struct Server {
     _stop: oneshot::Sender<()>,
+    _watch: AbortOnDrop,
+}
+
+#[derive(Debug)]
+struct AbortOnDrop(TaskHandle);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// A process, with the metrics that the server measures itself.
+struct Watched {
+    process: Arc<dyn Monitored>,
+    workers: Arc<WorkerWatch>,
+    env: Env,
+}
+
+impl Monitored for Watched {
+    fn metrics(&self) -> Page {
+        let mut page = self.process.metrics();
+        self.workers.add_to(&mut page, self.env.monotonic());
+        page
+    }
+
+    fn readiness(&self) -> Result<(), String> {
+        self.process.readiness()
+    }
 }
 
 impl Server {
-    /// Starts the server's thread.
+    /// Starts the server's thread, and a task that measures how long the workers of the current runtime are blocked.
     ///
     /// # Errors
     /// The thread cannot be created.
@@ -65,11 +94,17 @@ impl Server {
     ) -> io::Result<Self> {
         let (listener, timer) = (listener.into_std()?, env.clone());
         let (stop, stopped) = oneshot::channel();
+        let workers = Arc::new(WorkerWatch::new());
+        let process = Watched {
+            process,
+            workers: workers.clone(),
+            env: env.clone(),
+        };
         let run = move || {
             let runtime = Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(async {
                 let listener = TcpListener::from_std(listener)?;
-                select(stopped, pin!(serve(&listener, &*process, &timer))).await;
+                select(stopped, pin!(serve(&listener, &process, &timer))).await;
                 io::Result::Ok(())
             })
         };
@@ -78,7 +113,12 @@ impl Server {
                 tracing::error!(%error, "cannot serve metrics and probes");
             }
         })?;
-        Ok(Self { _stop: stop })
+        let timer = env.clone();
+        let watch = env.spawn("worker watch", async move { workers.run(&timer).await });
+        Ok(Self {
+            _stop: stop,
+            _watch: AbortOnDrop(watch),
+        })
     }
 }
 

@@ -19,7 +19,7 @@ RELEASES := c:$(RELEASED) b:990f90e0
 RESULTS := docs/internals/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -207,6 +207,11 @@ storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also r
 
 storm-mutant: deps ## show that the short storm of `make test` fails without admission control
 	@tests/mutants/storm.sh
+
+morning: deps ## play 11 March 2020 with 60,000 terminals; MORNING_FLAGS='--scale 0.1' is smaller, CONTROL=0 omits the control
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
+	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning \
+		$${control:+--control $$control} $(MORNING_FLAGS)
 
 chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m'
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos

@@ -259,6 +259,21 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-morning",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-core",
+            "quorate-node",
+            "quorate-client",
+            "quorate-policy",
+            "quorate-workload",
+            "quorate-harness",
+            "quorate-storm",
+        ],
+        never: &["openraft", "rocksdb"],
+    },
+    Layer {
         name: "quorate-scenarios",
         may_use: &[
             "quorate-proto",

@@ -91,10 +91,10 @@ impl LocalFiles {
         );
         tree.add(KEY_FILE, issuer.key_pem());
         let nodes = self.nodes.iter().map(|it| node_role(it.node_id));
-        let gateways = self
-            .gateways
-            .iter()
-            .map(|it| Role::Gateway(it.name.clone()));
+        let gateways = self.gateways.iter().map(|it| match it.role {
+            Some(RoleName::Public) => Role::PublicGateway(it.name.clone()),
+            _ => Role::Gateway(it.name.clone()),
+        });
         for role in nodes.chain(gateways).chain([Role::operator(self.operator)]) {
             let (issued, names) = (issuer.issue(&role, &[])?, tls(&role));
             tree.add(directory(&role).join(names.cert), &issued.cert_pem);
@@ -225,6 +225,12 @@ pub fn gateway(
         proxies: None,
         traces: None,
     }
+}
+
+/// Lets a gateway serve only the public, with a certificate of that role.
+pub fn serve_only_public(gateway: &mut GatewayFile) {
+    (gateway.role, gateway.listen) = (Some(RoleName::Public), None);
+    gateway.tls = tls(&Role::PublicGateway(gateway.name.clone()));
 }
 
 /// Prepares a gateway for generated load, which comes from few terminals at high rates, and whose history needs the request id

@@ -99,16 +99,36 @@ impl Archiver {
     /// # Errors
     /// It does not start, or makes no base backup in time.
     pub async fn start(cluster: &Cluster) -> anyhow::Result<Self> {
+        let archiver = Self::launch(cluster)?;
+        archiver.await_current(cluster).await?;
+        Ok(archiver)
+    }
+
+    /// Returns at once.
+    ///
+    /// # Errors
+    /// It does not start.
+    pub fn launch(cluster: &Cluster) -> anyhow::Result<Self> {
         let archive = Archive::new(cluster)?;
         let (mut process, metrics) = cluster.archiver("backups", "backup-key")?;
         process.start(&[])?;
-        let archiver = Self {
+        Ok(Self {
             process,
             archive,
             metrics,
-        };
-        archiver.await_current(cluster).await?;
-        Ok(archiver)
+        })
+    }
+
+    /// Whether its probe says that it has a base backup and follows the log.
+    #[must_use]
+    pub fn is_ready(&self) -> bool {
+        get(&self.metrics, "/ready").is_ok_and(|(status, _)| status == 200)
+    }
+
+    /// How far the archive is behind, seconds; `None` if that cannot be read.
+    #[must_use]
+    pub fn lag_seconds(&self) -> Option<f64> {
+        metric(&self.metrics, "quorate_archive_lag_seconds").ok()?
     }
 
     /// Waits until the archive has everything that was acknowledged before this call.
@@ -116,11 +136,10 @@ impl Archiver {
     /// # Errors
     /// As of [`Archiver::until`].
     pub async fn await_current(&self, cluster: &Cluster) -> anyhow::Result<()> {
-        let is_ready = || get(&self.metrics, "/ready").is_ok_and(|(status, _)| status == 200);
         let began_ms = cluster.env.unix_ms();
         let dry_run = self.archive.arguments(&["restore", "--dry-run"]);
         let until_ms = || complete_until_ms(&cluster.cli().run(0, &dry_run)?);
-        let is_current = || is_ready() && until_ms().is_ok_and(|ms| ms > began_ms);
+        let is_current = || self.is_ready() && until_ms().is_ok_and(|ms| ms > began_ms);
         self.until(cluster, is_current).await
     }
 

@@ -37,7 +37,7 @@ use crate::cli::Cli;
 pub use files::ClockOptions;
 use files::{CLUSTER_ID, Files, Keys};
 pub use mistakes::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
-pub use observe::shards_by_leader;
+pub use observe::{check_verification, shards_by_leader};
 pub use process::Process;
 pub use slot::{slot_owns, take_turn};
 
@@ -79,6 +79,9 @@ pub struct ClusterOptions {
     pub rehearsed: bool,
     /// Gateways.
     pub gateways: u16,
+    /// Whether it is configured for production and not for a trial: gateways keep their default limits and have card keys. The
+    /// last gateway serves only the public, and the others only terminals.
+    pub is_production: bool,
     /// Whether the gateways serve tills in browsers.
     pub serves_tills: bool,
     /// Whether nodes and gateways serve metrics and probes.
@@ -120,6 +123,7 @@ impl ClusterOptions {
             zones: None,
             rehearsed: false,
             gateways: 1,
+            is_production: false,
             serves_tills: false,
             serves_metrics: false,
             shards: 8,
@@ -134,6 +138,20 @@ impl ClusterOptions {
             nodes_have_low_priority: false,
             settles_in: SETTLES_IN,
             variables: Vec::new(),
+        }
+    }
+
+    /// [For production](ClusterOptions::is_production) and with all its defaults: so many gateways for terminals, and one for the
+    /// public.
+    #[must_use]
+    pub fn production(self, gateways: u16) -> Self {
+        Self {
+            is_production: true,
+            gateways: gateways + 1,
+            serves_metrics: true,
+            step_pause_ms: None,
+            snapshot_mib_per_second: None,
+            ..self
         }
     }
 
@@ -195,7 +213,7 @@ impl Cluster {
     /// The files cannot be written.
     pub async fn lay_out(options: ClusterOptions) -> anyhow::Result<Self> {
         let env = Env::system();
-        let keys = Keys::new(&env);
+        let keys = Keys::new(options.is_production, &env);
         let lock = take_turn(&env).await?;
         let directory = match &options.directory {
             Some(parent) => {
@@ -298,12 +316,18 @@ impl Cluster {
     }
 
     fn founder(&self) -> anyhow::Result<Founder> {
-        Ok(Founder {
-            operator: self.operator()?,
+        Ok(self.founder_as(self.operator()?))
+    }
+
+    /// Takes the steps of `quorate open` as this operator.
+    #[must_use]
+    pub fn founder_as(&self, operator: Operator) -> Founder {
+        Founder {
+            operator,
             time_limit: CALL_TIME_MAX,
             wait: self.options.settles_in,
             env: self.env.clone(),
-        })
+        }
     }
 
     /// An archiver that is not started yet, and the address of its metrics. `place` and `key` are below the cluster's directory.
@@ -494,7 +518,7 @@ impl Cluster {
         self.files.config.context().gateways
     }
 
-    /// `host:port` at which a gateway, from 1, serves the public.
+    /// `host:port` of a gateway that serves the public, counted from 1 among those that do.
     #[must_use]
     pub fn public_address(&self, number: u16) -> String {
         self.files.config.context().public[usize::from(number) - 1].clone()

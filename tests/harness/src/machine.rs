@@ -2,6 +2,7 @@
 
 use std::{
     fmt, fs,
+    ops::Range,
     process::{Child, Command, Stdio},
     time::Duration,
 };
@@ -47,10 +48,20 @@ pub fn describe() -> Machine {
 /// How long the cores of a virtual machine have waited for their host since it started, added up. Zero if it is not counted.
 #[must_use]
 pub fn stolen_time() -> Duration {
-    const TICK_MS: u64 = 10;
-    let stat = fs::read_to_string("/proc/stat").unwrap_or_default();
-    let ticks = stat.split_whitespace().nth(8);
-    Duration::from_millis(ticks.and_then(|it| it.parse().ok()).unwrap_or(0) * TICK_MS)
+    ticks(&fs::read_to_string("/proc/stat").unwrap_or_default(), 8..9)
+}
+
+/// How long the cores have had nothing to do since the machine started, added up. It includes waiting for a disk.
+#[must_use]
+pub fn idle_time() -> Duration {
+    ticks(&fs::read_to_string("/proc/stat").unwrap_or_default(), 4..6)
+}
+
+/// Memory that processes can still get, bytes.
+#[must_use]
+pub fn available_bytes() -> u64 {
+    let meminfo = fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    field(&meminfo, "MemAvailable:").unwrap_or(0) * 1024
 }
 
 /// Keeps all cores busy at the lowest priority, until it is dropped.
@@ -140,6 +151,24 @@ pub fn cpu_time(pid: u32) -> anyhow::Result<Duration> {
         nanoseconds += spent.context("the kernel does not count the CPU time of threads")?;
     }
     Ok(Duration::from_nanos(nanoseconds))
+}
+
+/// As [`cpu_time`], in steps of 10 ms, but with the time of threads that have ended.
+///
+/// # Errors
+/// It does not run.
+pub fn coarse_cpu_time(pid: u32) -> anyhow::Result<Duration> {
+    let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
+    // The name is in parentheses, and may contain any character.
+    let (_, fields) = stat.rsplit_once(") ").context("a process has no name")?;
+    Ok(ticks(fields, 11..13))
+}
+
+/// The sum of some fields of a line that count clock ticks.
+fn ticks(line: &str, fields: Range<usize>) -> Duration {
+    const TICK_MS: u64 = 10;
+    let fields = line.split_whitespace().take(fields.end).skip(fields.start);
+    Duration::from_millis(fields.filter_map(|it| it.parse::<u64>().ok()).sum::<u64>() * TICK_MS)
 }
 
 fn field(text: &str, name: &str) -> Option<u64> {

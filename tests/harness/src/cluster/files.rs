@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use jiff::Timestamp;
 use quorate_client::{
     DeviceKey,
-    context::{ClockEntry, ContextFile, TerminalEntry},
+    context::{ClockEntry, ContextFile, PurposeName, TerminalEntry},
     key_file,
 };
 use quorate_link::{Env, IntegrationRole, Role, TlsMaterial, certs::CertificateAuthority};
@@ -19,7 +19,7 @@ use quorate_setup::{
     cluster_dir::secrets::Secrets,
     config::{
         cluster::ClusterFile,
-        gateway::{GatewayFile, SecretFiles, TillsFile},
+        gateway::{GatewayFile, RoleName, SecretFiles, TillsFile},
         node::NodeFile,
     },
     local_files::{self, LocalFiles, loopback},
@@ -52,9 +52,14 @@ pub(super) struct Keys {
 
 impl Keys {
     /// Releases before 0.3.0 refuse card keys, so only a test that needs them adds them.
-    pub(super) fn new(env: &Env) -> Self {
+    pub(super) fn new(has_card_keys: bool, env: &Env) -> Self {
+        let secrets = Secrets::generate(env);
         Self {
-            gateways: Secrets::generate(env).without_card_keys(),
+            gateways: if has_card_keys {
+                secrets
+            } else {
+                secrets.without_card_keys()
+            },
             device: DeviceKey::generate(env),
         }
     }
@@ -192,6 +197,11 @@ impl Files {
 fn cluster(nodes: &[NodeFile], options: &ClusterOptions, env: &Env) -> ClusterFile {
     let founders = &nodes[..options.nodes.into()];
     ClusterFile {
+        purpose: if options.is_production {
+            PurposeName::Production
+        } else {
+            PurposeName::Trial
+        },
         step_pause_ms: options.step_pause_ms,
         replace_silent_nodes_minutes: options.replace_silent_nodes_minutes.map(u32::from),
         clock: options.clock.map(|clock| ClockEntry {
@@ -224,18 +234,24 @@ fn gateway(
 ) -> anyhow::Result<GatewayFile> {
     let (port, public_port) = (ports.take()?, ports.take()?);
     let mut usual = local_files::gateway(&options.cluster_id, number, port, public_port, seeds);
-    local_files::lift_limits(&mut usual);
+    if !options.is_production {
+        local_files::lift_limits(&mut usual);
+        usual.session_lifetime_seconds = 3600;
+        usual.secrets = usual.secrets.map(|secrets| SecretFiles {
+            card_keys: None,
+            ..secrets
+        });
+    } else if number == options.gateways {
+        local_files::serve_only_public(&mut usual);
+    } else {
+        (usual.role, usual.public) = (Some(RoleName::Terminals), None);
+    }
     let tills = ports.address_if(options.serves_tills)?;
     Ok(GatewayFile {
-        session_lifetime_seconds: 3600,
         metrics_listen: ports.address_if(options.serves_metrics)?,
         tills: tills.map(|listen| TillsFile {
             listen,
             behind_tls_proxy: false,
-        }),
-        secrets: usual.secrets.map(|secrets| SecretFiles {
-            card_keys: None,
-            ..secrets
         }),
         ..usual
     })

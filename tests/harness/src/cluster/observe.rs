@@ -213,18 +213,27 @@ impl Cluster {
         let verification = operator
             .call(VerifyRequest {}, AdminClient::verify, VERIFY_TIME_MAX)
             .await?;
-        if verification.health() != Health::Ok {
-            bail!("verify: {verification:?}");
-        }
-        let totals: &Totals = verification.totals.as_ref().context("no totals")?;
-        if totals.records_over_limit != 0
-            || totals.grants + totals.slips != totals.grants_in_records
-            || totals.units_granted + totals.units_on_slips != totals.units_in_records
-        {
-            bail!("the counts do not add up: {totals:?}");
-        }
+        check_verification(&verification)?;
         Ok(verification)
     }
+}
+
+/// Checks the result of a verification.
+///
+/// # Errors
+/// As of [`Cluster::verify`].
+pub fn check_verification(verification: &VerifyResponse) -> anyhow::Result<()> {
+    if verification.health() != Health::Ok {
+        bail!("verify: {verification:?}");
+    }
+    let totals: &Totals = verification.totals.as_ref().context("no totals")?;
+    if totals.records_over_limit != 0
+        || totals.grants + totals.slips != totals.grants_in_records
+        || totals.units_granted + totals.units_on_slips != totals.units_in_records
+    {
+        bail!("the counts do not add up: {totals:?}");
+    }
+    Ok(())
 }
 
 /// The data shards that each node leads.

@@ -1,0 +1,320 @@
+//! The bars, the page of results and its plot.
+
+use std::{
+    collections::BTreeMap,
+    fmt::Write as _,
+    fs, io,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+
+use anyhow::Context as _;
+use quorate_harness::{
+    chart::{self, Line, Panel, Scale, thousands},
+    machine::Machine,
+    results,
+    targets::Targets,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    audit::Audit,
+    figures::{Figures, Point, Service},
+    ration::Ration,
+    size::Size,
+    usage::{self, Cores, Usage},
+};
+
+const PHARMACIES_SERVED_PERCENT_MIN: f64 = 99.9;
+const PHARMACIES_P99_MAX: Duration = Duration::from_secs(1);
+const FIRST_SALE_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// Of the page, the plot and the raw data.
+const NAME: &str = "morning";
+
+/// The last run of each ration.
+pub(crate) struct Report {
+    directory: PathBuf,
+    runs: BTreeMap<Ration, Run>,
+}
+
+/// What happened at one cluster.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Run {
+    pub(crate) machine: Machine,
+    pub(crate) size: Size,
+    pub(crate) past_sales: u64,
+    pub(crate) morning: Figures,
+    /// The same morning without admission.
+    pub(crate) control: Option<Figures>,
+    /// Of both mornings. `None`: the run has not come so far.
+    pub(crate) audit: Option<Audit>,
+}
+
+/// What is demanded, what was measured, and whether that is enough.
+type Bar = (String, String, bool);
+
+/// The heading of a row, and its cell for one morning.
+type Row = (&'static str, fn(&Figures) -> String);
+
+const ROWS: [Row; 11] = [
+    ("pharmacies' customers served", |it| served(&it.pharmacies)),
+    ("their time, ms", |it| it.pharmacies.time.to_string()),
+    ("post offices' customers served", |it| {
+        served(&it.post_offices)
+    }),
+    ("their time, ms", |it| it.post_offices.time.to_string()),
+    (
+        "from a terminal's first attempt to its first sale, ms",
+        |it| it.first_sale.to_string(),
+    ),
+    ("outcomes that were unknown at the counter", |it| {
+        count(it.unknown_outcomes)
+    }),
+    ("attempts that the client library repeated", |it| {
+        thousands(it.retries)
+    }),
+    ("public requests answered", |it| served(&it.public)),
+    ("their time, ms", |it| it.public.time.to_string()),
+    ("largest lag of the archive, s", |it| {
+        format!("{:.1}", it.archive_lag_seconds)
+    }),
+    ("delay in the generators, ms", |it| {
+        it.generator_delay.to_string()
+    }),
+];
+
+impl Report {
+    /// With the runs that are in this directory already.
+    pub(crate) fn load(directory: &Path) -> anyhow::Result<Self> {
+        let path = directory.join(NAME).with_extension("json");
+        let runs = match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
+            read => serde_json::from_slice(&read?)
+                .with_context(|| format!("delete {}, which cannot be read", path.display()))?,
+        };
+        fs::create_dir_all(directory)?;
+        let directory = directory.to_owned();
+        Ok(Self { directory, runs })
+    }
+
+    /// Replaces the run of a ration, and writes all files.
+    pub(crate) fn save(&mut self, ration: Ration, run: &Run) -> anyhow::Result<()> {
+        // Another process may have played the other ration meanwhile.
+        *self = Self::load(&self.directory)?;
+        self.runs.insert(ration, run.clone());
+        let path = |extension: &str| self.directory.join(NAME).with_extension(extension);
+        fs::write(path("json"), serde_json::to_string_pretty(&self.runs)?)?;
+        fs::write(path("svg"), self.to_svg())?;
+        Ok(results::write_page(&path("md"), &self.to_markdown())?)
+    }
+
+    /// The control has no bars but those of the audit.
+    pub(crate) fn is_met(&self, ration: Ration) -> bool {
+        let run = self.runs.get(&ration);
+        run.is_some_and(|run| run.bars().iter().all(|(.., is_met)| *is_met))
+    }
+
+    fn mornings(&self) -> Vec<(String, &Figures)> {
+        let mut mornings = Vec::new();
+        for (ration, run) in &self.runs {
+            mornings.push((ration.to_string(), &run.morning));
+            let control = run.control.as_ref();
+            mornings.extend(control.map(|it| (format!("{ration}, no admission"), it)));
+        }
+        mornings
+    }
+
+    pub(crate) fn to_markdown(&self) -> String {
+        let (mut text, mut targets) = ("# The morning\n\n".to_owned(), Targets::default());
+        for (ration, run) in &self.runs {
+            let (size, past) = (run.size, thousands(run.past_sales));
+            let _ = writeln!(
+                text,
+                "- **{ration}**: {size}. The holders have bought {past} times in {} weeks. All on {}.",
+                size.weeks, run.machine
+            );
+            for (what, measured, is_met) in run.bars() {
+                targets.add(&format!("{ration}: {what}"), &measured, is_met);
+            }
+        }
+        let _ = write!(
+            text,
+            "\n![Customers served, and the pharmacies' p99]({NAME}.svg)\n\n{targets}"
+        );
+        for control in self.runs.values().filter_map(|run| run.control.as_ref()) {
+            let missed = bars(control).into_iter().filter(|(.., is_met)| !is_met);
+            let missed =
+                Vec::from_iter(missed.map(|(what, measured, _)| format!("{what} ({measured})")));
+            let _ = if missed.is_empty() {
+                writeln!(
+                    text,
+                    "\nThe control meets these targets too, so at this size and load they say nothing about admission."
+                )
+            } else {
+                writeln!(
+                    text,
+                    "\nThe control without admission misses: {}.",
+                    missed.join("; ")
+                )
+            };
+        }
+        let mornings = self.mornings();
+        let names = Vec::from_iter(mornings.iter().map(|(name, _)| name.as_str())).join(" | ");
+        let _ = writeln!(
+            text,
+            "\n## Service\n\nTimes are the median, the p99 and the longest.\n\n| | {names} |\n|---|{}",
+            "---:|".repeat(mornings.len())
+        );
+        for (heading, cell) in ROWS {
+            let cells = Vec::from_iter(mornings.iter().map(|(_, it)| cell(it)));
+            let _ = writeln!(text, "| {heading} | {} |", cells.join(" | "));
+        }
+        text += "\n## What limits the size\n\nFrom the first terminal of a post office on. The peak is the ten seconds with the least \
+                 idle time. Memory is the most that the processes of a kind had together.\n";
+        for (name, figures) in mornings {
+            if let Some(usage) = &figures.usage {
+                let _ = write!(
+                    text,
+                    "\n### {name}\n\n{}\n\n{}",
+                    usage.limit(),
+                    usage_table(usage)
+                );
+            }
+        }
+        text + "\nWritten by `make morning`; see [the method](../benchmarks.md#the-morning).\n"
+    }
+
+    fn to_svg(&self) -> String {
+        let mornings = self.mornings();
+        let lines = |suffix: &str, value: fn(&Point) -> f64| {
+            let line = |(name, figures): &(String, &Figures)| Line {
+                name: format!("{name}{suffix}"),
+                points: Vec::from_iter(figures.points.iter().map(|it| (it.second, value(it)))),
+            };
+            Vec::from_iter(mornings.iter().map(line))
+        };
+        let size = self.runs.values().next().map(|run| run.size);
+        let marks = size.iter().flat_map(|size| {
+            [
+                (size.nine_o_clock(), "post offices connect"),
+                (size.kill(), "a node is killed"),
+            ]
+        });
+        let marks = Vec::from_iter(marks.map(|(at, what)| (at.as_secs_f64(), what.to_owned())));
+        let panel = |title, lines| Panel {
+            title,
+            x_title: "seconds",
+            scale: Scale::Linear,
+            lines,
+            marks: &marks,
+        };
+        let mut served = lines("", |it| it.served_per_second);
+        served.extend(lines(": pharmacies", |it| it.pharmacies_served_per_second));
+        let p99 = lines("", |it| it.pharmacies_p99.as_secs_f64() * 1000.0);
+        chart::to_svg(&[
+            panel("Customers served a second", served),
+            panel("p99 of a customer at a pharmacy, ms", p99),
+        ])
+    }
+}
+
+impl Run {
+    fn bars(&self) -> Vec<Bar> {
+        let mut bars = bars(&self.morning);
+        let Some(audit) = &self.audit else {
+            bars.push(("the audit".to_owned(), "not made".to_owned(), false));
+            return bars;
+        };
+        let (over, asked) = (audit.over_quota, thousands(audit.second_rations_asked));
+        bars.push((
+            "nobody is over quota".to_owned(),
+            format!("{over}; {asked} asked for a second ration"),
+            over == 0,
+        ));
+        let measured = match &audit.differences[..] {
+            [] => format!(
+                "{} sales; {} sites asked",
+                thousands(audit.sales),
+                audit.sites_asked
+            ),
+            [first, ..] => format!(
+                "{} differences, such as {}",
+                audit.differences.len(),
+                cell(first)
+            ),
+        };
+        let what = "the sales and the stock add up".to_owned();
+        bars.push((what, measured, audit.differences.is_empty()));
+        bars
+    }
+}
+
+fn bars(figures: &Figures) -> Vec<Bar> {
+    let (percent, p99) = (figures.pharmacies.percent(), figures.pharmacies.time.p99);
+    let (slowest, without) = (figures.first_sale.longest, figures.terminals_without_sale);
+    let fault = figures.first_fault.as_ref();
+    vec![
+        (
+            format!("pharmacies serve {PHARMACIES_SERVED_PERCENT_MIN} % of their customers"),
+            format!("{percent:.2} %"),
+            percent >= PHARMACIES_SERVED_PERCENT_MIN,
+        ),
+        (
+            format!("their p99 is within {} s", PHARMACIES_P99_MAX.as_secs()),
+            format!("{} ms", p99.as_millis()),
+            p99 <= PHARMACIES_P99_MAX,
+        ),
+        (
+            format!(
+                "every terminal sells within {} s of its first attempt",
+                FIRST_SALE_TIME_MAX.as_secs()
+            ),
+            match without {
+                0 => format!("{:.1} s", slowest.as_secs_f64()),
+                _ => format!("{} have not sold", count(without)),
+            },
+            without == 0 && slowest <= FIRST_SALE_TIME_MAX,
+        ),
+        (
+            "no terminal gets an unexpected answer".to_owned(),
+            fault.map_or("0".to_owned(), |it| {
+                format!("{}, such as {}", figures.faults, cell(it))
+            }),
+            fault.is_none(),
+        ),
+    ]
+}
+
+fn usage_table(usage: &Usage) -> String {
+    let mut text =
+        "| | cores, mean | cores, peak | memory, MiB |\n|---|---:|---:|---:|\n".to_owned();
+    let mut row = |name: &str, cores: &dyn Fn(&Cores) -> f64, memory: String| {
+        let (mean, peak) = (cores(&usage.mean), cores(&usage.peak));
+        let _ = writeln!(text, "| {name} | {mean:.2} | {peak:.2} | {memory} |");
+    };
+    for (kind, name) in usage::NAMES.into_iter().enumerate() {
+        row(
+            name,
+            &|it| it.by_kind[kind],
+            thousands(usage.resident_bytes[kind] >> 20),
+        );
+    }
+    row("other work", &|it| it.other, String::new());
+    row("idle", &|it| it.idle, String::new());
+    text
+}
+
+fn served(service: &Service) -> String {
+    format!("{:.2} % of {}", service.percent(), count(service.came))
+}
+
+fn count(number: usize) -> String {
+    thousands(number as u64)
+}
+
+/// The beginning of a message, for a table. The raw data has all of it.
+fn cell(message: &str) -> String {
+    let shown = message.chars().filter(|it| !matches!(it, '|' | '`' | '\n'));
+    format!("`{}`", String::from_iter(shown.take(200)))
+}

@@ -1,0 +1,59 @@
+//! A very small morning of each ration. It checks only what does not depend on the speed of the machine.
+//!
+//! It needs the binary `quorate` beside its own, which `make test` builds.
+
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::{fs, process::Command};
+
+use serde_json::Value;
+
+const SIZE: &str = "--sites 40 --holders 1500 --early-terminals 6 --late-terminals 24 --terminals-per-generator 12 \
+                    --customer-seconds 1 --public-per-second 5 --opening-seconds 1 --calm-seconds 0 --arrival-seconds 3 \
+                    --down-seconds 1";
+
+#[test]
+fn every_terminal_sells_masks_and_the_books_add_up() {
+    play("masks");
+}
+
+#[test]
+fn every_terminal_sells_fuel_and_the_books_add_up() {
+    play("fuel");
+}
+
+fn play(ration: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let output = Command::new(env!("CARGO_BIN_EXE_quorate-morning"))
+        .args(SIZE.split_whitespace())
+        .args(["--ration", ration, "--report-dir"])
+        .arg(directory.path())
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let code = output.status.code();
+    assert!(matches!(code, Some(0 | 1)), "{said}");
+    let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap();
+    // A slow machine may miss the bars of time.
+    let is_missed = read("morning.md").contains("**missed**");
+    assert_eq!(code == Some(1), is_missed, "{said}");
+    assert!(said.contains("killing node-"), "{said}");
+    assert!(read("morning.svg").contains("<polyline"));
+
+    let runs: Value = serde_json::from_str(&read("morning.json")).unwrap();
+    let number = |path: &str| runs[ration].pointer(path).unwrap().as_u64().unwrap();
+    assert_eq!(number("/past_sales"), 5 * 1500);
+    assert!(number("/audit/sales") >= 5 * 1500 + 30, "{said}");
+    assert!(number("/audit/sites_asked") > 0, "{said}");
+    assert_eq!(
+        runs[ration]["audit"]["differences"],
+        Value::Array(Vec::new())
+    );
+    for none in [
+        "/audit/over_quota",
+        "/morning/faults",
+        "/morning/terminals_without_sale",
+    ] {
+        assert_eq!(number(none), 0, "{none}: {said}");
+    }
+}

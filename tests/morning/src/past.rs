@@ -54,6 +54,9 @@ const HOLDERS_OF_ALL_KINDS: u32 = 2000;
 const OPEN_MS: u64 = 9 * 60 * 60 * 1000;
 /// That of the pure ledger.
 const SHARD: ShardId = ShardId(1);
+/// All keys of the state are between these.
+const FIRST_KEY: [u8; 1] = [0];
+const END_KEY: [u8; 1] = [u8::MAX];
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -101,20 +104,20 @@ pub(crate) async fn plant(
         nodes.push((data.join("snapshots"), engine));
     }
     let (written, first) = &nodes[0];
-    let mut past = Past::new(ration, country, holders, &facts_of(first)?)?;
+    let mut past = Past::new(ration, country, holders, &state_of(first)?)?;
     past.make_models(env.unix_ms())?;
     let pepper = key_file::read_key(&cluster.path("secrets/pepper"))?;
-    let (mut tables, sums) = past.write_records(&past.keys(&pepper)?, first)?;
+    let (tables, sums) = past.write_records(&past.keys(&pepper)?, first)?;
     let stocks = past.stocks(&sums, env.unix_ms());
-    first.write_table("stocks.sst", &stocks).await?;
-    tables.push("stocks.sst".to_owned());
     for (directory, _) in &nodes[1..] {
         link(&tables, written, directory)?;
     }
-    let ranges = [keys::data_range, keys::stocks_in].map(|of| of(RingRange::FULL));
     for (_, engine) in nodes {
-        engine.replace_state(&ranges, &tables).await?;
-        past.add_totals(&engine, &sums).await?;
+        // Each replica keeps its own rows, because it may have stopped at another entry than the others.
+        let mut rows = state_of(&engine)?;
+        rows.extend(stocks.iter().cloned());
+        past.add_totals(&mut rows, &sums)?;
+        replace_state(&engine, rows, &tables).await?;
     }
     for node in &mut cluster.nodes {
         node.start(&[])?;
@@ -385,15 +388,12 @@ impl<'a> Past<'a> {
                 rows.push((keys::stock(&site, product), codec::encode(&stock)));
             }
         }
-        rows.sort();
         rows
     }
 
-    /// Each replica keeps its other facts, because it may have stopped at another entry than the others.
-    async fn add_totals(&self, engine: &RocksEngine, sums: &Sums) -> anyhow::Result<()> {
-        let (before, mut rows) = (facts_of(engine)?, Vec::new());
+    fn add_totals(&self, rows: &mut Rows, sums: &Sums) -> anyhow::Result<()> {
         for ((shard, _), totals) in self.shards.iter().zip(&sums.totals) {
-            let mut facts: ShardFacts = ledger::facts(&before, *shard)?;
+            let mut facts: ShardFacts = ledger::facts(rows, *shard)?;
             facts.totals.add(totals);
             // The sites have these sales already, so the outbox has no rows for them.
             facts.restored = Some(RestoredBackup {
@@ -401,22 +401,37 @@ impl<'a> Past<'a> {
                 outbox_rows: totals.outbox_rows(),
                 actions: None,
             });
-            rows.push((keys::facts(*shard), codec::encode(&facts)));
+            rows.insert(keys::facts(*shard), codec::encode(&facts));
         }
-        let tables = ["facts.sst".to_owned()];
-        engine.write_table(&tables[0], &rows).await?;
-        Ok(engine.replace_state(&[], &tables).await?)
+        Ok(())
     }
 }
 
-/// The facts and programs of all data shards of a node.
-fn facts_of(engine: &RocksEngine) -> anyhow::Result<Rows> {
-    let (mut rows, (first, end)) = (Rows::new(), keys::facts_after(ShardId::SYSTEM));
-    engine.scan(Family::State, &first, &end, &mut |key, value| {
+/// All rows of a node that has no holders yet.
+fn state_of(engine: &RocksEngine) -> anyhow::Result<Rows> {
+    let mut rows = Rows::new();
+    engine.scan(Family::State, &FIRST_KEY, &END_KEY, &mut |key, value| {
         rows.insert(key.to_vec(), value.to_vec());
         Ok(())
     })?;
     Ok(rows)
+}
+
+/// Replaces the whole state by these rows and the tables of the records. If an old table were left, RocksDB would put the new ones
+/// above it, and each node would rewrite them all during the morning.
+async fn replace_state(
+    engine: &RocksEngine,
+    mut rows: Rows,
+    records: &[String],
+) -> anyhow::Result<()> {
+    let later = rows.split_off(&keys::data_range(RingRange::FULL).0);
+    let mut tables = records.to_vec();
+    for (table, rows) in [("before.sst", rows), ("after.sst", later)] {
+        engine.write_table(table, &Vec::from_iter(rows)).await?;
+        tables.push(table.to_owned());
+    }
+    let all = (FIRST_KEY.to_vec(), END_KEY.to_vec());
+    Ok(engine.replace_state(&[all], &tables).await?)
 }
 
 /// The nodes share the files of the tables, and so the operating system's cache of them: each would have a machine of its own.

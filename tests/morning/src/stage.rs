@@ -70,8 +70,6 @@ impl Stage {
         let options = ClusterOptions {
             directory,
             shards: size.shards,
-            // As the units of systemd arrange it where nodes and gateways share a machine.
-            nodes_have_low_priority: true,
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,
             ..ClusterOptions::new(&program.to_string_lossy()).production(size.gateways)
         };

@@ -4,6 +4,8 @@
 //! added under new keys. When RocksDB has compacted them, the customers buy again, each with a record that must be read from a
 //! table: with the tables in the operating system's cache, and without. The clusters take turns.
 //!
+//! With `--compare`, two binaries take turns as the nodes of one cluster instead, without the cache, and no page is written.
+//!
 //! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
 
 mod output;
@@ -12,7 +14,7 @@ use std::{
     fmt::Write as _,
     fs::{self, File},
     io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -60,6 +62,14 @@ struct Options {
     #[arg(long, value_delimiter = ',', default_value = "1,10,50")]
     millions: Vec<u32>,
 
+    /// The binary of the clusters and of the load
+    #[arg(long, value_name = "FILE", default_value = PROGRAM)]
+    program: String,
+
+    /// Compare two binaries as nodes, with the last number of citizens and without the cache
+    #[arg(long, num_args = 2, value_names = ["BEFORE", "AFTER"])]
+    compare: Vec<PathBuf>,
+
     #[command(flatten)]
     output: output::Output,
 }
@@ -86,7 +96,7 @@ async fn main() -> anyhow::Result<()> {
         println!("starting the cluster for {millions} million");
         let cluster = match clusters.first() {
             Some((first, _)) => first.twin(&format!("millions-{millions}")).await?,
-            None => Cluster::start(ClusterOptions::new(PROGRAM)).await?,
+            None => Cluster::start(ClusterOptions::new(&options.program)).await?,
         };
         sell(&cluster, 0, 2 * ROUNDS * CUSTOMERS)?;
         let population = Population {
@@ -104,6 +114,9 @@ async fn main() -> anyhow::Result<()> {
     for (cluster, _) in &clusters {
         await_idle(cluster).await?;
     }
+    if let ([before, after], Some((cluster, _))) = (&options.compare[..], clusters.last_mut()) {
+        return compare(cluster, [before, after]).await;
+    }
     for round in 0..ROUNDS {
         for (cluster, population) in &mut clusters {
             for_each_table(cluster, |mut table| {
@@ -119,9 +132,7 @@ async fn main() -> anyhow::Result<()> {
     }
     for round in ROUNDS..2 * ROUNDS {
         for (cluster, population) in &mut clusters {
-            for_each_table(cluster, |table| {
-                Ok(fadvise(table, 0, None, Advice::DontNeed)?)
-            })?;
+            for_each_table(cluster, uncache)?;
             let rate = sell(cluster, round * CUSTOMERS, CUSTOMERS)?;
             println!(
                 "{} million, not cached: {rate:.0} sales a second",
@@ -140,6 +151,43 @@ async fn main() -> anyhow::Result<()> {
     options
         .output
         .write("population", &report.to_markdown(), &report)
+}
+
+/// Prints the rates of pairs of loads, one with each binary, and the median of their ratios.
+async fn compare(cluster: &mut Cluster, binaries: [&Path; 2]) -> anyhow::Result<()> {
+    let (env, mut ratios) = (cluster.env.clone(), Vec::new());
+    for round in 0..ROUNDS {
+        let mut rates = [0.0; 2];
+        // The order alternates, so that a trend favours neither.
+        for turn in [round % 2, 1 - round % 2] {
+            let binary = binaries[turn as usize];
+            for node in 1..=3 {
+                cluster.node(node).stop(&env).await?;
+            }
+            for node in 1..=3 {
+                cluster.node(node).install(binary);
+                cluster.node(node).start(&[])?;
+            }
+            cluster.await_whole().await?;
+            await_idle(cluster).await?;
+            for_each_table(cluster, uncache)?;
+            let before = cluster.node_cpu_time()?;
+            let rate = sell(cluster, (2 * round + turn) * CUSTOMERS, CUSTOMERS)?;
+            let spent = cluster.node_cpu_time()?.saturating_sub(before) / CUSTOMERS;
+            let (name, spent_us) = (binary.display(), spent.as_micros());
+            println!("{name}: {rate:.0} sales a second, {spent_us} µs of the nodes for each");
+            rates[turn as usize] = rate;
+        }
+        ratios.push(rates[1] / rates[0]);
+    }
+    println!("after / before: {ratios:.2?}");
+    println!("median: {:.2}", median(ratios));
+    Ok(())
+}
+
+/// Removes a file from the operating system's cache.
+fn uncache(file: File) -> io::Result<()> {
+    Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }
 
 /// Sells once to each of these customers. Returns the sales a second.

@@ -16,7 +16,7 @@ use uuid::Uuid;
 
 pub(crate) use self::{
     log::{Log, replicate},
-    tables::Tables,
+    tables::{Tables, TablesInZones},
 };
 use crate::{
     sale::{Calls, Load, Peer, Sale},

@@ -23,6 +23,7 @@ mod sale;
 mod servers;
 mod targets;
 mod usage;
+mod zones;
 
 use std::{
     collections::BTreeSet,
@@ -39,9 +40,10 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use tokio::signal::unix::{SignalKind, signal};
 
-use front::{Front, Log, Nothing, Tables};
+use front::{Front, Log, Nothing, Tables, TablesInZones};
 use generator::Round;
 use machine::Machine;
+use quorate::FuelYear;
 use report::{Report, Row};
 use sale::{Kind, Load};
 
@@ -68,7 +70,7 @@ struct Options {
     #[arg(long, value_name = "DIR", default_value = "docs/internals/results")]
     report_dir: PathBuf,
 
-    /// The program `quorate`
+    /// The binary `quorate`, such as that of a package
     #[arg(long, value_name = "FILE", default_value = "quorate")]
     program: PathBuf,
 
@@ -79,6 +81,10 @@ struct Options {
     /// The kinds of load [default: all]
     #[arg(long, value_enum, value_delimiter = ',')]
     loads: Vec<Kind>,
+
+    /// Vehicles of the load `fuel`
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1_000..))]
+    vehicles: u32,
 
     #[command(subcommand)]
     server: Option<Server>,
@@ -95,13 +101,15 @@ enum Server {
     LogFront(ServerArgs),
     #[command(hide = true)]
     Replica(ServerArgs),
+    #[command(hide = true)]
+    ZoneProxies(ServerArgs),
 }
 
 #[derive(Args, Debug)]
 struct ServerArgs {
     directory: PathBuf,
     port: u16,
-    /// The ports of the backend, or of the followers.
+    /// The ports of the backend, of the followers, or behind the proxies.
     others: Vec<u16>,
 }
 
@@ -116,6 +124,7 @@ impl Server {
             Self::PostgresFront(args) => serve::<Tables>(args),
             Self::LogFront(args) => serve::<Log>(args),
             Self::Replica(args) => Ok(front::replicate(&args.directory, args.port, &args.others)?),
+            Self::ZoneProxies(args) => runtime()?.block_on(zones::serve(args.port, &args.others)),
         }
     }
 }
@@ -173,16 +182,22 @@ impl System {
         is_chosen
             && match load.kind {
                 Kind::Sales => true,
-                Kind::Separate | Kind::Checks => {
+                Kind::Separate | Kind::Checks | Kind::Zones => {
                     matches!(self, Self::Quorate | Self::PostgresFront)
                 }
-                Kind::OneSite => self == Self::Quorate,
+                Kind::OneSite | Kind::Fuel => self == Self::Quorate,
                 Kind::Counted => self == Self::Quorate && options.counted_program.is_some(),
             }
     }
 
     /// Starts it, runs the load, and stops it.
-    async fn measure(self, options: &Options, data: &Path, load: Load) -> anyhow::Result<Round> {
+    async fn measure(
+        self,
+        options: &Options,
+        data: &Path,
+        load: Load,
+        fuel: &FuelYear<'_>,
+    ) -> anyhow::Result<Round> {
         use generator::measure;
 
         let duration = Duration::from_secs(options.seconds);
@@ -190,15 +205,22 @@ impl System {
         let program = counted
             .filter(|_| load.kind == Kind::Counted)
             .unwrap_or(&options.program);
-        match self {
-            Self::Quorate => quorate::measure(program, data, load, duration).await,
+        let round = match self {
+            Self::Quorate => quorate::measure(program, data, load, duration, fuel).await,
+            Self::PostgresFront if load.kind == Kind::Zones => {
+                measure::<Front<TablesInZones>>(data, load, duration).await
+            }
             Self::PostgresFront => measure::<Front<Tables>>(data, load, duration).await,
             Self::Limit => measure::<Front<Log>>(data, load, duration).await,
             Self::Front => measure::<Front<Nothing>>(data, load, duration).await,
             Self::Postgres => measure::<postgres::Postgres>(data, load, duration).await,
             Self::Redis => measure::<redis::Redis>(data, load, duration).await,
             Self::Etcd => measure::<etcd::Etcd>(data, load, duration).await,
+        }?;
+        if load.kind == Kind::Zones {
+            zones::verify(&round)?;
         }
+        Ok(round)
     }
 }
 
@@ -256,6 +278,19 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
         let measured = systems.iter().filter(|system| system.takes(load, options));
         rows.extend(measured.map(|system| Row::new(*system, load)));
     }
+    let fuel = FuelYear {
+        directory: &directory.path().join("fuel"),
+        vehicles: options.vehicles,
+    };
+    if rows.iter().any(|row| row.load == Load::FUEL) {
+        println!("playing a year of fuel for {} vehicles", fuel.vehicles);
+        empty(fuel.directory)?;
+        if let Err(error) = fuel.play(&options.program).await {
+            eprintln!("the year of fuel: {error:#}");
+            failures.push(format!("the year of fuel: {error}"));
+            rows.retain(|row| row.load != Load::FUEL);
+        }
+    }
     let mut slips_per_second = Vec::new();
     for number in 1..=options.rounds {
         let mut fail = |name: &str, error: anyhow::Error| {
@@ -265,7 +300,7 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
         for row in &mut rows {
             empty(&data)?;
             let name = format!("{}, {}", row.load.name(), row.system.name());
-            match row.system.measure(options, &data, row.load).await {
+            match row.system.measure(options, &data, row.load, &fuel).await {
                 Ok(round) => {
                     println!("round {number}: {name}: {:.0} a second", round.per_second);
                     row.rounds.push(round);
@@ -290,6 +325,7 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
         versions: versions.into_iter().collect(),
         seconds: options.seconds,
         rounds: options.rounds,
+        vehicles: options.vehicles,
         rows,
         slips_per_second,
         failures,

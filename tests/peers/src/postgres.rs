@@ -12,6 +12,7 @@ use tokio_postgres::{Client, NoTls, Statement};
 use crate::{
     sale::{Calls, LIMIT, Load, Peer, Sale},
     servers::{Server, bound_to_us, find, free_ports, run},
+    zones,
 };
 
 /// For all servers. Everything else is PostgreSQL's default.
@@ -58,7 +59,7 @@ impl Peer for Postgres {
     type Connection = Connection;
 
     async fn start(directory: &Path) -> anyhow::Result<Self> {
-        let servers = Servers::start(directory, 1)?;
+        let servers = Servers::start(directory, 1, false)?;
         // Returns when the standby is connected and has synced it.
         client(servers.port).await?.batch_execute(TABLE).await?;
         Ok(Self(servers))
@@ -82,16 +83,23 @@ impl Peer for Postgres {
 pub(crate) struct Servers {
     /// The primary is first, and so it is stopped first.
     _servers: Vec<Server>,
-    /// Of the primary.
+    /// Of the primary, or of its proxy.
     pub(crate) port: u16,
 }
 
 impl Servers {
-    pub(crate) fn start(directory: &Path, standbys: u16) -> anyhow::Result<Self> {
-        let offsets: Vec<u16> = (0..=standbys).collect();
-        let port = free_ports(&offsets)?;
+    /// If they are `in_zones`, clients and standbys reach the primary through a proxy. Nothing connects to a standby.
+    pub(crate) fn start(directory: &Path, standbys: u16, in_zones: bool) -> anyhow::Result<Self> {
+        let first = free_ports(&Vec::from_iter(0..=standbys + 1))?;
+        let port = if in_zones {
+            first + standbys + 1
+        } else {
+            first
+        };
+        let proxy = in_zones.then(|| zones::start(directory, port, first, 1));
+        let proxy = proxy.transpose()?;
         let mut servers = Vec::new();
-        for offset in offsets {
+        for offset in 0..=standbys {
             let name = format!("postgres-{offset}");
             let data = directory.join(&name);
             let mut install = Command::new("install");
@@ -107,8 +115,9 @@ impl Servers {
             run(fill
                 .args(["--username=postgres", "--no-sync", "--pgdata"])
                 .arg(&data))?;
-            servers.push(serve(&name, &data, port + offset, directory)?);
+            servers.push(serve(&name, &data, first + offset, directory)?);
         }
+        servers.extend(proxy);
         Ok(Self {
             _servers: servers,
             port,

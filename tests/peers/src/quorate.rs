@@ -1,27 +1,29 @@
 //! Quorate as `quorate demo` starts it: three nodes with a shard for each, one gateway, TLS on every connection. `quorate load` is the
 //! load generator.
 
+mod cluster;
+mod fuel;
+
 use std::{
     fs,
-    io::{BufRead as _, BufReader},
     path::{Path, PathBuf},
-    process::{ChildStdout, Stdio},
+    process::Stdio,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, ensure};
 use jiff::{SignedDuration, Timestamp, tz::offset};
-use rustix::process::Signal;
 use serde_json::Value;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _},
     process::Command,
 };
 
+use self::cluster::Cluster;
+pub(crate) use self::fuel::FuelYear;
 use crate::{
     generator::{Round, WARM_UP},
     sale::{Kind, Load, SITES},
-    servers::{Server, bound_to_us, free_ports},
     usage::{Used, count_memory},
 };
 
@@ -34,59 +36,28 @@ const LOAD_STARTS: &str = "the load starts";
 /// Paper sales of one upload.
 const SLIPS: u32 = 5_000;
 
-/// A running cluster.
-struct Cluster {
-    _server: Server,
-    /// The pipe stays open until the cluster has ended.
-    _stdout: BufReader<ChildStdout>,
-    context: PathBuf,
-}
-
-impl Cluster {
-    fn start(program: &Path, directory: &Path, counts_memory: bool) -> anyhow::Result<Self> {
-        let data = directory.join("demo");
-        // One gateway with its public API, three nodes.
-        let port = free_ports(&[0, 50, 101, 102, 103])?;
-        let mut demo = bound_to_us("TERM");
-        demo.arg(program).args(["-o", "json", "demo", "--dir"]);
-        demo.arg(&data).args(["--port-base", &port.to_string()]);
-        if counts_memory {
-            count_memory(&mut demo, directory)?;
-        }
-        demo.args(["--shards", "3"]).stdout(Stdio::piped());
-        let mut server = Server::start(demo, "quorate", directory, Signal::TERM)?;
-        let stdout = server.child.stdout.take().context("the output is piped")?;
-        let mut stdout = BufReader::new(stdout);
-        // It prints one line when it is ready.
-        if stdout.read_line(&mut String::new())? == 0 {
-            return Err(server.failed());
-        }
-        Ok(Self {
-            _server: server,
-            _stdout: stdout,
-            context: data.join("context.toml"),
-        })
-    }
-}
-
 /// Starts a cluster, runs the load on it, and stops it.
 pub(crate) async fn measure(
     program: &Path,
     directory: &Path,
     load: Load,
     duration: Duration,
+    fuel: &FuelYear<'_>,
 ) -> anyhow::Result<Round> {
-    let cluster = Cluster::start(program, directory, load.kind == Kind::Counted)?;
+    let cluster = match load.kind {
+        Kind::Zones => Cluster::in_zones(program, directory)?,
+        Kind::Fuel => fuel.start(program, directory)?,
+        Kind::Counted => Cluster::demo(program, directory, |demo| count_memory(demo, directory))?,
+        _ => Cluster::demo(program, directory, |_| Ok(()))?,
+    };
     let mut command = Command::new(program);
     command.args(["load", "--context"]).arg(&cluster.context);
-    command.args([
-        "-o",
-        "json",
-        "--log",
-        "quorate=info",
-        "--citizens",
-        CITIZENS,
-    ]);
+    command.args(["-o", "json", "--log", "quorate=info"]);
+    if load.kind == Kind::Fuel {
+        command.args(fuel.measured_customers());
+    } else {
+        command.args(["--citizens", CITIZENS]);
+    }
     command.arg("--sites").arg(write_sites(directory)?);
     let sites = if load.kind == Kind::OneSite { 1 } else { SITES };
     command.args(["--site-count", &sites.to_string()]);
@@ -131,7 +102,7 @@ fn write_sites(directory: &Path) -> anyhow::Result<PathBuf> {
 /// Uploads paper sales from one terminal, and returns how many it uploaded a second. The time includes sealing and signing
 /// them.
 pub(crate) async fn upload(program: &Path, directory: &Path) -> anyhow::Result<f64> {
-    let cluster = Cluster::start(program, directory, false)?;
+    let cluster = Cluster::demo(program, directory, |_| Ok(()))?;
     let an_hour_ago = Timestamp::now() - SignedDuration::from_hours(1);
     let sold_at = offset(9).to_datetime(an_hour_ago).strftime("%F,%R");
     let mut list = String::from("date,time,id,quantity\n");

@@ -23,6 +23,8 @@ pub(crate) struct Report {
     pub(crate) versions: Vec<String>,
     pub(crate) seconds: u64,
     pub(crate) rounds: u16,
+    /// Of the load with fuel.
+    pub(crate) vehicles: u32,
     pub(crate) rows: Vec<Row>,
     /// Paper sales that one terminal uploads to Quorate, by round.
     pub(crate) slips_per_second: Vec<f64>,
@@ -96,6 +98,7 @@ impl Report {
             targets::table(self)
         );
         text += &self.measurements();
+        text += &self.notes();
         if !self.slips_per_second.is_empty() {
             let per_second = median(self.slips_per_second.clone());
             let per_second = thousands(per_second.round() as u64);
@@ -139,6 +142,36 @@ impl Report {
                 row.processor_us(Role::Store),
                 row.switches(),
             );
+        }
+        text
+    }
+
+    /// What the table has no column for.
+    fn notes(&self) -> String {
+        let mut text = String::new();
+        let zones = [System::Quorate, System::PostgresFront].map(|it| self.row(it, Load::ZONES));
+        if let [Some(own), Some(other)] = zones {
+            let [own, other] = [own, other].map(|row| row.processor_us(Role::Proxy));
+            let _ = writeln!(
+                text,
+                "\nThe proxies between zones share the cores. For one sale, they take {own:.0} µs with Quorate and {other:.0} µs with PostgreSQL."
+            );
+        }
+        if self.row(System::Quorate, Load::FUEL).is_some() {
+            let vehicles = thousands(self.vehicles.into());
+            let _ = writeln!(text, "\nThe fuel is sold to {vehicles} vehicles, in turn.");
+        }
+        if let Some(counted) = self.row(System::Quorate, Load::COUNTED) {
+            let clients = Load::COUNTED.clients;
+            let _ = writeln!(
+                text,
+                "\n| one sale, {clients} clients | allocations | KiB copied |\n|---|---:|---:|"
+            );
+            for (role, name) in [(Role::Front, "the gateway"), (Role::Store, "three nodes")] {
+                let allocations = counted.median(|round| round.usage_of(role).allocations);
+                let kib = counted.median(|round| round.usage_of(role).moved_bytes / 1024.0);
+                let _ = writeln!(text, "| {name} | {allocations:.0} | {kib:.0} |");
+            }
         }
         text
     }

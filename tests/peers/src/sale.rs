@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::ValueEnum;
 use uuid::Uuid;
 
-use crate::chart::thousands;
+use crate::{chart::thousands, zones};
 
 /// Units that a citizen may buy in a week.
 pub(crate) const LIMIT: i32 = 2;
@@ -82,14 +82,20 @@ pub(crate) enum Kind {
     OneSite,
     /// Allocations and copies are counted, which is slow
     Counted,
+    /// A round trip to each server that stores sales takes 2 ms
+    Zones,
+    /// Fuel, for vehicles with a year of weekly sales; playing that year takes minutes
+    Fuel,
 }
 
 impl Load {
     pub(crate) const ONE_SITE: Self = Self::new(512, Kind::OneSite);
     pub(crate) const COUNTED: Self = Self::new(64, Kind::Counted);
+    pub(crate) const ZONES: Self = Self::new(64, Kind::Zones);
+    pub(crate) const FUEL: Self = Self::new(512, Kind::Fuel);
 
     /// In the order of the report.
-    pub(crate) const ALL: [Self; 8] = [
+    pub(crate) const ALL: [Self; 10] = [
         Self::sales(1),
         Self::sales(8),
         Self::sales(64),
@@ -98,6 +104,8 @@ impl Load {
         Self::COUNTED,
         Self::new(2_000, Kind::Separate),
         Self::new(512, Kind::Checks),
+        Self::ZONES,
+        Self::FUEL,
     ];
 
     const fn new(clients: usize, kind: Kind) -> Self {
@@ -126,6 +134,11 @@ impl Load {
             Kind::Checks => format!("checks, {clients} clients"),
             Kind::OneSite => format!("sales at one site, {clients} clients"),
             Kind::Counted => format!("counted sales, {clients} clients"),
+            Kind::Zones => {
+                let ms = zones::ROUND_TRIP.as_millis();
+                format!("sales with {ms} ms between zones, {clients} clients")
+            }
+            Kind::Fuel => format!("fuel with a year of history, {clients} clients"),
         }
     }
 }

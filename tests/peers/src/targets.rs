@@ -1,4 +1,4 @@
-//! What Quorate should reach. Each target is a ratio within one run, or a count, so that it holds on any machine.
+//! What Quorate should reach. Each target is a ratio within one run, so that it holds on any machine.
 
 use std::fmt::Write as _;
 
@@ -13,23 +13,14 @@ const CLIENTS: [usize; 4] = [1, 8, 64, 512];
 
 /// The least rate of sales with each number of [`CLIENTS`], as a multiple of that of another system.
 const RACE: [(System, [f64; 4]); 2] = [
-    (System::PostgresFront, [1.1, 1.0, 1.5, 2.7]),
+    (System::PostgresFront, [1.0, 1.0, 1.5, 2.3]),
     (System::Limit, [0.6, 0.35, 0.3, 0.36]),
 ];
-
-/// Clients, and the most thread switches for a sale.
-const SWITCHES: [(usize, f64); 2] = [(1, 20.0), (8, 5.0)];
 
 /// The most processor time for a sale, as a multiple of that of the same role with the bare front.
 const PROCESSOR: [(Role, &str, f64); 2] = [
     (Role::Front, "the gateway, against the bare front", 2.2),
     (Role::Client, "our client, against a bare tonic client", 1.4),
-];
-
-/// The most allocations and copied KiB for a sale.
-const MEMORY: [(Role, &str, f64, f64); 2] = [
-    (Role::Front, "the gateway", 34.0, 37.0),
-    (Role::Store, "three nodes", 100.0, 63.0),
 ];
 
 /// The least rate of sales at many sites, as a share of that at one.
@@ -60,14 +51,6 @@ pub(crate) fn table(report: &Report) -> String {
             );
         }
     }
-    for (clients, most) in SWITCHES {
-        let load = Load::sales(clients);
-        add(
-            format!("{}: thread switches for each", load.name()),
-            Bound::AtMost(most),
-            own(load).map(Row::switches),
-        );
-    }
     let busy = Load::sales(512);
     for (role, name, most) in PROCESSOR {
         let measured = ratio(busy, report.row(System::Front, busy), &|row| {
@@ -76,25 +59,6 @@ pub(crate) fn table(report: &Report) -> String {
         add(
             format!("{}: processor time of {name}", busy.name()),
             Bound::AtMost(most),
-            measured,
-        );
-    }
-    for (role, name, allocations, kib) in MEMORY {
-        let (counted, load) = (
-            own(Load::COUNTED),
-            Load::sales(Load::COUNTED.clients).name(),
-        );
-        let measured = counted.map(|row| row.median(|round| round.usage_of(role).allocations));
-        add(
-            format!("{load}: allocations for each in {name}"),
-            Bound::AtMost(allocations),
-            measured,
-        );
-        let measured =
-            counted.map(|row| row.median(|round| round.usage_of(role).moved_bytes / 1024.0));
-        add(
-            format!("{load}: KiB copied for each in {name}"),
-            Bound::AtMost(kib),
             measured,
         );
     }

@@ -10,7 +10,7 @@ use std::{
 
 use serde::Serialize;
 
-use crate::servers::run;
+use crate::{servers::run, zones};
 
 const COUNTER: &str = include_str!("counter.c");
 
@@ -27,6 +27,8 @@ pub(crate) enum Role {
     Front,
     /// A node, or a process of a database.
     Store,
+    /// The proxies between zones.
+    Proxy,
 }
 
 /// The processor time in nanoseconds, the thread switches, the allocations and the copied bytes.
@@ -137,6 +139,8 @@ fn role_of(pid: u64, command_line: &str) -> Role {
         Role::Client
     } else if has(|word| word == "gateway" || word.ends_with("-front")) {
         Role::Front
+    } else if has(|word| word == zones::COMMAND) {
+        Role::Proxy
     } else {
         Role::Store
     }

@@ -41,10 +41,13 @@ const CHECK: &str =
     "select not exists (select from ration where citizen = $1 and week = $2 and used >= $3)";
 
 /// A pool of connections, which are used in turn.
-pub(crate) struct Tables {
+pub(crate) struct Tables<const IN_ZONES: bool = false> {
     connections: Vec<Connection>,
     calls: AtomicUsize,
 }
+
+/// The same with a distance to each server; see [`crate::zones`].
+pub(crate) type TablesInZones = Tables<true>;
 
 struct Connection {
     client: Client,
@@ -52,13 +55,13 @@ struct Connection {
     check: Statement,
 }
 
-impl Backend for Tables {
+impl<const IN_ZONES: bool> Backend for Tables<IN_ZONES> {
     type Servers = Servers;
 
     const COMMAND: &str = "postgres-front";
 
     async fn start(directory: &Path) -> anyhow::Result<(Servers, u16)> {
-        let servers = Servers::start(directory, 2)?;
+        let servers = Servers::start(directory, 2, IN_ZONES)?;
         let port = servers.port;
         let stock = format!("insert into stock select generate_series(0, {SITES} - 1), 1000000");
         let client = postgres::client(port).await?;

@@ -187,7 +187,7 @@ async fn today(
 
 /// The open sites that have reported a product of the program, and those of them that are sold out.
 async fn count_sites(shared: &Shared, program: &Program) -> (u32, u32) {
-    let scales = program.product_ids().into_iter();
+    let scales = program.product_ids();
     let scales: BTreeMap<_, _> = scales.map(|it| (it, Scale::of(program, it))).collect();
     let (mut sites, mut sold_out) = (0, 0);
     let mut pages = pin!(shared.snapshot.clone().pages());

@@ -65,10 +65,7 @@ impl WorkerWatch {
 
 #[cfg(test)]
 mod tests {
-    use std::{
-        pin::pin,
-        sync::{Arc, Mutex},
-    };
+    use std::{pin::pin, sync::Arc};
 
     use futures_util::FutureExt as _;
 
@@ -77,7 +74,13 @@ mod tests {
 
     /// Time passes only when the test says so, and each poll ends one sleep.
     #[derive(Default)]
-    struct Stepped(Mutex<Duration>);
+    struct Stepped(AtomicU64);
+
+    impl Stepped {
+        fn advance(&self, by: Duration) {
+            self.0.fetch_add(by.as_millis() as u64, Relaxed);
+        }
+    }
 
     impl Clock for Stepped {
         fn unix_ms(&self) -> i64 {
@@ -85,7 +88,7 @@ mod tests {
         }
 
         fn monotonic(&self) -> Duration {
-            *self.0.lock().unwrap()
+            Duration::from_millis(self.0.load(Relaxed))
         }
 
         fn sleep(&self, _: Duration) -> BoxFuture<'static, ()> {
@@ -105,12 +108,12 @@ mod tests {
         assert_eq!(watch.blocked(env.monotonic()), None);
         for _ in 0..3 {
             assert_eq!(task.as_mut().now_or_never(), None);
-            *clock.0.lock().unwrap() += limits::WORKER_WATCH_INTERVAL;
+            clock.advance(limits::WORKER_WATCH_INTERVAL);
         }
         assert_eq!(watch.ended.count(), 0);
 
         let block = Duration::from_secs(2);
-        *clock.0.lock().unwrap() += block;
+        clock.advance(block);
         assert_eq!(watch.blocked(env.monotonic()), Some(block));
         assert_eq!(task.as_mut().now_or_never(), None);
         assert_eq!(watch.blocked(env.monotonic()), None);

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_harness::{machine::Machine, targets::Targets};
+use quorate_harness::{chart::thousands, machine::Machine, targets::Targets};
 use serde::Serialize;
 
 use crate::{
@@ -62,9 +62,9 @@ impl Run {
             text,
             "\n## {} sites, roles {}\n\n| step | time, s | with {} sites, s | failed sales | p99 of sales, ms | failed requests | \
              p99 of requests, ms | longest block of a worker, ms |\n|---|---:|---:|---:|---:|---:|---:|---:|\n",
-            self.sites,
+            thousands(self.sites),
             self.name(),
-            smallest.sites
+            thousands(smallest.sites)
         );
         let cells = |calls: &Sales| format!("{} | {:.0}", calls.failed, calls.p99_ms);
         for ((name, step), (_, small)) in self.steps.iter().zip(&smallest.steps) {

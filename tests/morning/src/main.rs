@@ -40,7 +40,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Play the morning on which 60,000 terminals came at once
 ///
 /// Ends with 0 if all bars are met, with 1 if one is missed, and with 2 if the morning cannot be played. The results replace those
-/// of the same ration in the report.
+/// of the same ration and scale in the report.
 #[derive(Parser, Debug)]
 #[command(version)]
 struct Options {
@@ -111,7 +111,7 @@ fn run(options: &Options) -> anyhow::Result<bool> {
     }
     println!("\n{}", report.to_markdown());
     println!("written to {}", options.report_dir.display());
-    Ok(options.ration.iter().all(|it| report.is_met(*it)))
+    Ok(options.ration.iter().all(|it| report.is_met(*it, &size)))
 }
 
 async fn play_and_audit(

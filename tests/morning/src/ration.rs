@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 const RULE_FROM_MS: i64 = 1_577_836_800_000;
 
 /// A shipped program, and how its customers are served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Ration {
     /// Korea's rule of 11 March 2020: a check, then a sale of two

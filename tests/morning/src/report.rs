@@ -1,6 +1,7 @@
 //! The bars, the page of results and its plot.
 
 use std::{
+    cmp::Reverse,
     collections::BTreeMap,
     fmt::Write as _,
     fs, io,
@@ -32,10 +33,11 @@ const FIRST_SALE_TIME_MAX: Duration = Duration::from_secs(60);
 /// Of the page, the plot and the raw data.
 const NAME: &str = "morning";
 
-/// The last run of each ration.
+/// The last run of each ration and scale.
 pub(crate) struct Report {
     directory: PathBuf,
-    runs: BTreeMap<Ration, Run>,
+    /// By [`name`].
+    runs: BTreeMap<String, Run>,
 }
 
 /// What happened at one cluster.
@@ -98,11 +100,11 @@ impl Report {
         Ok(Self { directory, runs })
     }
 
-    /// Replaces the run of a ration, and writes all files.
+    /// Replaces the run of this ration and scale, and writes all files.
     pub(crate) fn save(&mut self, ration: Ration, run: &Run) -> anyhow::Result<()> {
         // Another process may have played the other ration meanwhile.
         *self = Self::load(&self.directory)?;
-        self.runs.insert(ration, run.clone());
+        self.runs.insert(name(ration, &run.size), run.clone());
         let path = |extension: &str| self.directory.join(NAME).with_extension(extension);
         fs::write(path("json"), serde_json::to_string_pretty(&self.runs)?)?;
         fs::write(path("svg"), self.to_svg())?;
@@ -110,32 +112,29 @@ impl Report {
     }
 
     /// The control has no bars but those of the audit.
-    pub(crate) fn is_met(&self, ration: Ration) -> bool {
-        let run = self.runs.get(&ration);
+    pub(crate) fn is_met(&self, ration: Ration, size: &Size) -> bool {
+        let run = self.runs.get(&name(ration, size));
         run.is_some_and(|run| run.bars().iter().all(|(.., is_met)| *is_met))
     }
 
-    fn mornings(&self) -> Vec<(String, &Figures)> {
-        let mut mornings = Vec::new();
-        for (ration, run) in &self.runs {
-            mornings.push((ration.to_string(), &run.morning));
-            let control = run.control.as_ref();
-            mornings.extend(control.map(|it| (format!("{ration}, no admission"), it)));
-        }
-        mornings
+    /// The largest first, and among equals one with a control.
+    fn runs(&self) -> Vec<(&String, &Run)> {
+        let mut runs = Vec::from_iter(&self.runs);
+        runs.sort_by_key(|(_, run)| Reverse((run.size.terminals(), run.control.is_some())));
+        runs
     }
 
     pub(crate) fn to_markdown(&self) -> String {
         let (mut text, mut targets) = ("# The morning\n\n".to_owned(), Targets::default());
-        for (ration, run) in &self.runs {
+        for (name, run) in self.runs() {
             let (size, past) = (run.size, thousands(run.past_sales));
             let _ = writeln!(
                 text,
-                "- **{ration}**: {size}. The holders have bought {past} times in {} weeks. All on {}.",
+                "- **{name}**: {size}. The holders have bought {past} times in {} weeks. All on {}.",
                 size.weeks, run.machine
             );
             for (what, measured, is_met) in run.bars() {
-                targets.add(&format!("{ration}: {what}"), &measured, is_met);
+                targets.add(&format!("{name}: {what}"), &measured, is_met);
             }
         }
         let _ = write!(
@@ -159,7 +158,8 @@ impl Report {
                 )
             };
         }
-        let mornings = self.mornings();
+        let runs = self.runs().into_iter();
+        let mornings = Vec::from_iter(runs.flat_map(|(name, run)| run.mornings(name)));
         let names = Vec::from_iter(mornings.iter().map(|(name, _)| name.as_str())).join(" | ");
         let _ = writeln!(
             text,
@@ -185,8 +185,10 @@ impl Report {
         text + "\nWritten by `make morning`; see [the method](../benchmarks.md#the-morning).\n"
     }
 
+    /// Of the largest run.
     fn to_svg(&self) -> String {
-        let mornings = self.mornings();
+        let largest = self.runs().first().copied();
+        let mornings = largest.map_or_else(Vec::new, |(name, run)| run.mornings(name));
         let lines = |suffix: &str, value: fn(&Point) -> f64| {
             let line = |(name, figures): &(String, &Figures)| Line {
                 name: format!("{name}{suffix}"),
@@ -194,7 +196,7 @@ impl Report {
             };
             Vec::from_iter(mornings.iter().map(line))
         };
-        let size = self.runs.values().next().map(|run| run.size);
+        let size = largest.map(|(_, run)| run.size);
         let marks = size.iter().flat_map(|size| {
             [
                 (size.nine_o_clock(), "post offices connect"),
@@ -219,7 +221,22 @@ impl Report {
     }
 }
 
+fn name(ration: Ration, size: &Size) -> String {
+    if size.scale == 1.0 {
+        ration.to_string()
+    } else {
+        format!("{ration} × {}", size.scale)
+    }
+}
+
 impl Run {
+    fn mornings(&self, name: &str) -> Vec<(String, &Figures)> {
+        let mut mornings = vec![(name.to_owned(), &self.morning)];
+        let control = self.control.as_ref();
+        mornings.extend(control.map(|it| (format!("{name}, no admission"), it)));
+        mornings
+    }
+
     fn bars(&self) -> Vec<Bar> {
         let mut bars = bars(&self.morning);
         let Some(audit) = &self.audit else {

@@ -20,7 +20,7 @@ pub(crate) struct Customer {
     pub(crate) card: Option<String>,
 }
 
-/// The customers of a morning, by terminal. They are the holders from `first_holder` on, and have no cards yet.
+/// The customers of a morning, by generator and terminal. They are the holders from `first_holder` on, and have no cards yet.
 ///
 /// Terminals open at even intervals. From then on, the customers of each come at random (a Poisson process).
 pub(crate) fn customers(size: &Size, first_holder: u32) -> Vec<Customer> {
@@ -44,18 +44,28 @@ pub(crate) fn customers(size: &Size, first_holder: u32) -> Vec<Customer> {
             due += size.customer_interval.mul_f64(intervals);
         }
     }
+    customers.sort_by_key(|customer| generator(size, customer));
     customers
 }
 
-/// The customers of each generator. Pharmacies have their own, so that the handshakes of post offices do not delay them there.
+/// The customers of each generator.
 pub(crate) fn by_generator<'c>(
     size: &Size,
     customers: &'c [Customer],
 ) -> impl Iterator<Item = &'c [Customer]> + use<'c> {
-    let (early, per_generator) = (size.early_terminals, size.terminals_per_generator);
-    let generator = move |customer: &Customer| match customer.terminal.checked_sub(early) {
-        None => (false, customer.terminal / per_generator),
-        Some(late) => (true, late / per_generator),
+    let size = *size;
+    customers.chunk_by(move |one, next| generator(&size, one) == generator(&size, next))
+}
+
+/// Pharmacies have their own generators, so that the handshakes of post offices do not delay them there. Generators of one kind
+/// take turns: a single one would get too little of a busy processor for all handshakes.
+fn generator(size: &Size, customer: &Customer) -> (bool, u32) {
+    let is_late = customer.terminal >= size.early_terminals;
+    let terminals = if is_late {
+        size.late_terminals
+    } else {
+        size.early_terminals
     };
-    customers.chunk_by(move |one, next| generator(one) == generator(next))
+    let generators = terminals.div_ceil(size.terminals_per_generator);
+    (is_late, customer.terminal % generators)
 }

@@ -1,6 +1,6 @@
 //! The numbers of a morning, and the flags that choose them.
 
-use std::{fmt, time::Duration};
+use std::{fmt, thread, time::Duration};
 
 use anyhow::ensure;
 use clap::Args;
@@ -10,8 +10,10 @@ use serde::{Deserialize, Serialize};
 /// Terminals of one gateway or generator. A process may have only 20,000 files. And from 14,000 connections to one address on,
 /// Linux takes long to find a free port.
 const TERMINALS_PER_PROCESS: u32 = 12_000;
-/// As `quorate init` chooses.
-const HOLDERS_PER_SHARD: u32 = 2_000_000;
+/// Five weeks of 2 million holders are just more than a shard takes, and it would be split during the morning.
+const HOLDERS_PER_SHARD: u32 = 1_700_000;
+/// The nodes, and the gateway for the public.
+const OTHER_SERVERS: usize = 4;
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Size")]
@@ -56,7 +58,11 @@ pub(crate) struct SizeOptions {
     #[arg(long, default_value_t = TERMINALS_PER_PROCESS, value_parser = clap::value_parser!(u32).range(1..))]
     terminals_per_generator: u32,
 
-    /// Data shards [default: one for 2 million holders, and at least 3]
+    /// Worker threads of each server [default: its share of the cores, and at least 1]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
+    threads: Option<u16>,
+
+    /// Data shards [default: one for 1.7 million holders, and at least 3]
     #[arg(long)]
     shards: Option<u32>,
 
@@ -80,6 +86,7 @@ pub(crate) struct SizeOptions {
 /// See [`SizeOptions`].
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Size {
+    pub(crate) scale: f64,
     pub(crate) sites: u32,
     pub(crate) holders: u32,
     pub(crate) weeks: u8,
@@ -89,6 +96,7 @@ pub(crate) struct Size {
     pub(crate) public_per_second: u32,
     pub(crate) gateways: u16,
     pub(crate) terminals_per_generator: u32,
+    pub(crate) threads: u16,
     pub(crate) shards: u32,
     pub(crate) opening: Duration,
     pub(crate) calm: Duration,
@@ -115,7 +123,11 @@ impl SizeOptions {
             "a morning needs holders, and terminals of both kinds"
         );
         let gateways = (early_terminals + late_terminals).div_ceil(TERMINALS_PER_PROCESS);
+        let gateways = self.gateways.unwrap_or(gateways.max(2).try_into()?);
+        let cores = thread::available_parallelism()?.get();
+        let cores_each = cores / (usize::from(gateways) + OTHER_SERVERS);
         Ok(Size {
+            scale: self.scale,
             sites,
             holders,
             weeks: self.weeks,
@@ -123,8 +135,9 @@ impl SizeOptions {
             late_terminals,
             customer_interval: Duration::from_secs(self.customer_seconds.into()),
             public_per_second: scaled(self.public_per_second, 100),
-            gateways: self.gateways.unwrap_or(gateways.max(2).try_into()?),
+            gateways,
             terminals_per_generator: self.terminals_per_generator,
+            threads: self.threads.unwrap_or(cores_each.max(1).try_into()?),
             shards: (self.shards).unwrap_or(holders.div_ceil(HOLDERS_PER_SHARD).max(3)),
             opening: seconds(self.opening_seconds),
             calm: seconds(self.calm_seconds),
@@ -168,12 +181,14 @@ impl fmt::Display for Size {
         write!(
             f,
             "{sites} sites, {holders} holders, {early} terminals and {late} more within {} s, each with a customer every {} s; \
-             {} public requests a second; 3 nodes, {} shards, {} gateways for terminals and one for the public",
+             {} public requests a second; 3 nodes, founded with {} shards; {} gateways for terminals and one for the public; \
+             worker threads of each server: {}",
             self.arrival.as_secs(),
             self.customer_interval.as_secs(),
             self.public_per_second,
             self.shards,
             self.gateways,
+            self.threads,
         )
     }
 }

@@ -70,6 +70,7 @@ impl Stage {
         let options = ClusterOptions {
             directory,
             shards: size.shards,
+            variables: vec![("QUORATE_THREADS".to_owned(), size.threads.to_string())],
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,
             ..ClusterOptions::new(&program.to_string_lossy()).production(size.gateways)
         };

@@ -52,7 +52,6 @@ mod listing;
 mod outside;
 mod pepper;
 mod ration;
-mod read_ahead;
 mod rebuild;
 mod record;
 mod register;

@@ -52,6 +52,7 @@ mod listing;
 mod outside;
 mod pepper;
 mod ration;
+mod read_ahead;
 mod rebuild;
 mod record;
 mod register;

@@ -21,4 +21,4 @@ pub mod system;
 pub mod version;
 
 pub use error::CoreError;
-pub use state::{Overlay, ReadError, StateReader, VisitRow, Writes};
+pub use state::{Overlay, ReadError, RowRead, StateReader, VisitRow, Writes};

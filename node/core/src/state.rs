@@ -10,6 +10,9 @@ use thiserror::Error;
 /// Writes of one step: `None` deletes the key.
 pub type Writes = BTreeMap<Vec<u8>, Option<Vec<u8>>>;
 
+/// The value of one key; `None`: there is no such row.
+pub type RowRead = Result<Option<Vec<u8>>, ReadError>;
+
 /// Called for each row of a scan with its key and value; an error ends the scan.
 pub type VisitRow<'a> = &'a mut dyn FnMut(&[u8], &[u8]) -> Result<(), ReadError>;
 
@@ -20,6 +23,11 @@ pub trait StateReader {
     /// # Errors
     /// The storage engine failed.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError>;
+
+    /// What [`StateReader::get`] returns for each key, in the same order. A storage engine may read them faster together.
+    fn get_many(&self, keys: &[&[u8]]) -> Vec<RowRead> {
+        keys.iter().map(|key| self.get(key)).collect()
+    }
 
     /// Passes every row with `first <= key < end` to `visit`, in key order, until it returns an error.
     ///
@@ -109,6 +117,16 @@ impl StateReader for Overlay<'_> {
             Some(written) => Ok(written.clone()),
             None => self.base.get(key),
         }
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Vec<RowRead> {
+        let mut values = self.base.get_many(keys);
+        for (key, value) in keys.iter().zip(&mut values) {
+            if let Some(written) = self.writes.get(*key) {
+                *value = Ok(written.clone());
+            }
+        }
+        values
     }
 
     fn scan(&self, first: &[u8], end: &[u8], visit: VisitRow<'_>) -> Result<(), ReadError> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use quorate_core::{ReadError, StateReader, Writes};
+use quorate_core::{ReadError, RowRead, StateReader, Writes};
 use quorate_link::env::Env;
 
 use crate::limits;
@@ -100,6 +100,15 @@ pub trait Engine: Send + Sync + 'static {
     /// The row cannot be read, or is damaged.
     fn get(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError>;
 
+    /// What [`Engine::get`] returns for each key, in the same order. A damaged row is an error only at its own place.
+    fn get_many(
+        &self,
+        family: Family,
+        keys: &[&[u8]],
+    ) -> Vec<Result<Option<Vec<u8>>, StorageError>> {
+        keys.iter().map(|key| self.get(family, key)).collect()
+    }
+
     /// Calls `visit` for every row with `first <= key < end`, in key order.
     ///
     /// # Errors
@@ -186,6 +195,11 @@ pub(crate) struct StateView<'e>(pub(crate) &'e dyn Engine);
 impl StateReader for StateView<'_> {
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, ReadError> {
         self.0.get(Family::State, key).map_err(ReadError::new)
+    }
+
+    fn get_many(&self, keys: &[&[u8]]) -> Vec<RowRead> {
+        let values = self.0.get_many(Family::State, keys).into_iter();
+        values.map(|value| value.map_err(ReadError::new)).collect()
     }
 
     fn scan(

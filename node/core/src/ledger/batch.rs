@@ -13,7 +13,9 @@ use quorate_proto::{
 use super::{
     audit, clock, deliver, devices, earlier,
     errors::{Undecided, answered},
-    feed, fleet, grant, imports, pepper, register, repair, restore,
+    feed, fleet, grant, imports, pepper,
+    read_ahead::ReadAhead,
+    register, repair, restore,
     rows::{self, KnownProgram},
     sale, sessions, set_aside, settle, site, slip, split,
     step::Step,
@@ -57,7 +59,8 @@ fn apply_entry(
 ) -> Result<Vec<Outcome>, CoreError> {
     // Each further attempt has set one more record aside, so the loop ends.
     loop {
-        let mut attempt = Overlay::new(&*overlay);
+        let state = ReadAhead::new(&*overlay, batch);
+        let mut attempt = Overlay::new(&state);
         let mut step = Step::new(&mut attempt, shard, version, batch.time_ms)?;
         step.is_answered = is_answered;
         let (is_sixth, now_ms) = (step.facts.is_sixth(), step.now_ms);

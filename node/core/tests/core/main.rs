@@ -28,6 +28,7 @@ mod months_later;
 mod ownership;
 mod paper;
 mod pepper;
+mod read_ahead;
 mod repair;
 mod repeats;
 mod restore;

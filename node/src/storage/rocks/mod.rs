@@ -303,6 +303,20 @@ impl Engine for RocksEngine {
             .map_err(|e| StorageError::new("reading a row", e))
     }
 
+    fn get_many(
+        &self,
+        family: Family,
+        keys: &[&[u8]],
+    ) -> Vec<Result<Option<Vec<u8>>, StorageError>> {
+        let (database, family) = self.family(family);
+        let values = database.batched_multi_get_cf(family, keys, keys.is_sorted());
+        let values = values.into_iter().map(|value| match value {
+            Ok(value) => Ok(value.map(|pinned| pinned.to_vec())),
+            Err(error) => Err(StorageError::new("reading a row", error)),
+        });
+        values.collect()
+    }
+
     fn scan(
         &self,
         family: Family,
@@ -541,6 +555,44 @@ mod tests {
         }
         let read = bytes_read() - before;
         assert!(read < 256 << 10, "{read} bytes for missing keys");
+    }
+
+    #[test]
+    fn rows_that_are_read_together_are_those_that_are_read_alone_even_if_damaged() {
+        let dir = TempDir::new().unwrap();
+        let key = |number: u32| number.to_be_bytes().to_vec();
+        let rows: Vec<Row> = (0..20_000).map(|i| (key(i), key(i).repeat(9))).collect();
+        let engine = RocksEngine::open(dir.path(), StorageTuning::default()).unwrap();
+        engine.write_rows("rows.sst", &rows).unwrap();
+        engine.replace_ranges(&[], &["rows.sst".into()]).unwrap();
+        drop(engine);
+        let files = fs::read_dir(dir.path().join("db").join(STATE_FAMILY)).unwrap();
+        let mut files = files.map(|file| file.unwrap().path());
+        let table = files.find(|it| it.extension() == Some("sst".as_ref()));
+        let mut bytes = fs::read(table.as_ref().unwrap()).unwrap();
+        // In the block of the first row.
+        bytes[20] ^= 1;
+        fs::write(table.unwrap(), bytes).unwrap();
+
+        let engine = RocksEngine::open(dir.path(), StorageTuning::default()).unwrap();
+        let newer = [(key(9_000), Some(vec![1])), (key(9_001), None)];
+        engine.write_state(newer.into()).unwrap();
+        let keys = [19_999, 0, 9_000, 30_000, 9_001].map(key);
+        let values = engine.get_many(Family::State, &keys.each_ref().map(Vec::as_slice));
+        let values: Vec<_> = values.into_iter().map(Result::ok).collect();
+        let last = key(19_999).repeat(9);
+        let expected = [
+            Some(Some(last)),
+            None,
+            Some(Some(vec![1])),
+            Some(None),
+            Some(None),
+        ];
+        assert_eq!(values, expected);
+        assert_eq!(
+            keys.map(|key| engine.get(Family::State, &key).ok()),
+            expected
+        );
     }
 
     /// Installs a snapshot of 100 rows whose keys begin with `group`.

@@ -14,17 +14,50 @@ use parser::{Parser, Verdict};
 use crate::facts::Facts;
 
 /// What no help shows, as facts to try. A release is recorded with those that hold.
+///
+/// All commands that read a table share its flags, so the values of those are tried on one.
 const HIDDEN: &str = "\
 quorate --timeout | takes 500ms
 quorate --timeout | takes 5m
+quorate admin device codes --url | takes https://tills.example.org
 quorate admin device enrol
+quorate admin grant --line | takes rice=2.5
+quorate admin program explain --granted | takes 2020-03-09T10:00=rice=2.5
 quorate admin program explain --id-scheme | takes TW-NID
 quorate admin program explain --id-scheme | takes VOUCHER
+quorate admin register import --calendar | takes buddhist
+quorate admin register import --calendar | takes gregorian
+quorate admin register import --calendar | takes hijri
+quorate admin register import --calendar | takes minguo
+quorate admin register import --calendar | takes persian
+quorate admin register import --date-order | takes dmy
+quorate admin register import --date-order | takes mdy
+quorate admin register import --date-order | takes ymd
+quorate admin register import --decimal-mark | takes ,
+quorate admin register import --decimal-mark | takes .
+quorate admin register import --decimal-mark | takes comma
+quorate admin register import --decimal-mark | takes point
+quorate admin register import --encoding | takes cp874
+quorate admin register import --encoding | takes cp932
+quorate admin register import --encoding | takes cp936
+quorate admin register import --encoding | takes cp949
+quorate admin register import --encoding | takes cp950
+quorate admin register import --encoding | takes utf-8
+quorate admin register import --encoding | takes windows-1252
+quorate admin register import --separator | takes ;
+quorate admin register import --separator | takes bar
+quorate admin register import --separator | takes comma
+quorate admin register import --separator | takes semicolon
+quorate admin register import --separator | takes tab
+quorate admin report sites --month | takes 2020-03
 quorate archiver --parent
 quorate console --parent
+quorate demo --program | takes own.yaml
 quorate gateway --parent
+quorate load --qty | takes 2.5
 quorate man
 quorate node --parent
+quorate stock statement --month | takes 2020-03
 ";
 
 /// One value of each syntax. The first that a flag accepts becomes a fact.

@@ -9,12 +9,15 @@
 mod release_b;
 #[allow(warnings, clippy::all, reason = "frozen")]
 mod release_c;
+#[allow(warnings, clippy::all, reason = "frozen")]
+mod release_d;
 
 use quorate_harness::{
     citizens,
     cluster::{self, ClusterOptions},
     with_cluster,
 };
+use quorate_link::IntegrationRole;
 
 #[test]
 fn programs_for_the_releases_sell() {
@@ -40,13 +43,22 @@ fn programs_for_the_releases_sell() {
         })
         .await?;
 
-        let program = concat!(
-            env!("CARGO_MANIFEST_DIR"),
-            "/tests/released/gates/files/pump.yaml"
-        );
-        cluster
-            .cli()
-            .run(0, &["admin", "program", "apply", program, "--now"])?;
-        release_c::run(&cluster.context()).await
+        let apply = |name: &str| {
+            let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/gates/files");
+            let program = format!("{files}/{name}");
+            let arguments = ["admin", "program", "apply", program.as_str(), "--now"];
+            cluster.cli().run(0, &arguments)
+        };
+        apply("pump.yaml")?;
+        release_c::run(&cluster.context()).await?;
+
+        apply("with-a-register.yaml")?;
+        release_d::run(release_d::Setup {
+            operator: cluster.context(),
+            console: cluster.integration(IntegrationRole::Console)?,
+            feed: cluster.integration(IntegrationRole::Feed)?,
+            holders: cluster.integration(IntegrationRole::Holders)?,
+        })
+        .await
     });
 }

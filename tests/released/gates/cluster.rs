@@ -33,7 +33,7 @@ pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(crate) const STARTS_AT: &str = "2020-03-09T10:00:00+09:00";
 
 /// The ports of a cluster, in this order from its first one.
-const PORTS: [&str; 10] = [
+const PORTS: [&str; 11] = [
     "gateway",
     "public",
     "till",
@@ -44,6 +44,7 @@ const PORTS: [&str; 10] = [
     "node-3",
     "node-4",
     "node-1-metrics",
+    "card-page",
 ];
 
 /// Room for two clusters and for a demo, which spreads its ports over 152.

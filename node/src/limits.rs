@@ -109,6 +109,13 @@ pub(crate) const LOG_READ_BYTES: usize = 1 << 20;
 /// Entries applied in one write batch.
 pub(crate) const APPLY_CHUNK_ENTRIES: usize = 64;
 
+/// Commands that a replica applies before other tasks get a turn, bytes: some hundred sales, or one command of an import.
+/// A single entry is never divided.
+pub(crate) const APPLY_TURN_BYTES: usize = 64 << 10;
+
+/// Replicas whose state is read for a report before other tasks get a turn: takes about a millisecond.
+pub(crate) const REPLICAS_READ_PER_TURN: usize = 16;
+
 // Memory.
 
 /// Default cache of decompressed blocks of tables, bytes. The operating system caches the tables themselves.

@@ -46,10 +46,13 @@ pub(super) fn restarting_on(info: &ShardInfo, node: NodeId) -> Option<(ShardRepa
 }
 
 async fn delete_given_up(view: &ShardMap, replicas: &ReplicaSet) -> Result<(), StorageError> {
-    let claims = replicas.claims()?;
-    for group in replicas.groups() {
+    let groups = replicas.groups();
+    // An old majority may have split off shards that this view has never had. Only these need the claims, which read every replica.
+    let has_unknown = groups.iter().any(|it| view.shard(it.shard()).is_none());
+    let claims = has_unknown.then(|| replicas.claims()).transpose()?;
+    let claims = claims.unwrap_or_default();
+    for group in groups {
         let (shard, replica) = (group.shard(), group.replica());
-        // An old majority may have split off shards that this view has never had.
         let owner = || view.shard_at(claims.get(&shard)?.first());
         let Some(info) = view.shard(shard).or_else(owner) else {
             continue;

@@ -28,6 +28,8 @@ use crate::storage::{
     Engine, LogCommitter, RocksEngine, RollbackDetector, Row, StateView, StorageTuning,
 };
 
+mod turns;
+
 const SHARD: ShardId = ShardId::new(1);
 
 struct Builder;

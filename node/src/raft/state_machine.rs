@@ -200,7 +200,25 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         let mut chunks = entries.ready_chunks(limits::APPLY_CHUNK_ENTRIES);
-        while let Some(chunk) = chunks.next().await {
+        // The stream is always ready while a replica catches up, so nothing else would let other shards use this thread.
+        let mut turn_bytes = 0;
+        while let Some(ready) = chunks.next().await {
+            let mut chunk = Vec::with_capacity(ready.len());
+            for item in ready {
+                if turn_bytes >= limits::APPLY_TURN_BYTES {
+                    if !chunk.is_empty() {
+                        self.apply_chunk(std::mem::take(&mut chunk))?;
+                    }
+                    tokio::task::yield_now().await;
+                    turn_bytes = 0;
+                }
+                if let Ok((entry, _)) = &item
+                    && let EntryPayload::Normal(proposal) = &entry.payload
+                {
+                    turn_bytes += proposal.body.len();
+                }
+                chunk.push(item);
+            }
             self.apply_chunk(chunk)?;
         }
         Ok(())

@@ -203,16 +203,17 @@ async fn finish_deletion(
         .map(|range| (range.first.into(), range.end.into()))
         .collect();
     let engine = Arc::clone(&parts.engine);
-    let clear = async move { engine.replace_state(&clears, &[]).await };
-    on_own_thread(&parts.env, "deletion of a replica", clear).await??;
-    let (first, end) = keys::raft::group(shard);
-    let mut log = Vec::new();
-    parts
-        .engine
-        .scan(Family::Log, &first, &end, &mut |key, _| {
+    let clear = async move {
+        engine.replace_state(&clears, &[]).await?;
+        let (first, end) = keys::raft::group(shard);
+        let mut log = Vec::new();
+        engine.scan(Family::Log, &first, &end, &mut |key, _| {
             log.push(RowOp::Delete(key.to_vec()));
             Ok(())
         })?;
+        Ok::<_, StorageError>(log)
+    };
+    let log = on_own_thread(&parts.env, "deletion of a replica", clear).await??;
     write(parts, shard, &row, log).await
 }
 

@@ -324,6 +324,16 @@ impl ReplicaSet {
         groups.collect()
     }
 
+    /// Calls `visit` with each replica, and lets other tasks run after every few. For work that reads their states.
+    pub(crate) async fn visit_in_turns(&self, mut visit: impl FnMut(&Group)) {
+        for (index, group) in self.groups().iter().enumerate() {
+            if index > 0 && index % limits::REPLICAS_READ_PER_TURN == 0 {
+                tokio::task::yield_now().await;
+            }
+            visit(group);
+        }
+    }
+
     /// Calls `start` once with each data replica of this node, including replicas created later. Runs until the node
     /// stops.
     pub(crate) async fn for_each_data_group(&self, start: impl Fn(Arc<Group>)) {

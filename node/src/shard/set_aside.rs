@@ -18,9 +18,9 @@ pub(crate) async fn run_set_aside_watch(replicas: Arc<ReplicaSet>) {
     let mut counts: BTreeMap<ShardId, u32> = BTreeMap::new();
     loop {
         let earlier = std::mem::take(&mut counts);
-        for group in replicas.groups() {
-            let Some(records) = records_set_aside(&group) else {
-                continue;
+        let count = |group: &Group| {
+            let Some(records) = records_set_aside(group) else {
+                return;
             };
             let shard = group.shard();
             if records > earlier.get(&shard).copied().unwrap_or(0) {
@@ -30,7 +30,8 @@ pub(crate) async fn run_set_aside_watch(replicas: Arc<ReplicaSet>) {
                 );
             }
             counts.insert(shard, records);
-        }
+        };
+        replicas.visit_in_turns(count).await;
         let total = counts.values().copied().map(i64::from).sum();
         system.metrics.records_set_aside.set(total);
         system.env.sleep(limits::SET_ASIDE_CHECK_INTERVAL).await;

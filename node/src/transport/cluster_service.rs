@@ -258,18 +258,18 @@ impl Cluster for Services {
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
         let usage = self.node.usage.read();
         let health = &self.node.system.health;
-        let groups = self.node.replicas.groups();
-        let now = self.node.env.monotonic();
-        let now_ms = self.node.system.clock.unix_ms().ok();
+        let mut replicas = Vec::new();
+        let visit = |group: &Group| {
+            let now_ms = self.node.system.clock.unix_ms().ok();
+            replicas.push(report(group, self.node.env.monotonic(), now_ms));
+        };
+        self.node.replicas.visit_in_turns(visit).await;
         Ok(Response::new(StatusResponse {
             node_id: self.node.system.this.get(),
             view_version: self.node.system.view_version(),
             memory_bytes: usage.memory_bytes,
             written_bytes: usage.written_bytes,
-            replicas: groups
-                .iter()
-                .map(|group| report(group, now, now_ms))
-                .collect(),
+            replicas,
             clock: Some(clock_report(self.node.system.clock.state())),
             certificate: Some(certificate_report(
                 &self.certificates.state(),

@@ -27,7 +27,7 @@ const UNRESPONSIVE: &str = "the system shard counts it as unresponsive";
 const WITHOUT_DISK: &str =
     "it has started without its disk: mount that again, or wait until its replicas are refilled";
 
-/// The report of each node of the view.
+/// The report of each node of the view, with its replicas in the order of their shards.
 type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
 pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
@@ -85,7 +85,11 @@ async fn reports(
     let time_limit = time_for_nodes(shared, deadline);
     let call = |node: NodeId| async move {
         let report = env.timeout(time_limit, known.status(node)).await;
-        (node, report.unwrap_or(Err(NodeCallError::TimedOut)))
+        let mut report = report.unwrap_or(Err(NodeCallError::TimedOut));
+        if let Ok(report) = &mut report {
+            report.replicas.sort_by_key(|replica| replica.shard);
+        }
+        (node, report)
     };
     join_all(nodes.map(call)).await.into_iter().collect()
 }
@@ -297,8 +301,9 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
 }
 
 fn replica_of(report: &StatusResponse, shard: ShardId) -> Option<&ReplicaReport> {
-    let mut replicas = report.replicas.iter();
-    replicas.find(|replica| replica.shard == shard.get())
+    let replicas = &report.replicas;
+    let at = replicas.binary_search_by_key(&shard.get(), |replica| replica.shard);
+    at.ok().map(|at| &replicas[at])
 }
 
 /// The node that reports to be the leader; of several, the one that was elected last.
@@ -401,17 +406,16 @@ fn replica_status(
 
 fn programs(map: &ShardMap, reports: &Reports) -> Vec<ProgramStatus> {
     let shards = map.shards();
+    let leaders = shards.iter().filter_map(|it| leader(it.shard, reports));
+    let leaders: Vec<&ReplicaReport> = leaders.map(|(_, replica)| replica).collect();
     let status = |program: &Program| {
-        let is_current = |shard: &&ShardInfo| {
-            let applied = leader(shard.shard, reports);
-            let versions = applied.map(|(_, replica)| &replica.program_versions);
-            let applied = versions.and_then(|versions| versions.get(program.id().as_str()));
-            applied == Some(&program.version())
+        let is_current = |leader: &&&ReplicaReport| {
+            leader.program_versions.get(program.id().as_str()) == Some(&program.version())
         };
         ProgramStatus {
             program: program.id().to_string(),
             version: program.version(),
-            shards_current: count(shards.iter().filter(is_current)),
+            shards_current: count(leaders.iter().filter(is_current)),
             shards_total: count(shards),
         }
     };

@@ -199,13 +199,20 @@ impl<'v> Layout<'v> {
             .collect();
         hosts.sort_by_key(|(_, host)| Reverse(host.replicas));
         let fewest = hosts.last()?.1.replicas;
-        for (from, host) in hosts {
+        for &(from, host) in &hosts {
             if host.replicas < fewest + 2 {
                 return None;
             }
+            let lighter = hosts.iter().map(|(_, other)| other);
+            let lighter = lighter.filter(|other| other.replicas + 2 <= host.replicas);
+            let lighter_zones: BTreeSet<&str> = lighter.map(|other| other.zone).collect();
             let evens = |at: &usize| {
                 let placed = &self.shards[*at];
                 if placed.shard.is_system() || !placed.nodes.contains(from) {
+                    return None;
+                }
+                // Spares the search among all nodes, which mostly fails while only one zone has a new node.
+                if !self.keeps_zones_in(placed, *from, &lighter_zones) {
                     return None;
                 }
                 let to = self.answering_target(*at, *from)?;
@@ -220,13 +227,22 @@ impl<'v> Layout<'v> {
         None
     }
 
+    /// Whether a replica can move from this node to one of `zones` without leaving its shard in fewer zones.
+    fn keeps_zones_in(&self, placed: &Placed, from: NodeId, zones: &BTreeSet<&str>) -> bool {
+        let is_shared = |zone: &str| self.is_shared(&placed.nodes, from, zone);
+        is_shared(self.hosts[&from].zone) || !zones.iter().all(|zone| is_shared(zone))
+    }
+
+    /// Whether one of `nodes`, other than `from`, is in this zone.
+    fn is_shared(&self, nodes: &[NodeId], from: NodeId, zone: &str) -> bool {
+        let mut others = nodes.iter().filter(|node| **node != from);
+        others.any(|node| self.hosts[node].zone == zone)
+    }
+
     /// The best node for a replica that leaves `from`. Nodes that did not answer come last.
     fn target(&self, at: usize, from: NodeId) -> Option<NodeId> {
         let nodes = &self.shards[at].nodes;
-        let is_shared = |zone: &str| {
-            let mut others = nodes.iter().filter(|node| **node != from);
-            others.any(|node| self.hosts[node].zone == zone)
-        };
+        let is_shared = |zone: &str| self.is_shared(nodes, from, zone);
         let free = self.hosts.iter();
         let free = free.filter(|(node, host)| !host.drained && !nodes.contains(node));
         let best = free

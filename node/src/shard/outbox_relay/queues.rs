@@ -181,6 +181,10 @@ impl RelayQueues {
             }
             queue.busy = false;
             queue.failures = 0;
+            // Every event walks the targets, and in a large cluster most of them have nothing to send.
+            if queue.rows.is_empty() && queue.missing_from.is_none() {
+                self.targets.remove(&target);
+            }
         }
     }
 
@@ -273,6 +277,18 @@ mod tests {
     fn seqs(next: &NextDelivery) -> (u32, u64, Vec<u64>) {
         let rows = next.rows.iter().map(|row| row.seq).collect();
         (next.target.get(), next.through, rows)
+    }
+
+    #[test]
+    fn a_target_that_has_everything_is_forgotten() {
+        let mut queues = RelayQueues::new(0);
+        push(&mut queues, [(1, 1), (2, 2)]);
+        assert_eq!(queues.deliveries().len(), 2);
+        push(&mut queues, [(3, 2)]);
+        queues.applied(ShardId(1), 2);
+        queues.applied(ShardId(2), 2);
+        assert_eq!(Vec::from_iter(queues.targets.keys()), [&ShardId(2)]);
+        assert_eq!(queues.applied_through(), 2);
     }
 
     #[test]

@@ -409,6 +409,7 @@ groups:
           quorate_node_certificate_files_refused == 1
           or quorate_gateway_certificate_files_refused == 1
           or quorate_gateway_key_files_refused == 1
+          or quorate_archive_certificate_files_refused == 1
         for: 5m
         labels:
           severity: warning
@@ -420,6 +421,7 @@ groups:
         expr: |
           increase(quorate_node_log_lines_dropped_total[5m]) > 0
           or increase(quorate_gateway_log_lines_dropped_total[5m]) > 0
+          or increase(quorate_archive_log_lines_dropped_total[5m]) > 0
         labels:
           severity: warning
         annotations:

@@ -601,6 +601,7 @@ tests:
     input_series:
       - {series: 'quorate_gateway_key_files_refused{instance="a"}', values: 1x9}
       - {series: 'quorate_gateway_key_files_refused{instance="b"}', values: 0x9}
+      - {series: 'quorate_archive_certificate_files_refused{instance="archiver"}', values: 1x9}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateKeyFilesRefused", alertstate="firing"}
         eval_time: 4m
@@ -609,12 +610,14 @@ tests:
         eval_time: 5m
         exp_samples:
           - {labels: '{instance="a"}', value: 1}
+          - {labels: '{instance="archiver"}', value: 1}
 
   - name: dropped lines fire for some minutes
     interval: 1m
     input_series:
       - {series: 'quorate_node_log_lines_dropped_total{instance="a"}', values: 0 3x9}
       - {series: 'quorate_node_log_lines_dropped_total{instance="b"}', values: 0x10}
+      - {series: 'quorate_archive_log_lines_dropped_total{instance="archiver"}', values: 0 3x9}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateLogLinesDropped", alertstate="firing"}
         eval_time: 8m
@@ -623,6 +626,7 @@ tests:
         eval_time: 2m
         exp_samples:
           - {labels: '{instance="a"}', value: 1}
+          - {labels: '{instance="archiver"}', value: 1}
 
   - name: a job without targets fires
     interval: 1m

@@ -21,8 +21,9 @@ pub mod activity;
 mod answers;
 pub mod audit;
 pub mod backup;
+// Only nodes, gateways and the binary use the hidden modules, so they may change between releases.
+#[doc(hidden)]
 pub mod balance;
-// Only nodes, gateways and the binary use this and `feed`, so they may change between releases.
 #[doc(hidden)]
 pub mod books;
 pub mod card;
@@ -34,7 +35,9 @@ pub mod deferred;
 pub mod encoding;
 #[doc(hidden)]
 pub mod feed;
+#[doc(hidden)]
 pub mod fleet;
+#[doc(hidden)]
 pub mod grant;
 pub mod id_scheme;
 pub mod ids;
@@ -52,6 +55,7 @@ pub mod register;
 pub mod repair;
 pub mod ring;
 pub mod sale;
+#[doc(hidden)]
 pub mod set_aside;
 pub mod shard_map;
 pub mod site;

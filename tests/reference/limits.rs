@@ -144,7 +144,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
     ("The cluster", &[
         ("Cluster id", LINK, "CLUSTER_ID_BYTES_MAX"),
         ("Nodes", CORE, "NODES_MAX"),
-        ("Shards", CORE, "SHARDS_MAX"),
+        ("Shards at the founding", CORE, "SHARDS_MAX"),
         ("Replicas of a shard", CORE, "REPLICAS"),
         ("Replicas for each node, on average", CORE, "REPLICAS_PER_NODE_MAX"),
         ("Operations in progress", CORE, "OPERATIONS_AT_ONCE"),

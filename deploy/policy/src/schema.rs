@@ -52,8 +52,8 @@ pub(crate) struct ProgramFile {
     /// cluster, or `ERASE_AFTER_DAYS_DEFAULT` for a new program.
     pub(crate) erase_after_days: Option<u32>,
     /// The versions of the rule, 1 to `RULES_MAX`, in the order of `from`. The latest active one whose `from` has
-    /// passed is in force. A version inherits nothing from the one before it. Once applied, it cannot be removed, and
-    /// its `window`, its `closed` and all but the numbers of its `allow` cannot change.
+    /// passed is in force. A version inherits nothing from the one before it. Once applied, it can be left out only 70 days
+    /// after its end, and its `window`, its `closed` and all but the numbers of its `allow` cannot change.
     pub(crate) rules: Vec<RuleEntry>,
 }
 

@@ -144,7 +144,7 @@ pub struct CardPageFile {
 pub struct PublicFile {
     /// Where it is served, over plain HTTP: all data here is public.
     pub listen: SocketAddr,
-    /// The product of requests that name none. Default: the first product of the first program by id.
+    /// The product of requests that name none. Default: the first product of the default program.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub product: Option<String>,
     /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.

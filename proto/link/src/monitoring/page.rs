@@ -42,7 +42,7 @@ impl Page {
         let mut page = Self(Registry::with_prefix(prefix));
         page.gauges(
             "build_info",
-            "Always 1; `version` is the release of the program",
+            "Always 1; `version` is the release of the binary",
             [(label("version", env!("CARGO_PKG_VERSION")), true)],
         );
         page.gauge("uptime_seconds", "Time since the process started", uptime);

@@ -16,6 +16,8 @@ pub(crate) const PHARMACY_SITE: &str = "11000001";
 pub(crate) const CLOSED_SITE: &str = "11000002";
 pub(crate) const POST_SITE: &str = "12000001";
 pub(crate) const MART_SITE: &str = "13000001";
+/// Has enrolment codes, and no till yet.
+pub(crate) const NEW_SITE: &str = "11000003";
 
 // Terminals.
 pub(crate) const PHARMACY: &str = quorate_released::browser::TERMINAL;
@@ -194,15 +196,33 @@ pub(crate) enum Vehicle {
     WithNewCard,
     /// Has a settled slip that waits in the journal.
     WithSlip,
+    /// Has used the ration, and was given a grant.
+    Helped,
+    /// Is on hold.
+    Held,
+    /// Has a first day that is still to come.
+    Upcoming,
+    /// A van since the last import, which can be undone.
+    Reclassified,
+    /// Has a reference for the feed.
+    InFeed,
+    /// Has an online sale that is still open in the journal.
+    AtThePump,
 }
 
 impl Vehicle {
-    pub(crate) const ALL: [Self; 5] = [
+    pub(crate) const ALL: [Self; 11] = [
         Self::Settled,
         Self::Granted,
         Self::WithBasket,
         Self::WithNewCard,
         Self::WithSlip,
+        Self::Helped,
+        Self::Held,
+        Self::Upcoming,
+        Self::Reclassified,
+        Self::InFeed,
+        Self::AtThePump,
     ];
 
     pub(crate) fn plate(self) -> String {
@@ -240,6 +260,19 @@ pub(crate) fn with_card(card: &str, number: u8) -> String {
 pub(crate) const BASKET: &str = "--line petrol=10.5 --line diesel=40.25";
 pub(crate) const IMPORT_REGISTER: &str =
     "admin register import $DIR/terminals/vehicles.csv --program fuel --dated 2020-06-01";
+pub(crate) const IMPORT_LATER: &str =
+    "admin register import $DIR/terminals/later.csv --program fuel --dated 2020-06-03";
+/// How that file is read.
+pub(crate) const DIALECT: &str = "$DIR/terminals/dialect.toml";
+
+/// Prints the events that follow the stored cursor.
+pub(crate) const RESUME_FEED: &str = "admin feed --cursor $DIR/terminals/feed.cursor";
+
+/// Gives [`Vehicle::Helped`] five more litres.
+pub(crate) fn grant() -> String {
+    let (holder, request) = (Vehicle::Helped, Vehicle::Helped.request(2));
+    format!("admin grant {holder} --line petrol=5 --reason theft --case 19 --request-id {request}")
+}
 
 /// The terminal at the pharmacy that reads vouchers.
 pub(crate) const VOUCHER_DESK: &str = "voucher-desk";

@@ -1,6 +1,8 @@
 //! What happens to a cluster until its files become a fixture. Only the released program acts, through its commands, its
 //! till and its Python package.
 
+mod sixth;
+
 use std::{
     fs,
     os::unix::fs::PermissionsExt as _,
@@ -71,9 +73,11 @@ impl History {
         self.sell_online().await?;
         let archiver = self.start_archiver().await?;
         let [used_voucher, unused_voucher] = self.issue_vouchers().await?;
+        self.void_before_the_sale().await?;
         self.sell_on_paper().await?;
         self.at_third_version().await?;
         let [blocked_card, card] = self.at_fifth_version().await?;
+        self.at_sixth_version().await?;
         self.run(PYTHON, OK, "fill").await?;
         browser::run(&self.scene, "released/record.mjs")?;
         self.administer().await?;

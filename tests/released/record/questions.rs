@@ -1,6 +1,6 @@
 //! What the release is asked about its fixture, and the exit code that each answer must have.
 
-use quorate_released::scene::{OPERATOR, PUBLIC, Setup};
+use quorate_released::scene::{FEED_READER, OPERATOR, PUBLIC, Setup};
 
 use crate::cast::{Person::*, Vehicle::*, *};
 
@@ -120,6 +120,8 @@ impl List {
         self.ask(OPERATOR, OK, "admin program changes");
         self.shows = "a session keeps its place";
         self.ask(SECOND_POST, REFUSED, "stock show");
+        self.shows = "a reader of the feed goes on at its cursor";
+        self.ask(FEED_READER, OK, RESUME_FEED);
     }
 
     fn last_sales(&mut self) {
@@ -153,6 +155,7 @@ impl List {
         self.settings();
         self.ledger();
         self.fuel(issued);
+        self.register();
     }
 
     fn contents(&mut self, issued: &Issued) {
@@ -162,6 +165,8 @@ impl List {
         self.decisions(issued);
         self.slips();
         self.fuel(issued);
+        self.register();
+        self.open_sale();
     }
 
     fn settings(&mut self) {
@@ -178,6 +183,11 @@ impl List {
             self.ask(PUBLIC, HTTP_OK, format!("/v1/sites/{site}"));
         }
         self.ask(PUBLIC, HTTP_NOT_FOUND, format!("/v1/sites/{CLOSED_SITE}"));
+        self.ask(OPERATOR, OK, "admin sites list");
+        self.ask(OPERATOR, OK, "admin report tills");
+        self.shows = "the feed is kept";
+        self.ask(OPERATOR, OK, "admin feed status");
+        self.ask(FEED_READER, OK, "admin feed");
     }
 
     fn ledger(&mut self) {
@@ -204,6 +214,7 @@ impl List {
         self.ask(PHARMACY, OK, stock("receive 80 --product child", 2));
         self.shows = "a sale whose void came first is a conflict";
         self.ask(PHARMACY, REFUSED, Overtaken.buys(1, 1));
+        self.ask(PHARMACY, REFUSED, Frequent.buys(1, 3) + " --program water");
         self.shows = "a request id with other content is a conflict";
         self.ask(PHARMACY, REFUSED, Served.buys(1, 1));
         self.ask(PHARMACY, REFUSED, stock("receive 81 --product child", 2));
@@ -268,7 +279,8 @@ impl List {
         }
         self.ask(POST, OK, "stock show --program fuel");
         self.shows = "a repeated request gets its first answer";
-        self.ask(POST, OK, Settled.buys("--qty 40 --or-less", 1));
+        // Its answer says that it was settled, so that a pump is not authorised again.
+        self.ask(POST, DENIED, Settled.buys("--qty 40 --or-less", 1));
         self.ask(POST, OK, Settled.settles("12.345"));
         self.ask(POST, DENIED, Settled.buys("--qty 3", 3));
         self.ask(POST, OK, WithBasket.buys(BASKET, 1));
@@ -279,6 +291,34 @@ impl List {
         self.shows = "a blocked card stays blocked, and its replacement is valid";
         self.ask(POST, DENIED, with_card(&issued.blocked_card, 2));
         self.ask(POST, OK, with_card(&issued.card, 3));
+    }
+
+    fn register(&mut self) {
+        self.shows = "a grant is given once, and can be used";
+        self.ask(OPERATOR, OK, grant());
+        self.ask(POST, OK, Helped.buys("--qty 40 --or-less", 3));
+        self.shows = "a hold and a first day still deny";
+        self.ask(POST, DENIED, Held.buys("--qty 1", 2));
+        self.ask(POST, DENIED, Upcoming.buys("--qty 1", 1));
+        self.shows = "imports, their guards and a saved dialect are kept";
+        self.ask(OPERATOR, OK, "admin register imports --program fuel");
+        self.ask(OPERATOR, OK, "admin register guards");
+        let plan = format!("{IMPORT_LATER} --dialect {DIALECT} --dry-run");
+        self.ask(OPERATOR, OK, plan);
+        self.shows = "the last import can be undone";
+        self.ask(OPERATOR, OK, "admin register count --program fuel");
+        self.ask(OPERATOR, OK, "admin register undo 3 --program fuel");
+        self.ask(OPERATOR, OK, format!("admin register show {Reclassified}"));
+        self.shows = "the earlier version of a program is kept";
+        self.ask(OPERATOR, OK, "admin program revert fuel --dry-run");
+    }
+
+    fn open_sale(&mut self) {
+        self.shows = "the journal settles its open sale without the ID";
+        let (sale, request) = (AtThePump.request(1), AtThePump.request(2));
+        let settle = format!("terminal settle --sale {sale} --qty 4.25 --request-id {request}");
+        self.ask(PHARMACY, OK, settle);
+        self.ask(OPERATOR, OK, format!("admin history {AtThePump}"));
     }
 
     fn till(&mut self) {
@@ -293,7 +333,7 @@ impl List {
 
     fn python(&mut self) {
         self.shows = "the journal of the Python package goes on, and all that waits is recorded";
-        for command in ["list", "go-on-offline", "hand-in"] {
+        for command in ["list", "go-on-offline", "remember", "hand-in"] {
             self.ask(PYTHON, OK, command);
         }
         self.ask(
@@ -314,7 +354,9 @@ impl List {
         self.ask(POST, OK, "stock show");
         let days = format!("--from 2020-03-09 --to {DAY}");
         self.ask(OPERATOR, OK, format!("admin report daily {days}"));
+        self.ask(OPERATOR, OK, format!("admin report sites {days} --by-day"));
         self.ask(OPERATOR, OK, "admin report over-quota");
+        self.ask(OPERATOR, OK, "admin report irregular");
         self.ask(
             OPERATOR,
             OK,

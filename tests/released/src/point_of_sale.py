@@ -48,11 +48,13 @@ def grant(till: quorate.PointOfSale, number: int) -> None:
 
 
 def fill() -> None:
-    """Leaves a recorded slip, a waiting slip, undo and settlement, and an open grant on a slip."""
+    """Leaves a recorded slip, a waiting slip, undo and settlement, an open grant on a slip, an open online sale, and a used ration."""
     with online() as till:
         till.prepare()
         assert till.sell(CUSTOMER, program="water", request_id=request(1)).granted
         grant(till, 2)
+        grant(till, 7)
+        assert till.sell(CUSTOMER, 2, program="mask", request_id=request(8)).granted
     with offline() as till:
         assert till.sell(CUSTOMER, 2, program="water", request_id=request(3)).on_paper
     with online() as till:
@@ -70,6 +72,13 @@ def go_on_offline() -> None:
         assert till.settle(request(5), None, Decimal("1.125"), program="fuel").on_slip
         assert till.sell(CUSTOMER, 4, program="water", request_id=request(6)).on_paper
         assert not till.check(CUSTOMER, 3, program="mask").granted
+
+
+def remember() -> None:
+    """Needs what format 4 stores: the sealed ID of an open online sale, and the ledger's last answer."""
+    with offline() as till:
+        assert till.settle(request(7), None, Decimal("0.75"), program="fuel").waiting
+        assert not till.check(CUSTOMER, 1, program="mask").granted
 
 
 def hand_in() -> None:
@@ -104,7 +113,7 @@ def shift_clock(seconds: float) -> None:
             vars(module)["time"] = shifted
 
 
-COMMANDS = {"fill": fill, "list": lambda: None, "go-on-offline": go_on_offline, "hand-in": hand_in}
+COMMANDS = {"fill": fill, "list": lambda: None, "go-on-offline": go_on_offline, "remember": remember, "hand-in": hand_in}
 
 if __name__ == "__main__":
     shift_clock(int(os.environ["QUORATE_CLOCK_OFFSET_MS"]) / 1000)

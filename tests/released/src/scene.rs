@@ -21,6 +21,7 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions, Process},
     scheme::name_card_keys,
 };
+use quorate_link::IntegrationRole;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use toml::Table;
@@ -32,6 +33,9 @@ pub const OPERATOR: &str = "operator";
 
 /// Reads the public API. Its command is a path.
 pub const PUBLIC: &str = "public";
+
+/// Calls with a certificate that may only read the feed. Its output is a list of events.
+pub const FEED_READER: &str = "feed-reader";
 
 /// Stands for the scene's directory in commands and answers.
 const DIRECTORY: &str = "$DIR";
@@ -154,7 +158,7 @@ impl Scene {
         gateways.chain(&mut self.cluster.nodes)
     }
 
-    /// Runs a command as [`OPERATOR`] or as a terminal, or gets a path as [`PUBLIC`]. Arguments are separated by spaces.
+    /// Runs a command as [`OPERATOR`], as [`FEED_READER`] or as a terminal, or gets a path as [`PUBLIC`]. Arguments are separated by spaces.
     /// Returns `{"code": …, "output": …}`: the exit code or the HTTP status, and the JSON of the result or the error.
     ///
     /// # Errors
@@ -184,16 +188,23 @@ impl Scene {
             (output.status.code(), printed)
         };
         let printed = String::from_utf8_lossy(&printed).replace(root, DIRECTORY);
-        let output = serde_json::from_str::<Value>(&printed);
+        let output = if by == FEED_READER {
+            events(&printed)
+        } else {
+            serde_json::from_str(&printed)
+        };
         let output = output.with_context(|| format!("`{command}` printed {printed}"))?;
         Ok(json!({"code": code, "output": output}))
     }
 
-    /// Writes the context of [`OPERATOR`] or of a terminal, and returns its path.
+    /// Writes the context of [`OPERATOR`], of [`FEED_READER`] or of a terminal, and returns its path.
     ///
     /// # Errors
     /// There is no such terminal.
     pub fn context(&self, by: &str) -> anyhow::Result<PathBuf> {
+        if by == FEED_READER {
+            return self.cluster.integration(IntegrationRole::Feed);
+        }
         let read = |path: PathBuf| -> anyhow::Result<Table> {
             let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
             Ok(text.parse()?)
@@ -222,4 +233,16 @@ impl Scene {
         let cli = Cli::new(self.cluster.program(), &self.context(by)?);
         Ok(cli.with_variables(self.clock.variables()))
     }
+}
+
+/// Reads JSON Lines. Shards answer in any order, so the events are sorted.
+fn events(printed: &str) -> serde_json::Result<Value> {
+    let lines = printed.lines().map(serde_json::from_str);
+    let mut events = lines.collect::<Result<Vec<Value>, _>>()?;
+    // A note is a sentence for people, which may be reworded.
+    for event in events.iter_mut().filter_map(Value::as_object_mut) {
+        event.remove("note");
+    }
+    events.sort_by_cached_key(|it| ["recorded_at", "id"].map(|field| it[field].to_string()));
+    Ok(events.into())
 }

@@ -13,7 +13,9 @@ use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
     ids::{NodeId, RuleId, ShardId},
     ring::RingRange,
+    set_aside::{RecordName, SetAsideRecord},
     stock::OutboxKind,
+    time::LocalDay,
 };
 
 use crate::{
@@ -120,6 +122,55 @@ fn keys_are_unchanged() {
         ("known-view", keys::raft::known_view()),
     ];
     check("keys.hex", &vectors);
+}
+
+#[test]
+fn keys_of_the_sixth_version_are_unchanged() {
+    let (shard, site) = (ShardId(7), site_key(1));
+    let record = keys::citizen(&citizen(1), &mask());
+    let day = LocalDay::of_utc(NINE_MS);
+    let vectors = [
+        (
+            "earlier-program",
+            keys::earlier_program(shard, &mask(), NINE_MS),
+        ),
+        ("feed-switch", keys::feed_switch(shard)),
+        ("feed-bounds", keys::feed_bounds(shard)),
+        ("feed-row", keys::feed_row(shard, 258)),
+        ("unsold-request", keys::unsold_request(&record, request(1))),
+        ("set-aside", keys::set_aside(&record)),
+        (
+            "flagged-line",
+            keys::over_quota(&site, NINE_MS, request(1), Some(2)),
+        ),
+        (
+            "counted-line",
+            keys::counted_line(&site, request(1), Some(2)),
+        ),
+        (
+            "day-totals",
+            keys::day_totals(&site, &samples::product(), day),
+        ),
+        ("import-guards", keys::import_guards()),
+        ("import", keys::import(&mask(), 258)),
+    ];
+    check("keys-sixth.hex", &vectors);
+}
+
+/// No released fixture has such a record, because only a fault makes one.
+#[test]
+fn a_record_that_is_set_aside_is_unchanged() {
+    let name = RecordName::new(citizen(1), mask());
+    let note = SetAsideRecord::new(name, NINE_MS, "the record is out of order".to_owned());
+    let record = CitizenRecord {
+        set_aside_ms: Some(NINE_MS),
+        ..CitizenRecord::default()
+    };
+    let vectors = [
+        ("note", codec::encode(&note)),
+        ("citizen", codec::encode(&record)),
+    ];
+    check("values-sixth-set-aside.hex", &vectors);
 }
 
 #[test]

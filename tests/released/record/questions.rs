@@ -310,7 +310,8 @@ impl List {
         self.ask(OPERATOR, OK, "admin register undo 3 --program fuel");
         self.ask(OPERATOR, OK, format!("admin register show {Reclassified}"));
         self.shows = "the earlier version of a program is kept";
-        self.ask(OPERATOR, OK, "admin program revert fuel --dry-run");
+        self.ask(OPERATOR, OK, "admin program revert fuel --now");
+        self.ask(OPERATOR, OK, "admin program changes");
     }
 
     fn open_sale(&mut self) {

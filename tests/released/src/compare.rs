@@ -25,6 +25,7 @@ const UNSTABLE_FIELDS: &[&str] = &[
     // Sentences for people, which may be reworded.
     "cause",
     "detail",
+    "effect",
     "message",
     "next",
 ];

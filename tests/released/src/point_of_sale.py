@@ -48,7 +48,7 @@ def grant(till: quorate.PointOfSale, number: int) -> None:
 
 
 def fill() -> None:
-    """Leaves a recorded slip, a waiting slip, undo and settlement, an open grant on a slip, an open online sale, and a used ration."""
+    """Leaves a recorded slip; a waiting slip, undo and settlement; an open sale online and on a slip; and a used ration."""
     with online() as till:
         till.prepare()
         assert till.sell(CUSTOMER, program="water", request_id=request(1)).granted

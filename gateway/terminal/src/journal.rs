@@ -387,6 +387,17 @@ impl Journal {
         }
     }
 
+    /// Notes that the device with this public key is revoked, or that a gateway has accepted the device. It holds while the journal is
+    /// open, even if it cannot be stored.
+    pub(crate) fn note_revoked(&mut self, key: Option<[u8; 32]>) {
+        if self.slips.revoked_key() != key
+            && let Err(error) = self.write(Record::Revoked(key), true)
+        {
+            tracing::warn!(%error, "cannot store whether the device is revoked");
+            self.slips.apply(Record::Revoked(key));
+        }
+    }
+
     /// Notes how wrong this machine's clock is, for the next outage.
     pub fn note_clock(&mut self, clock: KnownClock) {
         let known = self.slips.clock();

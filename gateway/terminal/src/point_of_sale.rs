@@ -4,13 +4,13 @@
 //!
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
-//! is never sold on paper, and nothing is once a gateway has said that the device is revoked.
+//! is never sold on paper, and nothing is while the last word of a gateway is that the device is revoked.
 
 mod open_sales;
 mod settle;
 mod void;
 
-use std::{sync::OnceLock, time::Duration};
+use std::time::Duration;
 
 use quorate_client::{
     IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SaleRequest,
@@ -100,8 +100,6 @@ pub struct PointOfSale<O> {
     journal: SharedJournal,
     /// Used until the first login brings a key.
     first_key: Option<SealingKey>,
-    /// The error that said that the device is revoked. A revoked key is never accepted again.
-    revocation: OnceLock<WriteError>,
     env: Env,
 }
 
@@ -112,7 +110,6 @@ impl<O: Online> PointOfSale<O> {
             online,
             journal,
             first_key,
-            revocation: OnceLock::new(),
             env,
         }
     }
@@ -293,6 +290,7 @@ impl<O: Online> PointOfSale<O> {
         let error = match recorded {
             Ok(recorded) => {
                 self.end_outage();
+                self.journal.lock().note_revoked(None);
                 self.compare_clocks(&recorded);
                 if recorded.is_granted() {
                     // The settlement may still wait in the journal.
@@ -309,8 +307,10 @@ impl<O: Online> PointOfSale<O> {
         };
         let Some(maybe_recorded) = no_answer(&error) else {
             self.end_outage();
-            if is_revocation(&error) {
-                self.revocation.get_or_init(|| error.clone());
+            if let WriteError::Rejected(rejection)
+            | WriteError::Session(SessionError::Rejected(rejection)) = &error
+            {
+                self.note_rejection(rejection);
             }
             if is_asked {
                 self.withdraw(request_id, order, false);
@@ -395,9 +395,7 @@ impl<O: Online> PointOfSale<O> {
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
         let (sale, by) = (&order.sale, self.online.identity());
-        if let Some(revocation) = self.revocation.get() {
-            return Err(SellError::Refused(revocation.clone()));
-        }
+        self.refuse_revoked()?;
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
         let mut journal = self.journal.lock();
@@ -524,7 +522,11 @@ impl<O: Online> PointOfSale<O> {
     }
 
     async fn keep_programs(&self, patience: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
-        let programs = self.online.read_programs(patience).await?;
+        let programs = self.online.read_programs(patience).await;
+        if let Err(ReadError::Session(SessionError::Rejected(rejection))) = &programs {
+            self.note_rejection(rejection);
+        }
+        let programs = programs?;
         if let Err(error) = self
             .journal
             .lock()
@@ -596,6 +598,29 @@ impl<O: Online> PointOfSale<O> {
         self.journal.lock().note_clock(clock);
     }
 
+    fn note_rejection(&self, rejection: &Rejection) {
+        if rejection.reason == Some(ErrorReason::DeviceRevoked) {
+            let key = self.online.identity().key.public();
+            self.journal.lock().note_revoked(Some(key));
+        }
+    }
+
+    /// A journal that goes on with another key sells again.
+    fn refuse_revoked(&self) -> Result<(), SellError> {
+        if self.journal.lock().slips().revoked_key() != Some(self.online.identity().key.public()) {
+            return Ok(());
+        }
+        let rejection = Rejection {
+            reason: Some(ErrorReason::DeviceRevoked),
+            message: "this device is revoked; ask an operator to register it with a new key"
+                .to_owned(),
+            field: None,
+        };
+        Err(SellError::Refused(WriteError::Session(
+            SessionError::Rejected(rejection),
+        )))
+    }
+
     /// A gateway answered. Its sealing key is stored for the next outage.
     fn end_outage(&self) {
         let mut journal = self.journal.lock();
@@ -633,14 +658,6 @@ fn no_answer(error: &WriteError) -> Option<bool> {
         | WriteError::Unavailable(_) => Some(false),
         WriteError::OutcomeUnknown { .. } => Some(true),
     }
-}
-
-fn is_revocation(error: &WriteError) -> bool {
-    matches!(
-        error,
-        WriteError::Rejected(rejection) | WriteError::Session(SessionError::Rejected(rejection))
-            if rejection.reason == Some(ErrorReason::DeviceRevoked)
-    )
 }
 
 /// Whether no gateway could be reached. One that is overloaded or has lost its shards did answer.

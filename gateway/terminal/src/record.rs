@@ -6,7 +6,8 @@
 //! A journal without [`Record::Format`] has format 1, in which settled slips have no history. Format 2 only adds kinds, so the
 //! releases before it can still use the journal. Format 3 is for extended programs. Earlier releases must refuse it, because they
 //! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it. Format 4
-//! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits raise no format: a release that drops them loses only advice.
+//! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits and a revocation raise no format: a
+//! release that drops them loses only advice.
 
 mod format1;
 
@@ -86,6 +87,8 @@ pub(crate) enum Record {
     Forgotten(RequestId),
     /// The void of this online sale from now on.
     Void(RequestId, StoredVoid),
+    /// The public key of the device that a gateway has called revoked; `None`: one has accepted the device since.
+    Revoked(Option<[u8; 32]>),
 }
 
 const SLIP: u8 = 1;
@@ -116,6 +119,7 @@ const VISIT: u8 = 19;
 const FORGOTTEN: u8 = 20;
 /// The request id of the sale (16 bytes), then the message.
 const VOID: u8 = 21;
+const REVOKED: u8 = 22;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -188,6 +192,8 @@ impl Record {
             Self::Settlement(settlement) => [&[SETTLEMENT][..], &settlement.to_bytes()].concat(),
             Self::Visit(id, visit) => [&[VISIT][..], &id.get(), &visit.encode_to_vec()].concat(),
             Self::Void(sale, void) => [&[VOID][..], &sale.get(), &void.encode_to_vec()].concat(),
+            Self::Revoked(None) => vec![REVOKED],
+            Self::Revoked(Some(key)) => [&[REVOKED][..], key].concat(),
             Self::Forgotten(sale) => [&[FORGOTTEN][..], &sale.get()].concat(),
         }
     }
@@ -240,6 +246,8 @@ impl Record {
             SETTLEMENT => Self::Settlement(Settlement::from_bytes(rest)?),
             VISIT => of_sale(rest, Self::Visit)?,
             VOID => of_sale(rest, Self::Void)?,
+            REVOKED if rest.is_empty() => Self::Revoked(None),
+            REVOKED => Self::Revoked(Some(rest.try_into().ok()?)),
             FORGOTTEN => Self::Forgotten(RequestId::from_bytes(rest.try_into().ok()?).ok()?),
             _ => return None,
         })
@@ -391,6 +399,15 @@ mod tests {
         let body = Record::Clock(clock).to_body();
         assert!(matches!(Record::from_body(&body), Some(Record::Clock(read)) if read == clock));
         assert!(Record::from_body(&body[..16]).is_none());
+    }
+
+    #[test]
+    fn a_revocation_keeps_its_layout() {
+        let revoked = [&[22][..], &[9; 32]].concat();
+        for (key, body) in [(Some([9; 32]), revoked), (None, vec![22])] {
+            assert_eq!(Record::Revoked(key).to_body(), body);
+            assert!(matches!(Record::from_body(&body), Some(Record::Revoked(read)) if read == key));
+        }
     }
 
     #[test]

@@ -40,6 +40,7 @@ pub struct Slips {
     last_sequence: u64,
     waiting: usize,
     outage_ms: Option<i64>,
+    revoked_key: Option<[u8; 32]>,
     clock: Option<KnownClock>,
     /// By the request id of the sale.
     undos: HashMap<RequestId, Undo>,
@@ -361,6 +362,10 @@ impl Slips {
         self.outage_ms
     }
 
+    pub(crate) const fn revoked_key(&self) -> Option<[u8; 32]> {
+        self.revoked_key
+    }
+
     /// How wrong this machine's clock is; `None`: no gateway has answered yet.
     #[must_use]
     pub const fn clock(&self) -> Option<KnownClock> {
@@ -444,6 +449,7 @@ impl Slips {
             Record::Key(key) => self.key = Some(key),
             Record::Sequence(last) => self.last_sequence = self.last_sequence.max(last),
             Record::Outage(at_ms) => self.outage_ms = at_ms,
+            Record::Revoked(key) => self.revoked_key = key,
             Record::Clock(clock) => self.clock = Some(clock),
             Record::Undo(sale, undo) => {
                 if self.find(sale).is_some() && self.undo_state(sale) != Some(UndoState::Undone) {
@@ -584,6 +590,7 @@ impl Slips {
         records.extend(self.history.map(Record::History));
         records.extend(self.key.clone().map(Record::Key));
         records.extend(self.outage_ms.map(|at_ms| Record::Outage(Some(at_ms))));
+        records.extend(self.revoked_key.map(|key| Record::Revoked(Some(key))));
         records.extend(self.clock.map(Record::Clock));
         if !self.programs.is_empty() {
             records.push(Record::Programs(self.programs.clone()));

@@ -3,6 +3,7 @@
 
 mod pumps;
 mod resend;
+mod revoked;
 mod rules;
 mod support;
 mod undo;

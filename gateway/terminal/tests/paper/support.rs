@@ -8,12 +8,13 @@ use std::{
 };
 
 use quorate_client::{
-    DeviceKey, KnownHistory, NationalId, Order, Outage, ReadError, SaleRequest, SessionError,
-    SignedSlip, TerminalIdentity, WriteError,
+    DeviceKey, KnownHistory, NationalId, Order, Outage, ReadError, Rejection, SaleRequest,
+    SessionError, SignedSlip, TerminalIdentity, WriteError,
 };
 use quorate_link::{Env, SealingKey, SealingSecret};
 use quorate_proto::{
     ids::{DeviceId, HistoryId, ProgramId, RequestId, SiteCode},
+    status::ErrorReason,
     time::timestamp,
     v1::{
         Decision, GetRulesResponse, LineBalance, ProgramSummary, RecordResponse, RulePeriod,
@@ -70,6 +71,8 @@ pub(crate) enum NetworkConditions {
     LostBack,
     /// The answer is that nothing was decided.
     NotDecided,
+    /// The login is refused, because the device is revoked.
+    Revoked,
 }
 
 /// The gateway, and how often it recorded each sale.
@@ -158,6 +161,14 @@ impl Ledger {
     }
 }
 
+fn revoked() -> SessionError {
+    SessionError::Rejected(Rejection {
+        reason: Some(ErrorReason::DeviceRevoked),
+        message: "the device is revoked".to_owned(),
+        field: None,
+    })
+}
+
 fn outage() -> Outage {
     Outage {
         reason: None,
@@ -190,6 +201,7 @@ impl Online for Ledger {
         let network = *self.network.lock().unwrap();
         match network {
             NetworkConditions::Down => return Err(WriteError::Unavailable(outage())),
+            NetworkConditions::Revoked => return Err(WriteError::Session(revoked())),
             NetworkConditions::LostThere | NetworkConditions::NotDecided => return Err(unknown),
             NetworkConditions::Fine | NetworkConditions::LostBack => {}
         }
@@ -287,6 +299,9 @@ impl Online for Ledger {
     async fn read_programs(&self, _: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
         if *self.network.lock().unwrap() == NetworkConditions::Down {
             return Err(ReadError::Session(SessionError::Unavailable(outage())));
+        }
+        if *self.network.lock().unwrap() == NetworkConditions::Revoked {
+            return Err(ReadError::Session(revoked()));
         }
         let summary = |id: &str| ProgramSummary {
             id: id.to_owned(),

@@ -85,8 +85,8 @@ test-released-clients: deps ## run the binaries of the releases as clients of to
 		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
 			-- commands_keep listeners_keep || exit; done
 
-fixture: deps ## record what a release stores and answers: make fixture COMMIT=3403c516 FIXTURE=g
-	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=3403c516 FIXTURE=g))
+fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=i
+	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=i))
 	@cargo build --release --locked --workspace --bin quorate-record
 	@program=$$(tests/released/build.sh $(COMMIT)) && sources=$$(mktemp -d) && trap 'rm -rf "$$sources"' EXIT \
 		&& git archive $(COMMIT) gateway/python proto/quorate | tar -xf - -C "$$sources" \
@@ -154,8 +154,8 @@ test-browsers: $(if $(PROGRAM),,build) ## run the till's main path in Debian's F
 planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
 	@tests/released/gates/plant.sh
 
-record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=d
-	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=d)) \
+record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=e
+	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=e)) \
 		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
 		&& rm -rf $$facts && mkdir -p $$facts \
 		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release

@@ -148,6 +148,39 @@ async fn g_till_in_a_browser() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn h_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("h", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn h_disks_after_a_crash() -> anyhow::Result<()> {
+    check("h", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn h_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("h", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn h_archive_in_a_new_cluster() -> anyhow::Result<()> {
+    check("h", "replayed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn h_journal_of_the_python_package() -> anyhow::Result<()> {
+    check("h", "python.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn h_till_in_a_browser() -> anyhow::Result<()> {
+    check("h", "till.jsonl", |scene| {
+        browser::run(scene, browser::PUMP_TEST)
+    })
+    .await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

@@ -43,6 +43,25 @@ fn b_has_every_kind_of_row() -> anyhow::Result<()> {
     Ok(())
 }
 
+#[test]
+fn h_has_every_kind_of_state() -> anyhow::Result<()> {
+    use StateKind::*;
+
+    for archive in ["stopped.tar.gz", "crashed.tar.gz"] {
+        for disk in disks("h", archive)? {
+            let state = kinds(&disk.state, StateKind::of)?;
+            // Only a fault sets a record aside; `tests/golden` pins that row. Nothing is erased right after the clock has jumped from March
+            // to June; `b` has retired units in today's layout.
+            ensure_kinds!(state, present: [
+                Applied, LastSplit, Facts, Program, ClusterView, Watermark, DayCounts, ShadowCounts, Citizen, OlderSale, Site,
+                Stock, StockJournal, SiteSale, OverQuotaSale, Sessions, RevokedKey, Outbox, UnconfirmedSlip, AuditEntry,
+                EarlierProgram, UnsoldRequest, CountedLine, ImportGuards, Import, DayTotals, FeedSwitch, FeedBounds, FeedRow,
+            ], absent: [SetAside, Retired]);
+        }
+    }
+    Ok(())
+}
+
 fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
     use {LogKind::*, StateKind::*};
 
@@ -63,7 +82,7 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
 
 #[test]
 fn the_releases_have_acknowledged_sales_only_in_their_logs() -> anyhow::Result<()> {
-    ["b", "g"]
+    ["b", "g", "h"]
         .into_iter()
         .try_for_each(has_sales_only_in_its_logs)
 }
@@ -91,7 +110,7 @@ fn has_sales_only_in_its_logs(release: &str) -> anyhow::Result<()> {
 /// Otherwise the answers would depend on which node wins the first election.
 #[test]
 fn the_releases_crashed_with_every_log_entry_on_a_majority() -> anyhow::Result<()> {
-    ["b", "g"]
+    ["b", "g", "h"]
         .into_iter()
         .try_for_each(has_every_entry_on_a_majority)
 }

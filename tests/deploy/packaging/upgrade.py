@@ -1,12 +1,14 @@
 """Runs the commands of docs/operating/upgrading.md: from the packages of the last release to today's, back, and forward again.
 
-The old packages are built by that release's own script. Two machines have the .deb, and one has the .tar.gz.
+The old packages are built by that release's own script. Two machines have the .deb, and one has the .tar.gz. The old binary sells
+all the time.
 
 Usage: RELEASED=COMMIT python3 tests/deploy/packaging/upgrade.py PROGRAM
 """
 
 import json
 import os
+import subprocess
 import sys
 
 from install import USER, as_user, blocks, prepare
@@ -38,6 +40,7 @@ PROCESSES = [
     ("one", "archiver"),
 ]
 CONTEXT = "export QUORATE_CONTEXT=quorate-cluster/context.toml"
+LOAD = "quorate --context quorate-cluster/terminal/context.toml -o json --timeout 30s load --rate 50 --duration 2h"
 
 
 class Installation:
@@ -102,6 +105,16 @@ class Installation:
         sale = "quorate --context quorate-cluster/terminal/context.toml --timeout 60s sell - --qty 2"
         return as_user(self.desk, sale, input=person, **options)
 
+    def start_load(self):
+        script = f"cd ~{USER}; echo $$ > load.pid; exec {LOAD}"
+        return subprocess.Popen(self.desk.command(script, USER), stdout=subprocess.PIPE, text=True)
+
+    def stop_load(self, load):
+        """Returns its report."""
+        assert load.poll() is None, "the load has ended early"
+        as_user(self.desk, "kill $(cat load.pid)")
+        return json.loads(load.communicate(timeout=120)[0])
+
     def is_held(self):
         return json.loads(self.operate("quorate -o json admin upgrade status"))["held"]
 
@@ -123,12 +136,19 @@ def check(cluster):
     assert cluster.is_held()
     passed(f"the old packages ({old}) sell and archive; the cluster version is held")
 
+    load = cluster.start_load()
     cluster.roll("new", PROCESSES)
     passed(f"nodes, gateways and the archiver run {new}; until its restart, the check showed each on the old binary")
     cluster.roll("old", reversed(PROCESSES))
     passed("all have returned to the old packages")
     cluster.roll("new", PROCESSES)
     cluster.operate(PAGE["finish"])
+    report = cluster.stop_load(load)
+    granted, latency_us = report["sales"]["granted"], report["sales"]["latency_us"]
+    assert granted > 0 and granted == report["answered"] and not report["not_answered"] and not report["unknown"]["left"], report
+    totals = json.loads(cluster.operate("quorate -o json admin verify"))["totals"]
+    assert totals["grants"] == granted + len(cluster.customers), totals
+    passed(f"all {granted} sales of the load count once; p99 {latency_us['p99'] // 1000} ms, at most {latency_us['max'] // 1000} ms")
     for person in cluster.customers:
         cluster.sell_to(person, code=DENIED)
     passed(f"the second upgrade is finished, and all {len(cluster.customers)} sales still count")

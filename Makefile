@@ -9,12 +9,19 @@ SHELL := /bin/bash
 export CARGO_TARGET_DIR ?= $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/quorate/target
 
 QUORATE := $(CARGO_TARGET_DIR)/release/quorate
+OPTIMISED_DIR := $(CARGO_TARGET_DIR)/optimised
 LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
 # The commit of the last release.
 RELEASED := 3403c516
 # The releases that can run beside this build, newest first: the directory of their gates, and their commit.
 RELEASES := c:$(RELEASED) b:990f90e0
+
+# PGO=yes builds with profile-guided optimisation, for `package`, `image` and `bench-peers`. PROGRAM=path builds nothing.
+PGO ?= $(if $(filter package,$(MAKECMDGOALS)),yes,no)
+$(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
+BINARY = $(or $(PROGRAM),$(if $(filter yes,$(PGO)),$(OPTIMISED_DIR)/quorate,$(QUORATE)))
+BUILD_BINARY = $(if $(PROGRAM),,$(if $(filter yes,$(PGO)),optimised,build))
 
 RESULTS := docs/internals/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
@@ -94,11 +101,11 @@ fixture: deps ## record what a release stores and answers: make fixture COMMIT=H
 
 # With PROGRAM=path, these targets use that program and build none.
 .PHONY: package image test-deploy test-package test-container test-helm test-install
-package: $(if $(PROGRAM),,build) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR
-	@deploy/package/build.sh $(or $(PROGRAM),$(QUORATE)) $(or $(PACKAGE_DIR),dist)
+package: $(BUILD_BINARY) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR; PGO=no builds faster, and a slower binary
+	@deploy/package/build.sh $(BINARY) $(or $(PACKAGE_DIR),dist)
 
-image: $(if $(PROGRAM),,build) ## build the container image; IMAGE names it, and BASE its base (scratch)
-	@deploy/container/build.sh $(or $(PROGRAM),$(QUORATE))
+image: $(BUILD_BINARY) ## build the container image; IMAGE names it, and BASE its base (scratch)
+	@deploy/container/build.sh $(BINARY)
 
 # `cargo install` compiles the program again, so PROGRAM leaves it out, unless CARGO_INSTALL=yes is given.
 export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
@@ -198,12 +205,15 @@ bench-sites: build ## import, change, export and report on 533,000 sites beside 
 bench-statements: build ## read a month's statements of 27,000 sites beside sales, and measure what the feed costs
 	@cargo bench --locked --profile release --workspace --bench statements -- $(STATEMENTS_FLAGS)
 
-bench-peers: deps ## compare with PostgreSQL, Redis and etcd; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
+bench-peers: $(BUILD_BINARY) ## compare with PostgreSQL, Redis and etcd; PGO=yes measures the binary of a package; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
+ifndef PROGRAM
 	@cargo build --release --locked --workspace --bin quorate --features system-allocator \
 		--config profile.release.package.quorate.opt-level=0 && cp $(QUORATE) $(QUORATE)-counted
 	@cargo build --release --locked --workspace --bin quorate
-	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(QUORATE) --counted-program $(QUORATE)-counted $(PEERS_FLAGS)
+endif
+	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(abspath $(BINARY)) \
+		$(if $(PROGRAM),,--counted-program $(QUORATE)-counted) $(PEERS_FLAGS)
 
 storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/internals/results/
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
@@ -239,6 +249,10 @@ chaos-clean: ## remove the mounts and files of chaos runs that were killed
 build: deps ## build the program `quorate`
 	@cargo build --release --locked --workspace --bin quorate
 
+.PHONY: optimised
+optimised: deps ## build it with profile-guided optimisation, as `make package` does; needs llvm-profdata
+	@deploy/package/optimise.sh $(OPTIMISED_DIR)
+
 deps: ## install missing build dependencies and compile RocksDB
 	@deploy/install-build-deps.sh
 	@deploy/build-rocksdb.sh
@@ -248,7 +262,7 @@ deps: ## install missing build dependencies and compile RocksDB
 # Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
 own-target:
 	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
-		&& mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
+		&& rm -rf $(OPTIMISED_DIR) && mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 clean-demo: ## delete the data of the demo
 	@rm -rf -- $(DEMO_DIR)

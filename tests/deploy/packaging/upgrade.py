@@ -144,11 +144,12 @@ def check(cluster):
     cluster.roll("new", PROCESSES)
     cluster.operate(PAGE["finish"])
     report = cluster.stop_load(load)
-    granted, latency_us = report["sales"]["granted"], report["sales"]["latency_us"]
-    assert granted > 0 and granted == report["answered"] and not report["not_answered"] and not report["unknown"]["left"], report
+    granted, p99_ms = report["sales"]["granted"], report["sales"]["latency_us"]["p99"] // 1000
+    assert granted > 0 and granted == report["answered"], report
+    assert not report["not_answered"] and not report["unknown"]["left"], report
     totals = json.loads(cluster.operate("quorate -o json admin verify"))["totals"]
     assert totals["grants"] == granted + len(cluster.customers), totals
-    passed(f"all {granted} sales of the load count once; p99 {latency_us['p99'] // 1000} ms, at most {latency_us['max'] // 1000} ms")
+    passed(f"all {granted} sales of the load count once; their p99 is {p99_ms} ms")
     for person in cluster.customers:
         cluster.sell_to(person, code=DENIED)
     passed(f"the second upgrade is finished, and all {len(cluster.customers)} sales still count")

@@ -18,7 +18,10 @@ RELEASED := 3403c516
 RELEASES := c:$(RELEASED) b:990f90e0
 
 # PGO=yes builds with profile-guided optimisation, for `package`, `image` and `bench-peers`. PROGRAM=path builds nothing.
-PGO ?= $(if $(filter package,$(MAKECMDGOALS)),yes,no)
+# It is the default of `package` where LLVM is installed.
+ifndef PGO
+PGO := $(or $(if $(PROGRAM),,$(if $(filter package,$(MAKECMDGOALS)),$(shell deploy/package/optimise.sh --check && echo yes))),no)
+endif
 $(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
 BINARY = $(or $(PROGRAM),$(if $(filter yes,$(PGO)),$(OPTIMISED_DIR)/quorate,$(QUORATE)))
 BUILD_BINARY = $(if $(PROGRAM),,$(if $(filter yes,$(PGO)),optimised,build))

@@ -3,6 +3,7 @@
 # its branches runs the loads of train.sh, and the second build is optimised for those counts.
 #
 # Usage: deploy/package/optimise.sh DIR     DIR is Cargo's target directory for both builds
+#        deploy/package/optimise.sh --check only checks that LLVM is installed
 #   LLVM_PROFDATA   the llvm-profdata to use (default: one that is installed, with the compiler's version of LLVM)
 set -euo pipefail
 shopt -s inherit_errexit
@@ -30,7 +31,7 @@ find_profdata() {
     fi
   done
   say "the optimised build needs llvm-profdata of LLVM $llvm, the compiler's version; tried: ${candidates[*]}"
-  say "run \`apt-get install llvm-$llvm\` or \`rustup component add llvm-tools\`; or build without it: \`make package PGO=no\`"
+  say "run \`apt-get install llvm-$llvm\` or \`rustup component add llvm-tools\`; without it, a package has the slower binary"
   return 1
 }
 
@@ -47,6 +48,7 @@ build() {
 }
 
 profdata=$(find_profdata)
+[ "$1" != --check ] || exit 0
 rm -rf -- "$dir/quorate" "$dir/counts"
 
 say "1 of 3: building a binary that counts its branches"

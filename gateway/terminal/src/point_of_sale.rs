@@ -4,7 +4,7 @@
 //!
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
-//! is never sold on paper, and nothing is while the last word of a gateway is that the device is revoked.
+//! is never sold on paper, and a revoked device sells nothing until a gateway has answered one of its sales again.
 
 mod open_sales;
 mod settle;
@@ -605,7 +605,7 @@ impl<O: Online> PointOfSale<O> {
         }
     }
 
-    /// A journal that goes on with another key sells again.
+    /// A revocation holds for one key, so a device that is registered with a new key can keep its journal.
     fn refuse_revoked(&self) -> Result<(), SellError> {
         if self.journal.lock().slips().revoked_key() != Some(self.online.identity().key.public()) {
             return Ok(());

@@ -150,6 +150,7 @@ async function startProxy(proxy, gateways) {
     replacements[`10.0.1.${index + 1}:7470`] = `127.0.0.1:${ports.tills}`;
     replacements[`10.0.1.${index + 1} port 7490`] = `127.0.0.1 port ${ports.metrics}`;
     replacements[`10.0.2.${index + 1}:7480`] = `127.0.0.1:${ports.public}`;
+    replacements[`10.0.2.${index + 1} port 7491`] = `127.0.0.1 port ${ports.metrics}`;
   }
   const text = Object.entries(replacements).reduce((text, [old, own]) => text.replaceAll(old, own), shipped(proxy));
   const addresses = text.match(/\b\d+(\.\d+){3}\b/g);

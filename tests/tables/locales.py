@@ -151,7 +151,8 @@ class Demo:
                     found = json.load(answer)
                     if "left out" in log.read_text():
                         raise RefusedError(log.read_text())
-                    return found.get("place"), [(it["code"], it.get("distance_m")) for it in found["sites"]]
+                    if found["complete"]:
+                        return found.get("place"), [(it["code"], it.get("distance_m")) for it in found["sites"]]
                 sleep(POLL_SECONDS)
         raise TimeoutError(log.read_text())
 

@@ -9,8 +9,8 @@
 //! The decision times of one citizen's commands never decrease, so commands are tried in the order of these times.
 //! Without that, a thousand concurrent denials could be tried in any order.
 //!
-//! An operation without an answer has no end and may be left out. A matching read is taken at once: it changes nothing,
-//! so taking it later cannot lead to other orders.
+//! An operation without an answer has no end and may be left out, as it is wherever it would change nothing. A matching
+//! read is taken at once: it changes nothing, so taking it later cannot lead to other orders.
 
 use std::{
     collections::HashSet,
@@ -45,6 +45,11 @@ pub(crate) trait Searched {
         account: &mut Self::Account,
         last: Option<Stamp>,
     ) -> Result<Self::Effect, Mismatch>;
+
+    /// `false` only if the operation that was applied last has left the account as it was.
+    fn has_changed(_account: &Self::Account, _effect: &Self::Effect) -> bool {
+        true
+    }
 
     /// Reverts the operation that was applied last.
     fn undo(account: &mut Self::Account, effect: Self::Effect);
@@ -249,7 +254,8 @@ impl<O: Searched> Search<'_, O> {
             }
         };
         self.placed.insert(operation);
-        if !self.dead.is_empty() && self.dead.contains(&self.state()) {
+        let is_idle = self.line.is_optional(operation) && !O::has_changed(&self.account, &effect);
+        if is_idle || (!self.dead.is_empty() && self.dead.contains(&self.state())) {
             O::undo(&mut self.account, effect);
             self.placed.remove(operation);
             return false;

@@ -73,7 +73,8 @@ pub(super) fn operations<'h>(
             operations.extend(of_request(id, &forgotten, &clock, found));
         }
     }
-    for (&(id, _), attempts) in &requests {
+    let on_paper = recorded_by_slips(records);
+    for (&(id, is_slip), attempts) in &requests {
         let Some(operation) = of_request(id, attempts, &clock, found) else {
             continue;
         };
@@ -91,10 +92,19 @@ pub(super) fn operations<'h>(
                 why,
             ));
         }
-        operations.push(operation);
+        // Such a sale was not granted before its slip, so it has no effect. An outage leaves too many to try in every order.
+        let is_replaced = !is_slip && operation.answer.is_none() && on_paper.contains(&id);
+        operations.extend((!is_replaced).then_some(operation));
     }
     operations.sort_by_key(|operation| operation.timing.start_us);
     operations
+}
+
+/// The requests that a list shows as recorded by a slip.
+fn recorded_by_slips(records: &[Numbered<'_>]) -> BTreeSet<RequestId> {
+    let answers = records.iter().filter_map(|(_, it)| it.reply.answer());
+    let listed = answers.flat_map(|it| &it.decision.purchases);
+    listed.filter(|it| it.paper).map(|it| it.request).collect()
 }
 
 /// Adds each sale with an unknown outcome once more for every other rule under which it may have been decided. Its time is only
@@ -368,6 +378,10 @@ impl<'h> Searched for Operation<'h> {
             return Err(Mismatch::Answer);
         }
         Ok(std::mem::replace(account, after))
+    }
+
+    fn has_changed(account: &Account, before: &Account) -> bool {
+        account != before
     }
 
     fn undo(account: &mut Account, before: Account) {

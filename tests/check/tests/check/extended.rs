@@ -511,6 +511,39 @@ fn a_slip_resolves_the_sale_whose_answer_was_lost() {
     check(&history).assert_clean();
 }
 
+/// During an outage, 30 sales and 22 settlements get no answer. Slips replace the sales, and the settlements are refused.
+fn outage(rice_left: &str) -> History {
+    let mut it = Story::new();
+    it.history.program.rules[0].allow.truncate(1);
+    it.register(1, &json!({"class": "small", "members": 1}), Some(0));
+    let (sales, settlements) = (10..40, 40..62);
+    let refusals = |it: &mut Story| {
+        for request in settlements.clone() {
+            let handed_over = json!([["rice", "0"]]);
+            it.settle((request, 99), &handed_over, "SALE_NOT_FOUND", &json!([]));
+        }
+    };
+    for request in sales.clone() {
+        it.sell(request, &rice("0.1"), "GRANTED", &json!([]), &[]);
+    }
+    refusals(&mut it);
+    it.history.records[1..].iter_mut().for_each(lose_answer);
+    for request in sales.clone() {
+        it.slip(request, "0.1", &json!({"outcome": "ACCEPTED"}));
+    }
+    refusals(&mut it);
+    let lines = json!([["rice", "1", rice_left]]);
+    it.check(&rice("1"), "GRANTED", &lines, &[rice_left]);
+    let slip = |it| json!({"request": id(it), "lines": [["rice", "0.1", "0.1"]], "paper": true});
+    it.end(&sales.map(slip).collect())
+}
+
+#[test]
+fn lost_answers_without_an_effect_leave_the_search_conclusive() {
+    check(&outage("7")).assert_clean();
+    assert_fails(&outage("7.1"), &[Check::LogOrder, Check::Linearizable]);
+}
+
 #[test]
 fn a_settlement_is_decided_once_and_has_one_answer() {
     let at = first(&pump(), Outcome::Settled);

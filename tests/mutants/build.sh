@@ -18,12 +18,20 @@ if [ ! -d "$CARGO_TARGET_DIR" ] && [ -d "$product/release" ]; then
   cp -a "$product/release" "$CARGO_TARGET_DIR"
 fi
 
-copy=$CARGO_TARGET_DIR/sources
-rm -rf "$copy"
-mkdir -p "$copy"
-tar --exclude=./.git --exclude=./target --exclude=./quorate-demo -cf - . | tar -xf - -C "$copy"
+copy=$CARGO_TARGET_DIR/sources next=$CARGO_TARGET_DIR/next-sources
+rm -rf "$next"
+mkdir -p "$next"
+tar --exclude=./.git --exclude=./target --exclude=./quorate-demo -cf - . | tar -xmf - -C "$next"
 # The ceiling keeps git from taking the copy for a part of a repository around it.
-GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$copy" apply "$PWD/tests/mutants/product.patch"
+GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$next" apply "$PWD/tests/mutants/product.patch"
+
+# Cargo compares file times, so a copy that has not changed is kept. Pages of results are not compiled.
+if diff --recursive --brief --exclude=results "$next" "$copy" &>/dev/null; then
+  rm -rf "$next"
+else
+  rm -rf "$copy"
+  mv "$next" "$copy"
+fi
 
 cargo build --locked --release --manifest-path "$copy/Cargo.toml" --workspace --bin "$program" >&2
 echo "$CARGO_TARGET_DIR/release/$program"

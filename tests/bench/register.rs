@@ -158,7 +158,7 @@ async fn main() -> Result<()> {
         "sales fail without an import: {before:?}"
     );
 
-    let (state_before, disk_before) = disk(&cluster)?;
+    let (state_before, disk_before) = cluster.disk_bytes();
     let (mut steps, mut imported) = (Vec::new(), (0, 0));
     for (name, command, expected) in [
         ("plan", import(1, "--dry-run"), ("added", rows)),
@@ -186,7 +186,7 @@ async fn main() -> Result<()> {
             sales,
         });
         if name == "import" {
-            imported = disk(&cluster)?;
+            imported = cluster.disk_bytes();
         }
     }
     let (after, ()) = seller.sell_during(env.sleep(alone)).await?;
@@ -275,23 +275,6 @@ fn highest(processes: &[(u32, u64)]) -> Result<Memory> {
         }
     }
     Ok(highest)
-}
-
-/// The bytes of the largest node's state, and of all its files. Each node has a copy of every shard.
-fn disk(cluster: &Cluster) -> Result<(u64, u64)> {
-    let sizes = (1..=cluster.nodes.len()).map(|node| {
-        let data = cluster.path(&format!("node-{node}/data"));
-        (bytes_below(&data.join("db/state")), bytes_below(&data))
-    });
-    sizes.max().context("no node")
-}
-
-/// A file that is deleted meanwhile counts as empty.
-fn bytes_below(path: &Path) -> u64 {
-    match fs::read_dir(path) {
-        Ok(entries) => entries.flatten().map(|it| bytes_below(&it.path())).sum(),
-        Err(_) => fs::metadata(path).map_or(0, |file| file.len()),
-    }
 }
 
 impl Report {

@@ -3,6 +3,7 @@
 use std::{
     fmt, fs,
     ops::Range,
+    path::Path,
     process::{Child, Command, Stdio},
     time::Duration,
 };
@@ -93,6 +94,14 @@ impl Drop for Awake {
         for child in &mut self.0 {
             let _already_ended = child.kill().and_then(|()| child.wait());
         }
+    }
+}
+
+/// The size of a file, or of all files below a directory. One that is deleted meanwhile counts as empty.
+pub fn bytes_below(path: &Path) -> u64 {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().map(|it| bytes_below(&it.path())).sum(),
+        Err(_) => fs::metadata(path).map_or(0, |file| file.len()),
     }
 }
 

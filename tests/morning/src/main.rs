@@ -130,6 +130,7 @@ async fn play_and_audit(
         machine: machine::describe(),
         size,
         past_sales: stage.past.grants,
+        state_bytes: stage.cluster.disk_bytes().0,
         morning: play::play(stage, &customers, &mut books).await?,
         control: None,
         audit: None,

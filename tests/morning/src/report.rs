@@ -46,6 +46,8 @@ pub(crate) struct Run {
     pub(crate) machine: Machine,
     pub(crate) size: Size,
     pub(crate) past_sales: u64,
+    /// Of one node, before the morning.
+    pub(crate) state_bytes: u64,
     pub(crate) morning: Figures,
     /// The same morning without admission.
     pub(crate) control: Option<Figures>,
@@ -130,8 +132,11 @@ impl Report {
             let (size, past) = (run.size, thousands(run.past_sales));
             let _ = writeln!(
                 text,
-                "- **{name}**: {size}. The holders have bought {past} times in {} weeks. All on {}.",
-                size.weeks, run.machine
+                "- **{name}**: {size}. The holders have bought {past} times in {} weeks; a node's tables have {} bytes for each \
+                 holder. All on {}.",
+                size.weeks,
+                run.state_bytes / u64::from(size.holders),
+                run.machine
             );
             for (what, measured, is_met) in run.bars() {
                 targets.add(&format!("{name}: {what}"), &measured, is_met);

@@ -44,6 +44,16 @@ impl Cluster {
         self.node_pids()?.into_iter().map(machine::cpu_time).sum()
     }
 
+    /// The bytes of the largest node's state, and of all its files. With three nodes, each has a copy of every shard.
+    pub fn disk_bytes(&self) -> (u64, u64) {
+        let sizes = (1..=self.nodes.len()).map(|node| {
+            let data = self.path(&format!("node-{node}/data"));
+            let state = machine::bytes_below(&data.join("db/state"));
+            (state, machine::bytes_below(&data))
+        });
+        sizes.max().unwrap_or_default()
+    }
+
     /// The node that leads each shard, as far as known. Shard 0 is the system shard.
     ///
     /// # Errors

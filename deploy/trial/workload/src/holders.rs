@@ -216,11 +216,12 @@ impl Holders {
             .max(1)
     }
 
-    /// The holder's card with this serial, or else their newest one.
-    pub(crate) fn card(&self, holder: u64, serial: Option<u32>) -> Option<(u32, NationalId)> {
+    /// The holder's first card for 0, the one that has replaced it for 1, or else their newest one; with its serial. In a cluster
+    /// that was repaired or restored, the serial of a replacement is a time.
+    pub(crate) fn card(&self, holder: u64, number: Option<u32>) -> Option<(u32, NationalId)> {
         let issued = self.issued();
         let mut cards = issued.cards.get(&holder)?.iter();
-        let (serial, text) = cards.rfind(|card| serial.is_none_or(|it| it == card.0))?;
+        let (serial, text) = cards.rfind(|card| number.is_none_or(|it| it == card.0.min(1)))?;
         Some((*serial, NationalId::new(NationalId::CARD, text)))
     }
 

@@ -36,6 +36,20 @@ fn named(id: &str) -> Program {
 }
 
 #[test]
+fn the_card_that_replaces_the_first_may_have_any_serial() {
+    let holders = Holders::new(named("lk-fuel-2026"), 1, NOW_MS);
+    let serial = |holder, number| holders.card(holder, Some(number)).map(|it| it.0);
+    for (holder, second) in [(0, 1), (1, 200_000_000)] {
+        let cards = [0, second].map(|serial| (serial, String::new()));
+        holders.issued().cards.insert(holder, cards.into());
+        assert_eq!(
+            [serial(holder, 0), serial(holder, 1)],
+            [Some(0), Some(second)]
+        );
+    }
+}
+
+#[test]
 fn ids_are_valid_and_differ_and_end_as_asked() {
     for schemes in [
         "[TW-NID]",

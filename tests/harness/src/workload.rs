@@ -20,7 +20,7 @@ use anyhow::{bail, ensure};
 use futures_util::future::{BoxFuture, try_join_all};
 use quorate_check::AnyHistory;
 use quorate_client::{Operator, Terminal};
-use quorate_link::{Env, TaskHandle};
+use quorate_link::{Env, TaskEnd, TaskHandle};
 use quorate_workload::{Menu, prng::Prng};
 use tokio::sync::Mutex;
 
@@ -233,11 +233,12 @@ impl Workload {
     /// Stops the clients, resolves every unknown outcome, and lists every citizen.
     ///
     /// # Errors
-    /// An outcome stayed unknown, or a citizen could not be listed.
+    /// A client has panicked, an outcome stayed unknown, or a citizen could not be listed.
     pub async fn finish(mut self) -> anyhow::Result<AnyHistory> {
         self.shared.stop.store(true, Ordering::Relaxed);
         for task in &mut self.tasks {
-            task.finished().await;
+            let end = task.finished().await;
+            ensure!(end == TaskEnd::Returned, "a client has panicked");
         }
         let deadline = self.shared.env().monotonic() + RESOLVE_TIME_MAX;
         let clients = self.clients.iter();

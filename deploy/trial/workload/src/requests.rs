@@ -87,6 +87,9 @@ pub struct Requests {
     slips: BTreeSet<RequestId>,
     /// A correction of the register has no request id, so its repeat would undo a later one. Each holder gets one at most.
     corrected: BTreeSet<u64>,
+    /// Of two concurrent blocks in a repaired cluster, one can stop the card that the other has issued. So each holder of issued cards
+    /// gets one request at most.
+    blocked: BTreeSet<u64>,
     count: u64,
     prng: Prng,
 }
@@ -132,6 +135,7 @@ impl Requests {
             sold: Vec::new(),
             slips: BTreeSet::new(),
             corrected: BTreeSet::new(),
+            blocked: BTreeSet::new(),
             count: 0,
             prng,
         }
@@ -244,7 +248,7 @@ impl Requests {
                     },
                 )
             }
-            23..27 if self.menu.cards != Cards::None => {
+            23..27 if self.may_block(holder) => {
                 let below_serial = match self.menu.cards {
                     Cards::Below(end) => self.prng.below(end) as u32,
                     _ => 1,
@@ -291,6 +295,15 @@ impl Requests {
             ),
         };
         (kind, Request { site, holder, call })
+    }
+
+    /// Whether the holder's cards may be blocked, which is then noted.
+    fn may_block(&mut self, holder: u64) -> bool {
+        match self.menu.cards {
+            Cards::None => false,
+            Cards::Issued(_) => self.blocked.insert(holder),
+            Cards::Below(_) => true,
+        }
     }
 
     /// Files arrive in any order. No two have the same date, and all are older than any correction.

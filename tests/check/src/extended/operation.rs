@@ -40,6 +40,8 @@ pub(super) struct Operation<'h> {
     at_ms: i64,
     /// The same for its last attempt without an answer.
     last_ms: i64,
+    /// The ledger's time was at least this when it began.
+    earliest_ms: i64,
     timing: Timing,
 }
 
@@ -95,6 +97,13 @@ pub(super) fn operations<'h>(
         // Such a sale was not granted before its slip, so it has no effect. An outage leaves too many to try in every order.
         let is_replaced = !is_slip && operation.answer.is_none() && on_paper.contains(&id);
         operations.extend((!is_replaced).then_some(operation));
+    }
+    for operation in &mut operations {
+        let ended = records
+            .iter()
+            .filter(|(_, it)| it.end_us < operation.timing.start_us);
+        let times = ended.filter_map(|(_, it)| it.reply.answer()?.decided_ms);
+        operation.earliest_ms = times.max().unwrap_or(operation.earliest_ms);
     }
     operations.sort_by_key(|operation| operation.timing.start_us);
     operations
@@ -275,6 +284,7 @@ impl<'h> Operation<'h> {
             answer,
             at_ms,
             last_ms: at_ms,
+            earliest_ms: at_ms - limits::UNKNOWN_TIME_ERROR_MS,
             timing: Timing {
                 start_us: record.start_us,
                 answered_us: answer.map(|_| record.end_us),
@@ -314,14 +324,35 @@ impl<'h> Operation<'h> {
 
     /// The model's decision.
     pub(super) fn execute(&self, terms: &Terms<'_>, account: &mut Account) -> Decision {
-        let (_, record) = self.record;
+        self.execute_as(&self.record.1.call, terms, account)
+    }
+
+    fn execute_as(&self, call: &Call, terms: &Terms<'_>, account: &mut Account) -> Decision {
         let occasion = Occasion {
             terms,
-            site: record.site,
+            site: self.record.1.site,
             at_ms: self.at_ms,
             answered: self.answer.map(|it| &it.decision),
         };
-        account.execute(&record.call, occasion)
+        account.execute(call, occasion)
+    }
+
+    /// A slip counts as sold no later than its upload, whose time no answer has. So this dates it just before each rule that the
+    /// ledger may not have reached by then.
+    fn antedated(&self, rules: &[Rule]) -> impl Iterator<Item = Call> {
+        let starts = rules.iter().rev().map(|rule| rule.from_ms);
+        starts.filter_map(|from_ms| match &self.record.1.call {
+            Call::Slip {
+                request,
+                order,
+                sold_ms,
+            } if self.earliest_ms < from_ms && from_ms <= *sold_ms => Some(Call::Slip {
+                request: *request,
+                order: order.clone(),
+                sold_ms: from_ms - 1,
+            }),
+            _ => None,
+        })
     }
 
     /// Whether the recorded answer is that of the model.
@@ -373,11 +404,14 @@ impl<'h> Searched for Operation<'h> {
         account: &mut Account,
         _: Option<Stamp>,
     ) -> Result<Account, Mismatch> {
-        let mut after = account.clone();
-        if !self.admits(&self.execute(terms, &mut after)) {
-            return Err(Mismatch::Answer);
-        }
-        Ok(std::mem::replace(account, after))
+        let after = |call: &Call| {
+            let mut after = account.clone();
+            let own = self.execute_as(call, terms, &mut after);
+            self.admits(&own).then_some(after)
+        };
+        let mut antedated = self.antedated(&terms.program.rules);
+        let after = after(&self.record.1.call).or_else(|| antedated.find_map(|it| after(&it)));
+        Ok(std::mem::replace(account, after.ok_or(Mismatch::Answer)?))
     }
 
     fn has_changed(account: &Account, before: &Account) -> bool {

@@ -740,6 +740,25 @@ fn flags_are_believed_only_of_a_cluster_below_the_sixth_version() {
 }
 
 #[test]
+fn a_slip_that_is_dated_ahead_of_the_ledger_is_judged_by_the_rule_of_its_upload() {
+    let story = |stricter_from_ms: i64| {
+        let mut it = Story::new();
+        let mut stricter = it.history.program.rules[0].clone();
+        stricter.from_ms = stricter_from_ms;
+        stricter.allow.truncate(1);
+        stricter.allow[0].most = from_value(json!({"amount": "2"})).unwrap();
+        it.history.program.rules.push(stricter);
+        it.register(1, &json!({"class": "small", "members": 1}), Some(0));
+        it.now_ms += 500;
+        it.slip(2, "3", &json!({"outcome": "ACCEPTED"}));
+        it.end(&json!([{"request": id(2), "lines": [["rice", "3", "3"]], "paper": true}]))
+    };
+    check(&story(NOON_MS + 1)).assert_clean();
+    // An earlier answer shows that the ledger has reached the rule.
+    assert_fails(&story(NOON_MS), &[Check::LogOrder, Check::Linearizable]);
+}
+
+#[test]
 fn a_sale_without_an_answer_may_be_decided_under_a_rule_that_ended_near_it() {
     let story = |ended_ms_ago: i64| {
         let mut it = Story::new();

@@ -9,8 +9,8 @@
 //! The decision times of one citizen's commands never decrease, so commands are tried in the order of these times.
 //! Without that, a thousand concurrent denials could be tried in any order.
 //!
-//! An operation without an answer has no end and may be left out, as it is wherever it would change nothing. A matching
-//! read is taken at once: it changes nothing, so taking it later cannot lead to other orders.
+//! An operation without an answer has no end and may be left out. It is not taken where it would change nothing. A
+//! matching read is taken at once: it changes nothing, so taking it later cannot lead to other orders.
 
 use std::{
     collections::HashSet,

@@ -216,8 +216,8 @@ impl Holders {
             .max(1)
     }
 
-    /// The holder's first card for 0, the one that has replaced it for 1, or else their newest one; with its serial. In a cluster
-    /// that was repaired or restored, the serial of a replacement is a time.
+    /// A card of the holder, with its serial. Number 0 is the first card, 1 its replacement, and `None` the newest. The serial can
+    /// differ from the number: a cluster that was repaired or restored takes that of a replacement from its time.
     pub(crate) fn card(&self, holder: u64, number: Option<u32>) -> Option<(u32, NationalId)> {
         let issued = self.issued();
         let mut cards = issued.cards.get(&holder)?.iter();

@@ -167,7 +167,8 @@ fn changes_are_streamed_and_resumed() {
                     continue;
                 }
                 let row: Value = serde_json::from_str(&event.data)?;
-                if row["code"] == SITES[0] {
+                // Events follow the rows with a delay, so that of the new site, without a level, can still come.
+                if row["code"] == SITES[0] && !row["level"].is_null() {
                     *last_id = event.id;
                     return Ok(row["level"].clone());
                 }

@@ -7,6 +7,8 @@
 
 #[path = "public/load.rs"]
 mod load;
+#[path = "../harness/src/machine.rs"]
+pub mod machine;
 #[path = "../harness/src/results.rs"]
 pub mod results;
 #[path = "public/sites.rs"]
@@ -21,6 +23,7 @@ mod support;
 
 use std::{
     fs,
+    net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -38,6 +41,7 @@ const SITES: usize = 27_000;
 const CONNECTIONS: usize = 32;
 const ROUNDS: usize = 3;
 const ROUND_TIME: Duration = Duration::from_secs(10);
+const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Sites in one frame of the feed, as nodes send them.
 const FRAME_SITES: usize = 500;
@@ -111,6 +115,7 @@ async fn measure(path: &Path) -> Report {
     leader.publish(Some(view), vec![(0, 1, 1), (1, 1, 1)]);
     let config = GatewayConfig {
         terminals: None,
+        tls: support::public_material(&authority).into(),
         ..gateway_config(&authority, vec![leader.address.clone()])
     };
     let (ready, listening) = oneshot::channel();
@@ -128,21 +133,17 @@ async fn measure(path: &Path) -> Report {
     });
     let listening = listening.await.expect("the gateway listens");
     let address = listening.public.expect("a public address");
-    leader.connected().await;
 
     let sites = sites::read(path, SITES);
     let places = sites::places(&sites);
     let queries = sites::Queries::of(&sites);
     let frames = frames(&sites);
     drop(sites);
-    load::get(address, "/v1/status").await;
+    await_status(address, "\"shards\":1", &env).await;
     let memory_before = resident_mib();
     let started = env.monotonic();
     leader.set_site_snapshot(frames);
-    let loaded = format!("\"sites\":{SITES}");
-    while !load::get(address, "/v1/status").await.contains(&loaded) {
-        env.sleep(Duration::from_millis(10)).await;
-    }
+    await_status(address, &format!("\"sites\":{SITES}"), &env).await;
     let load_ms = (env.monotonic() - started).as_millis();
     let memory_mib = resident_mib() - memory_before;
 
@@ -182,6 +183,17 @@ async fn measure(path: &Path) -> Report {
     }
 }
 
+/// Waits until the gateway's status contains this text.
+async fn await_status(address: SocketAddr, text: &str, env: &Env) {
+    let poll = async {
+        while !load::get(address, "/v1/status").await.contains(text) {
+            env.sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let shown = env.timeout(WAIT_MAX, poll).await;
+    assert!(shown.is_ok(), "the status has no {text}");
+}
+
 /// A complete snapshot of shard 1.
 fn frames(sites: &[SiteState]) -> Vec<SiteFrame> {
     let frame = |sites: &[SiteState]| SiteFrame {
@@ -210,7 +222,7 @@ impl Report {
         let result = |reached: bool| if reached { "reached" } else { "**missed**" };
         format!(
             "# Public API\n\n\
-             The gateway, its nodes and the clients share the machine's {} cores.\n\n\
+             {}. The gateway, its nodes and the clients share the machine.\n\n\
              | | measured | target | |\n|---|---|---|---|\n\
              | memory for {} sites, including buffers of the scripted nodes | {:.0} MiB | at most {MEMORY_MIB_MAX:.0} MiB | {} |\n\
              | `storesByGeo?m=1000` over {} connections | {:.0} answers/s of {} bytes | at least {ANSWERS_PER_SECOND_MIN:.0} | {} |\n\
@@ -220,7 +232,7 @@ impl Report {
              | sites found by province and district | {:.2} % | | |\n\
              | sites found by province, district and quarter | {:.2} % | | |\n\n\
              Written by `make bench`; see [the method](../benchmarks.md).\n",
-            std::thread::available_parallelism().map_or(1, usize::from),
+            machine::describe(),
             self.sites,
             self.memory_mib,
             result(self.memory_mib <= MEMORY_MIB_MAX),

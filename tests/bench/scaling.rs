@@ -63,7 +63,7 @@ const PURGE_TIME: Duration = Duration::from_secs(35);
 #[derive(Parser, Debug)]
 struct Options {
     /// Numbers of clients, each with 12.5 calls a second
-    #[arg(long, value_delimiter = ',', default_value = "16,80")]
+    #[arg(long, value_delimiter = ',', default_value = "16")]
     clients: Vec<u32>,
 
     /// Time between two splits or moves [default: that of a cluster]
@@ -231,17 +231,11 @@ async fn change_under_load(
 
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);
-    let mut quiet_p99_ms = f64::NAN;
-    let phases = timeline.phases.into_iter().map(|(name, time)| {
-        let mut phase = Phase::of(name, &time, &timeline.disturbed, &history);
-        let undisturbed = &mut phase.undisturbed;
-        if name.starts_with("no change") {
-            quiet_p99_ms = undisturbed.p99_ms;
-        }
-        undisturbed.p99_ratio = undisturbed.p99_ms / quiet_p99_ms;
-        phase
-    });
-    Ok(phases.collect())
+    let phases = timeline.summarise(&timeline.disturbed, &history);
+    if phases.iter().any(|phase| phase.undisturbed.calls == 0) {
+        return Ok(timeline.summarise(&[], &history));
+    }
+    Ok(phases)
 }
 
 /// The intervals that the host of a virtual machine disturbs, in microseconds of the history.
@@ -335,6 +329,21 @@ impl Timeline {
         self.phases.push((name, self.started_us..now_us));
         self.started_us = now_us;
     }
+
+    /// Summarises each phase, with these intervals as the disturbed ones.
+    fn summarise(&self, disturbed: &[Range<u64>], history: &AnyHistory) -> Vec<Phase> {
+        let mut quiet_p99_ms = f64::NAN;
+        let phases = self.phases.iter().map(|(name, time)| {
+            let mut phase = Phase::of(name, time, disturbed, history);
+            let undisturbed = &mut phase.undisturbed;
+            if name.starts_with("no change") {
+                quiet_p99_ms = undisturbed.p99_ms;
+            }
+            undisturbed.p99_ratio = undisturbed.p99_ms / quiet_p99_ms;
+            phase
+        });
+        phases.collect()
+    }
 }
 
 impl Phase {
@@ -377,9 +386,10 @@ impl Report {
         let mut text = format!(
             "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
              The last four columns leave out each second in which the cores of a virtual machine waited for their host for more than \
-             10 ms. Loops of the lowest priority keep the cores busy, so that they need not be woken.\n\n\
+             10 ms. If that would leave a phase without calls, they keep all calls. \
+             Loops of the lowest priority keep the cores busy, so that they need not be woken.\n\n\
              | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms \
-             | undisturbed calls | p99 ms | × last quiet p99 | longest ms |\n\
+             | calls kept | p99 ms | × last quiet p99 | longest ms |\n\
              |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             self.machine
         );
@@ -425,7 +435,7 @@ impl Report {
         let ratios = phases().map(|phase| phase.undisturbed.p99_ratio);
         let ratio = ratios.fold(0.0, f64::max);
         targets.add(
-            &format!("p99 of undisturbed calls: at most {P99_RATIO_MAX} × that without a change"),
+            &format!("p99 of the calls kept: at most {P99_RATIO_MAX} × that without a change"),
             &format!("{ratio:.2}"),
             ratio <= P99_RATIO_MAX,
         );

@@ -115,7 +115,10 @@ impl World {
         let (in_place, now_ms) = (self.chance(0.5), self.now_ms());
         // A replica that has fallen behind knows nothing of later blocks, but an archive does.
         if !in_place {
-            self.block_again(&mut loss)?;
+            // A refusal names the holder and no program, so the blocks of each program are applied on their own.
+            for program in 0..self.model.programs.len() {
+                self.block_again(&mut loss, program)?;
+            }
         }
         self.cluster
             .repair(&loss.shards, (loss.shards[0], &loss.copy), in_place)?;
@@ -158,16 +161,18 @@ impl World {
         self.accept_differences()
     }
 
-    /// Applies the lost blocks to the older copy, at its time. Only a pepper or a program that the copy lacks may prevent one.
-    fn block_again(&mut self, loss: &mut Loss) -> Checked {
+    /// Applies a program's lost blocks to the older copy, at its time. Only a pepper or a program that the copy lacks may
+    /// prevent one.
+    fn block_again(&mut self, loss: &mut Loss, program: usize) -> Checked {
+        let blocks = loss.blocks.iter().filter(|(who, _)| who.0 == program);
         let (mut distrust, mut done) = (Distrust::default(), Reapplied::default());
-        for (_, block) in &loss.blocks {
+        for (_, block) in blocks.clone() {
             distrust.note_command(&CommandBody::BlockCards(*block), self.now_ms());
         }
         let facts = ledger::facts(&loss.copy, loss.shards[0]).map_err(failed)?;
         let writes = distrust.apply(&loss.copy, loss.shards[0], &mut done);
         write(&mut loss.copy, writes.map_err(failed)?);
-        for (who, block) in &loss.blocks {
+        for (who, block) in blocks {
             let is_refused = done.blocks_refused.contains(&pseudonym(&block.citizen));
             let may_be_refused =
                 self.cluster.previous_key(who.1).is_some() || who.0 >= loss.program_count;

@@ -167,7 +167,7 @@ fn changes_are_streamed_and_resumed() {
                     continue;
                 }
                 let row: Value = serde_json::from_str(&event.data)?;
-                // Events follow the rows with a delay, so that of the new site, without a level, can still come.
+                // The event that announces the new site can still arrive. It has no level.
                 if row["code"] == SITES[0] && !row["level"].is_null() {
                     *last_id = event.id;
                     return Ok(row["level"].clone());

@@ -146,19 +146,22 @@ impl Report {
             text,
             "\n![Customers served, and the pharmacies' p99]({NAME}.svg)\n\n{targets}"
         );
-        for control in self.runs.values().filter_map(|run| run.control.as_ref()) {
+        for (name, run) in self.runs() {
+            let Some(control) = &run.control else {
+                continue;
+            };
             let missed = bars(control).into_iter().filter(|(.., is_met)| !is_met);
             let missed =
                 Vec::from_iter(missed.map(|(what, measured, _)| format!("{what} ({measured})")));
             let _ = if missed.is_empty() {
                 writeln!(
                     text,
-                    "\nThe control meets these targets too, so at this size and load they say nothing about admission."
+                    "\nThe control of {name} meets these targets too, so at this size and load they say nothing about admission."
                 )
             } else {
                 writeln!(
                     text,
-                    "\nThe control without admission misses: {}.",
+                    "\nThe control of {name}, without admission, misses: {}.",
                     missed.join("; ")
                 )
             };
@@ -190,10 +193,13 @@ impl Report {
         text + "\nWritten by `make morning`; see [the method](../benchmarks.md#the-morning).\n"
     }
 
-    /// Of the largest run.
+    /// Of the smallest run with a control, or else of the largest run. Far beyond the machine's capacity, the generators
+    /// starve as well, and a plot shows little of the cluster.
     fn to_svg(&self) -> String {
-        let largest = self.runs().first().copied();
-        let mornings = largest.map_or_else(Vec::new, |(name, run)| run.mornings(name));
+        let runs = self.runs();
+        let controlled = runs.iter().rfind(|(_, run)| run.control.is_some());
+        let plotted = controlled.or(runs.first()).copied();
+        let mornings = plotted.map_or_else(Vec::new, |(name, run)| run.mornings(name));
         let lines = |suffix: &str, value: fn(&Point) -> f64| {
             let line = |(name, figures): &(String, &Figures)| Line {
                 name: format!("{name}{suffix}"),
@@ -201,7 +207,7 @@ impl Report {
             };
             Vec::from_iter(mornings.iter().map(line))
         };
-        let size = largest.map(|(_, run)| run.size);
+        let size = plotted.map(|(_, run)| run.size);
         let marks = size.iter().flat_map(|size| {
             [
                 (size.nine_o_clock(), "post offices connect"),

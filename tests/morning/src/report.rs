@@ -199,13 +199,13 @@ impl Report {
         let runs = self.runs();
         let controlled = runs.iter().rfind(|(_, run)| run.control.is_some());
         let plotted = controlled.or(runs.first()).copied();
-        let mornings = plotted.map_or_else(Vec::new, |(name, run)| run.mornings(name));
-        let lines = |suffix: &str, value: fn(&Point) -> f64| {
-            let line = |(name, figures): &(String, &Figures)| Line {
-                name: format!("{name}{suffix}"),
+        let lines = |who: &str, value: fn(&Point) -> f64| {
+            let mornings = plotted.into_iter().flat_map(|(_, run)| run.mornings(who));
+            let line = |(name, figures): (String, &Figures)| Line {
+                name,
                 points: Vec::from_iter(figures.points.iter().map(|it| (it.second, value(it)))),
             };
-            Vec::from_iter(mornings.iter().map(line))
+            Vec::from_iter(mornings.map(line))
         };
         let size = plotted.map(|(_, run)| run.size);
         let marks = size.iter().flat_map(|size| {
@@ -222,11 +222,12 @@ impl Report {
             lines,
             marks: &marks,
         };
-        let mut served = lines("", |it| it.served_per_second);
-        served.extend(lines(": pharmacies", |it| it.pharmacies_served_per_second));
-        let p99 = lines("", |it| it.pharmacies_p99.as_secs_f64() * 1000.0);
+        let mut served = lines("all", |it| it.served_per_second);
+        served.extend(lines("pharmacies", |it| it.pharmacies_served_per_second));
+        let p99 = lines("pharmacies", |it| it.pharmacies_p99.as_secs_f64() * 1000.0);
+        let name = plotted.map_or("", |(name, _)| name);
         chart::to_svg(&[
-            panel("Customers served a second", served),
+            panel(&format!("Customers served a second: {name}"), served),
             panel("p99 of a customer at a pharmacy, ms", p99),
         ])
     }

@@ -8,14 +8,14 @@ const FIFTH: Options = Options {
     traced: false,
 };
 
-/// Runs each seed for a year, and returns what they have done together.
-fn pass(seeds: impl Iterator<Item = u64>) -> Counts {
+/// Runs each seed for so many years, and returns what they have done together.
+fn pass(seeds: impl IntoIterator<Item = u64>, years: u32) -> Counts {
     let mut counts = Counts::default();
     for seed in seeds {
-        let run = run(&Script::new(seed, 1), Options::default());
+        let run = run(&Script::new(seed, years), Options::default());
         if let Some((step, failure)) = run.failure {
             panic!(
-                "step {step}: {failure}\nreplay with: make years SEED={seed} YEARS_FLAGS='--years 1'"
+                "step {step}: {failure}\nreplay with: make years SEED={seed} YEARS_FLAGS='--years {years}'"
             );
         }
         counts.add(&run.counts);
@@ -25,7 +25,7 @@ fn pass(seeds: impl Iterator<Item = u64>) -> Counts {
 
 #[test]
 fn the_ledger_agrees_with_the_model_for_years() {
-    let counts = pass(2..8);
+    let counts = pass(2..8, 1);
     assert!(counts.days > 5 * 365);
     for (check, (made, skipped)) in &counts.compared {
         assert!(
@@ -55,7 +55,15 @@ fn the_ledger_agrees_with_the_model_for_years() {
 #[test]
 #[cfg(not(debug_assertions))]
 fn a_hundred_further_years_pass() {
-    assert!(pass(8..108).events.contains_key("blocks applied again"));
+    assert!(pass(8..108, 1).events.contains_key("blocks applied again"));
+}
+
+/// In turn: a lost block is refused in one of two programs, a window grows after a pepper is retired, a repair loses a slip
+/// that was denied online, and an erased grant returns to a full record.
+#[test]
+#[cfg(not(debug_assertions))]
+fn seeds_with_rare_events_pass() {
+    assert!(pass([80, 388, 525, 915], 2).days > 8 * 365);
 }
 
 #[test]

@@ -204,6 +204,16 @@ impl Holder {
             .filter(|(_, sale)| !sale.is_booked)
             .take(super::LAST_SALES)
     }
+
+    /// Those of the last sales that a listing may lack: an erased grant returns when its slip is confirmed, and takes a place.
+    pub(crate) fn displaced_sales(&self) -> impl Iterator<Item = &Sale> {
+        let may_have_returned = |it: &&Sale| {
+            it.settled.is_some() && it.changed_ms - it.recorded_ms > super::RETENTION_MS
+        };
+        let returned = self.sales.iter().filter(may_have_returned).count();
+        let places = super::LAST_SALES.saturating_sub(returned);
+        self.last_sales().skip(places).map(|(_, sale)| sale)
+    }
 }
 
 impl Sale {

@@ -407,7 +407,8 @@ impl World {
             .filter(|it| is_listed(it))
             .collect();
         let mut expected: Vec<_> = listed.iter().map(|it| it.number).collect();
-        let is_known = !listed.iter().any(|it| it.is_in_doubt);
+        let is_known = !listed.iter().any(|it| it.is_in_doubt)
+            && !self.holder(who).displaced_sales().any(is_listed);
         let mut found: Vec<_> = verdict
             .sales
             .iter()

@@ -40,8 +40,12 @@ impl World {
             // It was denied online, and sold all the same.
             4 => {
                 let holder = self.holder(who);
-                let is_unused =
-                    |number| holder.sale(number).is_none() && !holder.has_kept_slip(number);
+                // A slip that a repair has lost for good does not come after all.
+                let is_unused = |number| {
+                    holder.sale(number).is_none()
+                        && !holder.has_kept_slip(number)
+                        && !self.orphans.contains_key(&number)
+                };
                 let denial = holder
                     .denials
                     .last()
@@ -257,10 +261,11 @@ impl World {
     fn book(&mut self, who: Who, slip: &Slip) {
         self.happen("slips confirmed without a record");
         let mut sale = self.new_sale(slip.number, slip.request.clone(), slip.sold_ms);
-        // A window that is lengthened later does not find it.
+        // A window that is lengthened after its time, or after that of its pepper, does not find it.
         let window_ms = self.scheme(who.0).longest_window_ms();
         sale.is_in_doubt = self.is_early()
             || slip.sold_ms + window_ms < self.now_ms()
+            || slip.uploaded_ms < self.model.programs[who.0].erasable_before_ms
             || slip.uploaded_ms < self.abandoned_before_ms;
         (sale.is_paper, sale.is_booked, sale.flag.is_in_doubt) = (true, true, true);
         let holder = &mut self.model.programs[who.0].holders[who.1];

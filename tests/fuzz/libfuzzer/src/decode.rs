@@ -16,7 +16,13 @@ fn decoder() -> &'static Decoder {
             process::exit(0);
         }
         let name = env::var("FUZZ_DECODER").expect("FUZZ_DECODER names a decoder");
-        decoders::named(&name).unwrap_or_else(|| panic!("there is no decoder {name}"))
+        let decoder =
+            decoders::named(&name).unwrap_or_else(|| panic!("there is no decoder {name}"));
+        // Tables that a process builds once must not count as the memory of the first input.
+        if let Some(first) = decoder.seeds.first() {
+            (decoder.read)(first);
+        }
+        decoder
     })
 }
 

@@ -221,7 +221,7 @@ struct Step<Effect> {
 
 impl<O: Searched> Search<'_, O> {
     fn run(mut self) -> Outcome<O::Account> {
-        let mut cursor = self.line.first();
+        let mut cursor = self.place_reads();
         while self.required > 0 {
             match self.line.event(cursor) {
                 // Every possible next operation was tried.
@@ -231,12 +231,25 @@ impl<O: Searched> Search<'_, O> {
                     Err(why) => return Outcome::Inconclusive(why),
                 },
                 Event::Start(operation) => match self.place(operation) {
-                    true => cursor = self.line.first(),
+                    true => cursor = self.place_reads(),
                     false => cursor = self.line.after(cursor),
                 },
             }
         }
         Outcome::Found
+    }
+
+    /// Places every read that may come next and matches, also if a command began before it. Returns where to continue.
+    fn place_reads(&mut self) -> usize {
+        let mut cursor = self.line.first();
+        while let Event::Start(operation) = self.line.event(cursor) {
+            cursor = if self.operations[operation].timing().is_read && self.place(operation) {
+                self.line.first()
+            } else {
+                self.line.after(cursor)
+            };
+        }
+        self.line.first()
     }
 
     /// Places an operation next, unless the model disagrees or the result is a known dead end.

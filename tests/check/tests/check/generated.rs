@@ -145,9 +145,29 @@ fn correct_counts_and_replicas_pass_on_any_number_of_threads() {
     }
 }
 
-/// A thousand concurrent calls for one citizen, answered in another order than they were started.
 #[test]
 fn a_thousand_concurrent_calls_are_ordered_by_their_stamps() {
+    let first = RequestId::from_bytes(1_u128.to_be_bytes()).unwrap();
+    let listed = ListReply {
+        purchases: vec![Shelf::sale(first, 6, false)],
+        position: (1, 1, 12, 0).into(),
+    };
+    check(&crowd(1_000, 1, 20_000, listed)).assert_clean();
+}
+
+/// The denials have one time, so they could be tried in any order before the search undoes the sale.
+#[test]
+fn a_late_read_may_precede_a_batch_of_commands() {
+    let listed = ListReply {
+        purchases: Vec::new(),
+        position: (1, 1, 1, 0).into(),
+    };
+    check(&crowd(40, 0, 5_000, listed)).assert_clean();
+}
+
+/// Concurrent sales for one citizen, answered in another order than they were started, and a list that starts at `list_us`.
+/// The first sale is granted. All start before 2,000 µs, and end after 10,000.
+fn crowd(sales: u64, apart_ms: i64, list_us: u64, listed: ListReply) -> History {
     let mut options = Options::new(1, 1);
     options.shards = 1;
     let mut history = generate(&options);
@@ -170,7 +190,7 @@ fn a_thousand_concurrent_calls_are_ordered_by_their_stamps() {
     });
     let template = history.records[0].clone();
     history.records.clear();
-    for place in 0..1_000_u64 {
+    for place in 0..sales {
         let start_us = 1_000 + place * 617 % 1_000;
         let mut record = template.clone();
         (record.citizen, record.client) = (1, place as u32);
@@ -185,22 +205,17 @@ fn a_thousand_concurrent_calls_are_ordered_by_their_stamps() {
         let mut own = verdict.clone();
         own.denied = (place > 0).then_some(DenialReason::OverLimit);
         (own.remaining, own.limit, own.repeated) = (4, 10, false);
-        own.decided_ms += place as i64;
+        own.decided_ms += place as i64 * apart_ms;
         own.purchases = vec![Shelf::sale(first, 6, false)];
         (own.position.shard, own.position.term) = (1, 1);
-        (own.position.index, own.position.ordinal) = (1 + place / 100, (place % 100) as u32);
+        (own.position.index, own.position.ordinal) = (2 + place / 100, (place % 100) as u32);
         record.reply = Reply::Verdict(own);
         history.records.push(record);
     }
     let mut list = template;
-    (list.citizen, list.start_us, list.end_us) = (1, 20_000, 20_001);
+    (list.citizen, list.start_us, list.end_us) = (1, list_us, 20_001);
     list.call = Call::List;
-    let first = RequestId::from_bytes(1_u128.to_be_bytes()).unwrap();
-    list.reply = Reply::Listed(ListReply {
-        purchases: vec![Shelf::sale(first, 6, false)],
-        position: (1, 1, 10, 0).into(),
-    });
+    list.reply = Reply::Listed(listed);
     history.records.push(list);
-    let history = History::new(history.rules, history.records);
-    check(&history).assert_clean();
+    History::new(history.rules, history.records)
 }

@@ -147,27 +147,26 @@ fn correct_counts_and_replicas_pass_on_any_number_of_threads() {
 
 #[test]
 fn a_thousand_concurrent_calls_are_ordered_by_their_stamps() {
-    let first = RequestId::from_bytes(1_u128.to_be_bytes()).unwrap();
-    let listed = ListReply {
-        purchases: vec![Shelf::sale(first, 6, false)],
-        position: (1, 1, 12, 0).into(),
-    };
-    check(&crowd(1_000, 1, 20_000, listed)).assert_clean();
+    check(&crowd(1_000, 1)).assert_clean();
 }
 
 /// The denials have one time, so they could be tried in any order before the search undoes the sale.
 #[test]
 fn a_late_read_may_precede_a_batch_of_commands() {
-    let listed = ListReply {
+    let mut history = crowd(40, 0);
+    let mut read = history.records.last().unwrap().clone();
+    (read.start_us, read.end_us) = (5_000, 15_000);
+    read.reply = Reply::Listed(ListReply {
         purchases: Vec::new(),
         position: (1, 1, 1, 0).into(),
-    };
-    check(&crowd(40, 0, 5_000, listed)).assert_clean();
+    });
+    history.records.insert(40, read);
+    check(&History::new(history.rules, history.records)).assert_clean();
 }
 
-/// Concurrent sales for one citizen, answered in another order than they were started, and a list that starts at `list_us`.
-/// The first sale is granted. All start before 2,000 µs, and end after 10,000.
-fn crowd(sales: u64, apart_ms: i64, list_us: u64, listed: ListReply) -> History {
+/// Concurrent sales for one citizen, answered in another order than they were started, and then a list. The first sale is
+/// granted. All start before 2,000 µs, and end after 10,000.
+fn crowd(sales: u64, apart_ms: i64) -> History {
     let mut options = Options::new(1, 1);
     options.shards = 1;
     let mut history = generate(&options);
@@ -213,9 +212,13 @@ fn crowd(sales: u64, apart_ms: i64, list_us: u64, listed: ListReply) -> History 
         history.records.push(record);
     }
     let mut list = template;
-    (list.citizen, list.start_us, list.end_us) = (1, list_us, 20_001);
+    (list.citizen, list.start_us, list.end_us) = (1, 20_000, 20_001);
     list.call = Call::List;
-    list.reply = Reply::Listed(listed);
+    let first = RequestId::from_bytes(1_u128.to_be_bytes()).unwrap();
+    list.reply = Reply::Listed(ListReply {
+        purchases: vec![Shelf::sale(first, 6, false)],
+        position: (1, 1, 12, 0).into(),
+    });
     history.records.push(list);
     History::new(history.rules, history.records)
 }

@@ -150,7 +150,7 @@ fn a_thousand_concurrent_calls_are_ordered_by_their_stamps() {
     check(&crowd(1_000, 1)).assert_clean();
 }
 
-/// The denials have one time, so they could be tried in any order before the search undoes the sale.
+/// The denials are decided at the same time, so they could be tried in any order before the search undoes the sale.
 #[test]
 fn a_late_read_may_precede_a_batch_of_commands() {
     let mut history = crowd(40, 0);

@@ -40,7 +40,7 @@ impl World {
             // It was denied online, and sold all the same.
             4 => {
                 let holder = self.holder(who);
-                // A slip that a repair has lost for good does not come after all.
+                // A slip that was not sent again after a repair stays lost.
                 let is_unused = |number| {
                     holder.sale(number).is_none()
                         && !holder.has_kept_slip(number)
@@ -261,7 +261,7 @@ impl World {
     fn book(&mut self, who: Who, slip: &Slip) {
         self.happen("slips confirmed without a record");
         let mut sale = self.new_sale(slip.number, slip.request.clone(), slip.sold_ms);
-        // A window that is lengthened after its time, or after that of its pepper, does not find it.
+        // A window that is lengthened later does not find it, nor does one that is lengthened once its pepper may be retired.
         let window_ms = self.scheme(who.0).longest_window_ms();
         sale.is_in_doubt = self.is_early()
             || slip.sold_ms + window_ms < self.now_ms()

@@ -68,7 +68,7 @@ quick: own-target ## test the ledger and the program files, without C++ or a bro
 test: deps ## run all tests but the sweeps; TEST=name runs those whose names contain it
 	@.ci/test $(TEST)
 
-sweeps: deps ## run the long searches: many seeds, and planted bugs
+sweeps: deps ## run the long searches: many seeds, scenarios and programs, and planted bugs
 	@.ci/test --sweeps
 
 lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead

@@ -367,7 +367,7 @@ pub(crate) fn dependencies(manifest: &SourceFile) -> Vec<Finding> {
 pub(crate) fn project_files(read: impl Fn(&str) -> Option<String>) -> Vec<Finding> {
     let required = [
         ("LICENSE", "Apache License"),
-        ("CHANGELOG.md", "## Unreleased"),
+        ("CHANGELOG.md", "### Upgrading"),
         ("README.md", "make demo"),
         ("README.md", "make test"),
         ("docs/internals/architecture.md", "## Invariants"),

@@ -3,15 +3,25 @@
 //!
 //! Invariant: an entry has the version by which every replica applies it, and every node supports that version. The
 //! log never has a command that a node cannot decode.
+//!
+//! Every match here names all its variants, so a new command does not compile until it has a version. A new field still needs care.
+
+#![deny(
+    clippy::wildcard_enum_match_arm,
+    clippy::match_wildcard_for_single_variants
+)]
 
 use quorate_proto::{
     cluster::{ProtectedChange, SettingChange, SystemCommand},
     command::{Batch, CommandBody, RecordSale, RecordSlip},
+    deferred::DeferredWrite,
     encoding::DecodeError,
     id_scheme::IdScheme,
     ids::ClusterVersion,
+    operation::OperationKind,
     program::Program,
     register::Entitlement,
+    sale::SaleRequest,
     stock::{OutboxKind, OutboxRow, StockAdjustment, StockChangeKind},
     version::SupportedVersions,
 };
@@ -30,115 +40,177 @@ pub const SUPPORTED: SupportedVersions = SupportedVersions {
 /// What a log entry contains.
 pub trait Logged: Stored {
     /// The cluster version from which on it may be in the log. Builds that support only earlier ones cannot decode it.
-    fn since(&self) -> ClusterVersion {
-        ClusterVersion::FIRST
-    }
+    fn since(&self) -> ClusterVersion;
 }
 
 impl Logged for Batch {
     fn since(&self) -> ClusterVersion {
-        let versions = self.commands.iter().map(|command| match &command.body {
-            body if is_of_sixth(body) => ClusterVersion::SIXTH,
-            body if is_of_fifth(body) => ClusterVersion::FIFTH,
-            CommandBody::CountChecks(_) => ClusterVersion::THIRD,
-            CommandBody::Reopen(_) | CommandBody::Refill(_) | CommandBody::RewindOutbox { .. } => {
-                ClusterVersion::FOURTH
-            }
-            CommandBody::ChangeStock { change, .. }
-                if matches!(change.kind, StockChangeKind::HeldChanged(..)) =>
-            {
-                ClusterVersion::THIRD
-            }
-            CommandBody::Sweep { .. }
-            | CommandBody::RecordLateSlip(_)
-            | CommandBody::ReviewListedSlip(_) => ClusterVersion::FOURTH,
-            CommandBody::PutProgram(program) => program_since(program),
-            _ => ClusterVersion::FIRST,
-        });
-        versions.max().unwrap_or(ClusterVersion::FIRST)
+        latest(self.commands.iter().map(|it| command_since(&it.body)))
     }
 }
 
-fn is_of_sixth(command: &CommandBody) -> bool {
+fn command_since(command: &CommandBody) -> ClusterVersion {
+    use ClusterVersion as V;
     match command {
-        CommandBody::AcceptStock(_) | CommandBody::RebuildRecord(_) => true,
-        CommandBody::IssueCodes(_) | CommandBody::WithdrawCodes(_) => true,
-        CommandBody::CorrectRow(_)
+        CommandBody::VoidSale(_)
+        | CommandBody::PutDevice(_)
+        | CommandBody::Checkpoint { .. }
+        | CommandBody::AdoptRange { .. }
+        | CommandBody::SuspendSite { .. }
+        | CommandBody::AcknowledgeOutbox { .. }
+        | CommandBody::CountSession(_)
+        | CommandBody::ForgetSessions { .. }
+        | CommandBody::SetClockBack(_)
+        | CommandBody::RevokeDevice(_)
+        | CommandBody::AcceptDeviceSlips(_)
+        | CommandBody::BlockKey { .. }
+        | CommandBody::RecordAction(_)
+        | CommandBody::Restore(_)
+        | CommandBody::FollowPeppers(_)
+        | CommandBody::CopyRecord(_)
+        | CommandBody::UnlistSlip(_)
+        | CommandBody::Split(_) => V::FIRST,
+        CommandBody::CountChecks(_) => V::THIRD,
+        CommandBody::Reopen(_)
+        | CommandBody::Refill(_)
+        | CommandBody::RewindOutbox { .. }
+        | CommandBody::Sweep { .. } => V::FOURTH,
+        CommandBody::SettleSale(_) | CommandBody::BlockCards(_) => V::FIFTH,
+        CommandBody::AcceptStock(_)
+        | CommandBody::RebuildRecord(_)
+        | CommandBody::IssueCodes(_)
+        | CommandBody::WithdrawCodes(_)
+        | CommandBody::CorrectRow(_)
         | CommandBody::SetHold(_)
         | CommandBody::GiveGrant(_)
         | CommandBody::ImportRows(_)
         | CommandBody::ScanRegister(_)
         | CommandBody::AdvanceImport(_)
-        | CommandBody::SetImportGuards(_) => true,
-        CommandBody::SetFeed { .. } => true,
-        CommandBody::SetRegisterRow(set) => is_row_of_sixth(&set.entitlement),
+        | CommandBody::SetImportGuards(_)
+        | CommandBody::SetFeed { .. } => V::SIXTH,
+
+        // The version of the others depends on their content.
+        CommandBody::RecordSale(RecordSale { sale, .. })
+        | CommandBody::RecordSlip(RecordSlip { sale, .. }) => sale_since(sale),
+        CommandBody::RecordLateSlip(slip) => sale_since(&slip.sale).max(V::FOURTH),
+        CommandBody::ReviewLargeSale(review) => needs(V::SIXTH, review.original.is_some()),
+        CommandBody::ReviewListedSlip(review) => {
+            needs(V::SIXTH, review.original.is_some()).max(V::FOURTH)
+        }
+        CommandBody::SetRegisterRow(set) => row_since(&set.entitlement),
         CommandBody::ImportRegisterRows(import) => {
-            import.rows.iter().any(|(_, row)| is_row_of_sixth(row))
+            latest(import.rows.iter().map(|(_, row)| row_since(row))).max(V::FIFTH)
         }
         // Sales and counts have the region of a site that was put before.
-        CommandBody::PutSites(sites) => sites.iter().any(|site| site.region.is_long()),
-        CommandBody::ReviewLargeSale(review) | CommandBody::ReviewListedSlip(review) => {
-            review.original.is_some()
-        }
+        CommandBody::PutSites(sites) => needs(V::SIXTH, sites.iter().any(|it| it.region.is_long())),
+        CommandBody::PutProgram(program) => program_since(program),
+        CommandBody::ChangeStock { change, .. } => stock_change_since(&change.kind),
         CommandBody::DeliverStock(delivery) => {
-            let mut rows = delivery.rows.iter();
-            delivery.repairs.is_some()
-                || rows.any(|it| it.row.kind == OutboxKind::Flagged || it.row.sale.flag.is_some())
+            let rows = delivery.rows.iter().map(|it| outbox_row_since(&it.row));
+            latest(rows).max(needs(V::SIXTH, delivery.repairs.is_some()))
         }
-        _ => false,
     }
 }
 
-const fn is_row_of_sixth(row: &Entitlement) -> bool {
-    row.from.is_some() || row.reference.is_some()
+fn sale_since(sale: &SaleRequest) -> ClusterVersion {
+    let is_extended = sale.terms.is_some() || sale.id_scheme == IdScheme::Defined;
+    needs(ClusterVersion::FIFTH, is_extended)
 }
 
-/// Whether a command has something that only extended programs lead to.
-fn is_of_fifth(command: &CommandBody) -> bool {
-    match command {
-        CommandBody::SettleSale(_)
-        | CommandBody::SetRegisterRow(_)
-        | CommandBody::ImportRegisterRows(_)
-        | CommandBody::BlockCards(_) => true,
-        CommandBody::RecordSale(RecordSale { sale, .. })
-        | CommandBody::RecordSlip(RecordSlip { sale, .. })
-        | CommandBody::RecordLateSlip(RecordSlip { sale, .. }) => {
-            sale.terms.is_some() || sale.id_scheme == IdScheme::Defined
-        }
-        CommandBody::DeliverStock(delivery) => delivery.rows.iter().any(|it| {
-            let OutboxRow { kind, sale, .. } = it.row;
-            kind == OutboxKind::Settled || sale.line.is_some() || sale.granted.is_some()
-        }),
-        CommandBody::ChangeStock { change, .. } => {
-            let steps = match change.kind {
-                StockChangeKind::Received(_, steps) | StockChangeKind::Held(_, steps) => steps,
-                StockChangeKind::Adjusted(_, StockAdjustment { delta, .. })
-                | StockChangeKind::HeldChanged(_, delta) => delta.unsigned_abs(),
-                StockChangeKind::SalesStopped(..) | StockChangeKind::Notice(_) => 0,
-            };
-            steps > limits::STOCK_QUANTITY_MAX
-        }
-        _ => false,
+const fn row_since(row: &Entitlement) -> ClusterVersion {
+    if row.from.is_some() || row.reference.is_some() {
+        ClusterVersion::SIXTH
+    } else {
+        ClusterVersion::FIFTH
     }
+}
+
+fn stock_change_since(kind: &StockChangeKind) -> ClusterVersion {
+    let (since, steps) = match *kind {
+        StockChangeKind::Received(_, steps) | StockChangeKind::Held(_, steps) => {
+            (ClusterVersion::FIRST, steps)
+        }
+        StockChangeKind::Adjusted(_, StockAdjustment { delta, .. }) => {
+            (ClusterVersion::FIRST, delta.unsigned_abs())
+        }
+        StockChangeKind::HeldChanged(_, delta) => (ClusterVersion::THIRD, delta.unsigned_abs()),
+        StockChangeKind::SalesStopped(..) | StockChangeKind::Notice(_) => {
+            (ClusterVersion::FIRST, 0)
+        }
+    };
+    since.max(needs(
+        ClusterVersion::FIFTH,
+        steps > limits::STOCK_QUANTITY_MAX,
+    ))
+}
+
+fn outbox_row_since(OutboxRow { kind, sale, .. }: &OutboxRow) -> ClusterVersion {
+    latest([
+        match kind {
+            OutboxKind::Sold | OutboxKind::Voided => ClusterVersion::FIRST,
+            OutboxKind::Settled => ClusterVersion::FIFTH,
+            OutboxKind::Flagged => ClusterVersion::SIXTH,
+        },
+        needs(
+            ClusterVersion::FIFTH,
+            sale.line.is_some() || sale.granted.is_some(),
+        ),
+        needs(ClusterVersion::SIXTH, sale.flag.is_some()),
+    ])
 }
 
 impl Logged for SystemCommand {
     fn since(&self) -> ClusterVersion {
         match self {
+            Self::Bootstrap { .. }
+            | Self::RegisterNode { .. }
+            | Self::ShardFormed { .. }
+            | Self::ReplicaFilled { .. }
+            | Self::ReplicaReady { .. }
+            | Self::ReplicaSilent { .. }
+            | Self::LeaderTransferred { .. }
+            | Self::NodeSilent { .. }
+            | Self::NodeAnswers { .. }
+            | Self::SplitFinished { .. }
+            | Self::ShardOutgrown { .. } => ClusterVersion::FIRST,
             Self::NameFounding { .. }
             | Self::UpdateZoneRules { .. }
             | Self::NodesUnresponsive { .. }
             | Self::DeferredWritten { .. } => ClusterVersion::SECOND,
             Self::AdoptView(_) => ClusterVersion::FOURTH,
             Self::ChangeSetting(change) => setting_since(change),
-            _ => ClusterVersion::FIRST,
         }
     }
 }
 
 fn setting_since(change: &SettingChange) -> ClusterVersion {
     match change {
-        SettingChange::Defer { .. } => ClusterVersion::SECOND,
+        SettingChange::LimitSessions { .. }
+        | SettingChange::Approve { .. }
+        | SettingChange::Discard { .. }
+        | SettingChange::CancelOperation { .. }
+        | SettingChange::HoldVersion { .. }
+        | SettingChange::BeginRestore { .. }
+        | SettingChange::NamePepper { .. }
+        | SettingChange::ReplacePepper { .. }
+        | SettingChange::RetirePepper { .. }
+        | SettingChange::FinishUpgrade
+        | SettingChange::Checkpoint => ClusterVersion::FIRST,
+        SettingChange::StartOperation { kind, .. } => match kind {
+            OperationKind::DrainNode { .. }
+            | OperationKind::ReturnNode { .. }
+            | OperationKind::RemoveNode { .. }
+            | OperationKind::MoveReplica(_)
+            | OperationKind::TransferLeader { .. }
+            | OperationKind::Balance
+            | OperationKind::SplitShard(_)
+            | OperationKind::SplitUntil { .. } => ClusterVersion::FIRST,
+        },
+        SettingChange::Defer { write, .. } => match write {
+            DeferredWrite::Action(_)
+            | DeferredWrite::Revocation(_)
+            | DeferredWrite::BlockedKey(_) => ClusterVersion::SECOND,
+        },
         SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
@@ -148,15 +220,11 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
             ProtectedChange::RequireApproval { .. } => ClusterVersion::FIRST,
             ProtectedChange::DefaultProgram { .. } => ClusterVersion::THIRD,
         },
-        SettingChange::FinishRestore { settings, .. } => {
-            let others = match settings.chosen_default {
-                Some(_) => ClusterVersion::THIRD,
-                None => second_if(!settings.deferred.is_empty()),
-            };
-            let programs = settings.programs.iter().map(program_since);
-            programs.fold(others, Ord::max)
-        }
-        _ => ClusterVersion::FIRST,
+        SettingChange::FinishRestore { settings, .. } => latest([
+            needs(ClusterVersion::SECOND, !settings.deferred.is_empty()),
+            needs(ClusterVersion::THIRD, settings.chosen_default.is_some()),
+            latest(settings.programs.iter().map(program_since)),
+        ]),
     }
 }
 
@@ -167,15 +235,20 @@ fn program_since(program: &Program) -> ClusterVersion {
     if program.erase_after_days().is_some() || program.is_removed() {
         return ClusterVersion::FOURTH;
     }
-    second_if(program.zone_rules().is_some())
+    needs(ClusterVersion::SECOND, program.zone_rules().is_some())
 }
 
-const fn second_if(is_new: bool) -> ClusterVersion {
-    if is_new {
-        ClusterVersion::SECOND
+/// This version if a command uses what came with it, and otherwise the first.
+const fn needs(version: ClusterVersion, is_used: bool) -> ClusterVersion {
+    if is_used {
+        version
     } else {
         ClusterVersion::FIRST
     }
+}
+
+fn latest(versions: impl IntoIterator<Item = ClusterVersion>) -> ClusterVersion {
+    versions.into_iter().fold(ClusterVersion::FIRST, Ord::max)
 }
 
 /// Encodes a command for the log of a cluster with this version.

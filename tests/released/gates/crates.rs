@@ -26,7 +26,7 @@ const CRATES: [(&str, &str); 4] = [
 /// What the crates offer.
 pub(crate) struct Interface {
     pub(crate) facts: Facts,
-    /// The public paths of each hand-written type that callers can build or match in full.
+    /// The public paths of each request and each hand-written type that callers can build or match in full.
     exhaustive: Vec<BTreeSet<String>>,
 }
 
@@ -51,7 +51,11 @@ impl Interface {
                     }
                 }
             }
-            if item.is_some_and(items::Described::is_exhaustive) && !modules::is_generated(&id) {
+            // Generated answers and enums may grow without the attribute.
+            let is_request = inputs.contains(&id) && item.is_some_and(items::Described::is_struct);
+            if item.is_some_and(items::Described::is_exhaustive)
+                && (is_request || !modules::is_generated(&id))
+            {
                 exhaustive.push(paths);
             }
         }

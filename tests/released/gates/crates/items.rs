@@ -73,6 +73,10 @@ impl Described {
         self.facts.iter().any(|fact| fact == EXHAUSTIVE)
     }
 
+    pub(super) fn is_struct(&self) -> bool {
+        self.facts.iter().any(|fact| fact.starts_with("struct"))
+    }
+
     fn add(&mut self, item: &Item, printer: &Printer) {
         match item {
             Item::Const(it) => self.facts.push(format!("const: {}", printer.ty(&it.ty))),

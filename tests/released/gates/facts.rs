@@ -11,13 +11,16 @@ const SEPARATOR: &str = " | ";
 /// Begins a fact that is a demand on the user. All other facts are offers.
 const REQUIRES: &str = "requires ";
 
+/// Precedes a demand that a release has dropped, in the list of its additions.
+const NO_LONGER: &str = "no longer ";
+
 /// Begins a fact that names a value that the subject accepts.
 const TAKES: &str = "takes ";
 
 /// What is true of each subject, such as a command, a field or a route.
 ///
 /// As text, it has one sorted line for each fact: `SUBJECT | FACT`, or `SUBJECT` if it is only known to exist.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Facts(BTreeMap<String, BTreeSet<String>>);
 
 impl Facts {
@@ -58,6 +61,37 @@ impl Facts {
     pub(crate) fn taken_by(&self, subject: &str) -> impl Iterator<Item = &str> {
         let facts = self.0.get(subject).into_iter().flatten();
         facts.filter_map(|fact| fact.strip_prefix(TAKES))
+    }
+
+    /// What `self` has beyond the facts of an earlier release. A dropped demand is an addition too, because it may not return.
+    pub(crate) fn added_to(&self, earlier: &Self) -> Self {
+        let mut added = Self::default();
+        for (subject, now) in &self.0 {
+            let Some(before) = earlier.0.get(subject) else {
+                added.0.insert(subject.clone(), now.clone());
+                continue;
+            };
+            for fact in now.difference(before) {
+                added.add(subject, fact);
+            }
+            for demand in before.difference(now).filter(|it| it.starts_with(REQUIRES)) {
+                added.add(subject, format!("{NO_LONGER}{demand}"));
+            }
+        }
+        added
+    }
+
+    /// The reverse of [`Self::added_to`].
+    pub(crate) fn extend(&mut self, added: Self) {
+        for (subject, facts) in added.0 {
+            let own = self.0.entry(subject).or_default();
+            for fact in facts {
+                match fact.strip_prefix(NO_LONGER) {
+                    Some(demand) => own.remove(demand),
+                    None => own.insert(fact),
+                };
+            }
+        }
     }
 
     /// What a user of `self` would miss in `today`: offers that are gone, and new demands of old subjects.
@@ -110,4 +144,18 @@ fn offers_may_only_grow_and_demands_only_shrink() {
         breaks("sell\n", "sell | requires --qty\n"),
         ["new: sell | requires --qty"]
     );
+}
+
+#[test]
+fn a_release_is_the_one_before_with_its_additions() {
+    let mut facts = Facts::parse("sell\nsell --qty | takes 1\nvoid | requires --sale\n");
+    let next = Facts::parse("hold\nsell\nsell --qty | takes 1\nsell --qty | takes 2\nvoid\n");
+    let added = next.added_to(&facts).to_string();
+    assert_eq!(
+        added,
+        "hold\nsell --qty | takes 2\nvoid | no longer requires --sale\n"
+    );
+    facts.extend(Facts::parse(&added));
+    assert_eq!(facts, next);
+    assert_eq!(next.added_to(&facts).to_string(), "");
 }

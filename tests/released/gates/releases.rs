@@ -9,7 +9,10 @@ use anyhow::{Context as _, Result, ensure};
 
 use crate::facts::Facts;
 
-/// Names a directory into which today's facts are written. `make record-release` sets it.
+/// The files of releases up to this one have all their facts. A later one has only what it adds to the release before it.
+const LAST_IN_FULL: &str = "d";
+
+/// Names a directory into which today's additions are written. `make record-release` sets it.
 const RECORD_INTO: &str = "GATES_RECORD_INTO";
 
 /// Names the only release to compare with.
@@ -28,11 +31,13 @@ pub(crate) struct Surface {
 pub(crate) fn check<const N: usize>(surfaces: [(Surface, Facts); N]) -> Result<()> {
     let mut report = String::new();
     for (surface, today) in surfaces {
-        if let Some(directory) = env::var_os(RECORD_INTO) {
-            fs::write(file(Path::new(&directory), &surface), today.to_string())?;
+        let releases = recorded(&surface)?;
+        if let Some((directory, (_, last))) = env::var_os(RECORD_INTO).zip(releases.last()) {
+            let added = today.added_to(last).to_string();
+            fs::write(file(Path::new(&directory), &surface), added)?;
         }
-        for (release, text) in recorded(&surface)? {
-            let breaks = Facts::parse(&text).breaks(&today);
+        for (release, facts) in releases {
+            let breaks = facts.breaks(&today);
             let Surface { name, advice, .. } = surface;
             if !breaks.is_empty() {
                 report += &format!("\nThe gate `{name}` found breaks of release {release}:\n");
@@ -55,31 +60,37 @@ pub(crate) fn only() -> Option<String> {
 
 /// The lines of all releases together.
 pub(crate) fn all_lines(surface: &Surface) -> Result<String> {
-    let texts = recorded(surface)?.into_iter().map(|(_, text)| text);
+    let texts = recorded(surface)?
+        .into_iter()
+        .map(|(_, facts)| facts.to_string());
     Ok(texts.collect())
 }
 
-/// The name and the facts of each release.
-fn recorded(surface: &Surface) -> Result<Vec<(String, String)>> {
+/// The name and all facts of each release, oldest first.
+fn recorded(surface: &Surface) -> Result<Vec<(String, Facts)>> {
     let root = crate::own_file("releases");
-    let mut releases = Vec::new();
-    for entry in fs::read_dir(root)? {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        if only().is_some_and(|only| only != name) {
-            continue;
+    let mut names = Vec::new();
+    for entry in fs::read_dir(&root)? {
+        names.push(entry?.file_name().to_string_lossy().into_owned());
+    }
+    names.sort();
+    let (mut releases, mut facts) = (Vec::new(), Facts::default());
+    for name in names {
+        if *name >= *surface.since {
+            let path = file(&root.join(&name), surface);
+            let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
+            if *name <= *LAST_IN_FULL {
+                ensure!(!text.is_empty(), "{} is empty", path.display());
+                facts = Facts::parse(&text);
+            } else {
+                facts.extend(Facts::parse(&text));
+            }
         }
-        if *name < *surface.since {
-            releases.push((name, String::new()));
-            continue;
+        if only().is_none_or(|only| only == name) {
+            releases.push((name, facts.clone()));
         }
-        let path = file(&entry.path(), surface);
-        let text = fs::read_to_string(&path).with_context(|| path.display().to_string())?;
-        ensure!(!text.is_empty(), "{} is empty", path.display());
-        releases.push((name, text));
     }
     ensure!(!releases.is_empty(), "no such release is recorded");
-    releases.sort();
     Ok(releases)
 }
 

@@ -12,6 +12,8 @@ fn a_slip_is_confirmed_by_id_and_the_pepper_is_kept_as_long_as_its_sales() {
         let uploaded = station.run(0, &station.list(&[(1, "VAN0001,petrol,60")])?)?;
         let sale = request(&uploaded["slips"][0])?;
         pepper::replace(cluster).await?;
+        let awaited = station.run(0, "admin report over-quota")?;
+        ensure!(awaited[0]["awaits_confirmation"] == true, "{awaited}");
 
         let confirm = format!("admin large-sale confirm --sale {sale} --reason seen --case 1");
         let refusal = station.error(2, &format!("{confirm} --site {}", SITES[0]))?;
@@ -21,6 +23,8 @@ fn a_slip_is_confirmed_by_id_and_the_pepper_is_kept_as_long_as_its_sales() {
         let over = station.run(0, "admin report over-quota")?;
         let listed = rows(&over).map(|it| (&it["decimal_over_by"], &it["awaits_confirmation"]));
         ensure!(listed.eq([(&"20".into(), &false.into())]), "{over}");
+        let name = &awaited[0]["site_name"];
+        ensure!(name != "" && *name == over[0]["site_name"], "{awaited}");
 
         // The program keeps its sales for 730 days.
         let peppers = station.run(0, "admin pepper status")?;

@@ -31,6 +31,19 @@ const CORRECTIONS: &[(&str, &str)] = &[
     ),
     // Retiring the pepper on that day erased sales before their time.
     ("admin pepper status", ".output.previous_needed_until was "),
+    // A slip that awaits confirmation lacked the name of its site.
+    (
+        "admin report over-quota",
+        r#".output[0].site_name was "", and is "보기약국""#,
+    ),
+    (
+        "admin report over-quota",
+        r#".output[2].site_name was "", and is "보기약국""#,
+    ),
+    (
+        "admin report over-quota",
+        r#".output[3].site_name was "", and is "보기약국""#,
+    ),
 ];
 
 /// A fixture's cluster, and all that it was asked.

@@ -54,7 +54,9 @@ pub(in crate::service::admin) fn over_quota(
         .clone()
         .rows::<Row>(move |page| Query::OverQuota { sold, page });
     pages.map_ok(move |(_, rows)| {
-        let sales = rows.into_iter().map(|row| message(row, &report.map));
+        let sales = rows
+            .into_iter()
+            .map(|row| message(report.with_site_name(row), &report.map));
         ReportOverQuotaResponse {
             sales: sales.collect(),
         }
@@ -76,6 +78,18 @@ pub(in crate::service::admin) fn irregular(
             sales: sales.collect(),
         }
     })
+}
+
+impl Report {
+    /// A slip that awaits confirmation is kept by its holder's shard, which does not know the site's name.
+    fn with_site_name(&self, (mut site, listed): Row) -> Row {
+        if let Some(site) = site.as_mut().filter(|_| listed.awaits_confirmation)
+            && let Some(known) = self.shared.snapshot.site(&site.code)
+        {
+            site.name.clone_from(&known.profile.name);
+        }
+        (site, listed)
+    }
 }
 
 /// `None`: nothing is wrong with the line.

@@ -172,10 +172,7 @@ fn in_a_bucket(cluster: &Cluster) -> anyhow::Result<()> {
 
 #[test]
 fn the_doctor_names_a_file_that_the_archivers_user_cannot_read() -> anyhow::Result<()> {
-    if user()? != "0" {
-        println!("not run: only root can check as another user");
-        return Ok(());
-    }
+    quorate_harness::need("root")?;
     let nobody = Command::new("id").args(["-u", "nobody"]).output()?.stdout;
     let nobody = Some(String::from_utf8(nobody)?.trim().parse()?);
     // The test's own temporary directory may be closed to other users.

@@ -26,10 +26,7 @@ fn assert_owned(path: &Path) -> usize {
 #[test]
 fn what_root_writes_belongs_to_the_owner_of_the_directory() {
     let dir = TempDir::new().unwrap();
-    if chown(dir.path(), Some(OWNER.0), Some(OWNER.1)).is_err() {
-        println!("not run: only root can give a directory to another user");
-        return;
-    }
+    chown(dir.path(), Some(OWNER.0), Some(OWNER.1)).expect("this test needs root");
     back_up(
         &archive(&dir.path().join("new/archive")),
         &cluster(10),

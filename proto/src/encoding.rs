@@ -41,9 +41,9 @@ where
     let mut encoder = Encoder::new(Expected { rest: bytes });
     match value.encode(&mut encoder, &mut ()) {
         Ok(()) if encoder.writer().rest.is_empty() => Ok(value),
-        _ => Err(DecodeError::invalid(
+        _ => Err(DecodeError::unknown(
             what,
-            "contains an unknown field, or is not in canonical form",
+            "field, or is not in canonical form",
         )),
     }
 }
@@ -58,7 +58,7 @@ where
 {
     Decoder::new(bytes)
         .decode()
-        .map_err(|error| DecodeError::invalid(what, error))
+        .map_err(|error| DecodeError::of_cbor(what, &error))
 }
 
 /// Decodes a short list of large items into a vector of its size, for `#[cbor(decode_with = "…")]`. A vector that grows
@@ -182,7 +182,34 @@ pub enum DecodeError {
     },
 }
 
+/// Begins the reason for a value with a field or a variant that this build lacks. Releases have reported those as `Invalid`.
+const UNKNOWN: &str = "contains an unknown ";
+
 impl DecodeError {
+    /// `what` has a part that this build does not know, such as a `field`.
+    #[must_use]
+    pub fn unknown(what: &'static str, part: &str) -> Self {
+        Self::invalid(what, format!("{UNKNOWN}{part}"))
+    }
+
+    /// Whether a newer release has written the value, provided that a checksum or a signature shows it to be as it was written.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        match self {
+            Self::Version { .. } => true,
+            Self::Invalid { why, .. } => why.starts_with(UNKNOWN),
+            Self::Short { .. } | Self::Checksum { .. } => false,
+        }
+    }
+
+    fn of_cbor(what: &'static str, error: &minicbor::decode::Error) -> Self {
+        if error.is_unknown_variant() {
+            Self::unknown(what, &format!("value ({error})"))
+        } else {
+            Self::invalid(what, error)
+        }
+    }
+
     /// `what` breaks an invariant. `why` must not repeat the content.
     pub fn invalid(what: &'static str, why: impl ToString) -> Self {
         Self::Invalid {

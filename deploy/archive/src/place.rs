@@ -112,7 +112,7 @@ pub async fn verify(
 
 /// As [`failure`], for a command that chooses what to restore, and has an option for the instant.
 pub fn choice_failure(error: BackupError) -> Failure {
-    if !matches!(error, BackupError::LogEnds { .. }) {
+    if error.is_newer() || !matches!(error, BackupError::LogEnds { .. }) {
         return failure(error);
     }
     failure(error).next(
@@ -124,10 +124,12 @@ pub fn choice_failure(error: BackupError) -> Failure {
 pub fn failure(error: impl Into<BackupError>) -> Failure {
     let error = error.into();
     let exit = match &error {
+        _ if error.is_newer() => Exit::Failed,
         BackupError::NotFound(_) | BackupError::WrongKey { .. } => Exit::Usage,
-        BackupError::Store(_) | BackupError::Unreadable { .. } | BackupError::NotWhole(_) => {
-            Exit::Failed
-        }
+        BackupError::Store(_)
+        | BackupError::Newer(_)
+        | BackupError::Unreadable { .. }
+        | BackupError::NotWhole(_) => Exit::Failed,
         BackupError::SeveralClusters { .. } | BackupError::LogEnds { fault: None, .. } => {
             Exit::Usage
         }
@@ -139,6 +141,9 @@ pub fn failure(error: impl Into<BackupError>) -> Failure {
         | BackupError::Row { .. } => Exit::Difference,
     };
     let next = match &error {
+        _ if error.is_newer() => Some(
+            "keep all files, and run this command with the binary of the cluster's release, or a newer one",
+        ),
         BackupError::WrongKey { .. } => Some(
             "use this archive's key file, or add that key to yours as a further line. A newer key is in a newer copy of the cluster's directory, and an older one in its secrets/backup.retired",
         ),

@@ -151,8 +151,7 @@ impl Archive {
         let bytes = self.store.read(&file).await?;
         let bytes = bytes.ok_or_else(|| BackupError::NotFound(format!("backup {name}")))?;
         let (id, content) = self.open(Kind::Manifest, &file, &bytes)?;
-        let manifest: Manifest = encoding::decode("manifest", &content)
-            .map_err(|fault| BackupError::Unreadable { file, fault })?;
+        let manifest = Manifest::read(file, &content)?;
         Ok(Backup {
             name: name.to_owned(),
             id: backup_id(&id),

@@ -26,7 +26,7 @@ pub const ALL: &[Decoder] = &[
         drop(BackupKey::new(&KEY).open(Kind::Data, bytes));
     }),
     ("backup-manifest", |bytes| {
-        if let Ok(manifest) = encoding::decode::<Manifest>("manifest", bytes) {
+        if let Ok(manifest) = Manifest::read(String::new(), bytes) {
             drop(manifest.sorted());
         }
     }),
@@ -56,6 +56,7 @@ pub fn valid(name: &str) -> Option<Vec<u8>> {
             rows: 1,
             digest: [2; 32],
             files: vec![id],
+            version: None,
         }],
     };
     match name {

@@ -1,8 +1,11 @@
 //! Why a backup cannot be written or read. No message tells anybody to delete a file: it may be in the last copy.
 
 use jiff::Timestamp;
-use quorate_core::CoreError;
-use quorate_proto::{encoding::DecodeError, ids::ShardId};
+use quorate_core::{CoreError, version::SUPPORTED};
+use quorate_proto::{
+    encoding::DecodeError,
+    ids::{ClusterVersion, ShardId},
+};
 use thiserror::Error;
 
 use crate::{seal::KeyName, store::StoreError};
@@ -71,8 +74,11 @@ pub enum BackupError {
         /// The key that it needs.
         key: KeyName,
     },
-    /// A file is authentic, but this version of the program cannot read it.
-    #[error("{file} cannot be read by this version of the program: {fault}")]
+    /// The backup is of a cluster version that this binary does not support yet.
+    #[error("the backup is newer than this binary: it has cluster version {0}, and this binary reads up to version {last}", last = SUPPORTED.last)]
+    Newer(ClusterVersion),
+    /// A file is authentic, but this binary cannot read it.
+    #[error("{file} {} this binary: {fault}", if fault.is_newer() { "is newer than" } else { "cannot be read by" })]
     Unreadable {
         /// Its name.
         file: String,
@@ -98,6 +104,20 @@ pub enum BackupError {
         /// Why.
         error: CoreError,
     },
+}
+
+impl BackupError {
+    /// Whether the files are whole, and only need the binary of a newer release.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        match self {
+            Self::Newer(_) => true,
+            Self::Unreadable { fault, .. } => fault.is_newer(),
+            Self::Row { error, .. } => error.is_newer(),
+            Self::LogEnds { fault, .. } => fault.as_deref().is_some_and(Self::is_newer),
+            _ => false,
+        }
+    }
 }
 
 /// An instant as `quorate restore --to` takes it.

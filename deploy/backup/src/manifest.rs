@@ -1,7 +1,13 @@
 //! The contents of one backup.
 
 use minicbor::{Decode, Encode};
-use quorate_proto::{backup::ClusterSettings, ids::ShardId, ring::RingRange};
+use quorate_core::version::SUPPORTED;
+use quorate_proto::{
+    backup::ClusterSettings,
+    encoding,
+    ids::{ClusterVersion, ShardId},
+    ring::RingRange,
+};
 
 use crate::{error::BackupError, seal::ContentId};
 
@@ -43,6 +49,23 @@ pub struct ShardCopy {
     /// Its data files, in key order.
     #[n(6)]
     pub(crate) files: Vec<ContentId>,
+    /// The cluster version of its rows, from version 7 on. The releases of earlier versions refuse a manifest with this field, and
+    /// must read the backups that are made during an upgrade. There, only the shard's own facts name the version.
+    #[n(7)]
+    pub(crate) version: Option<ClusterVersion>,
+}
+
+/// The part of a [`Manifest`] that every later release keeps in its place.
+#[derive(Decode)]
+struct Versions {
+    #[n(2)]
+    shards: Vec<VersionOfCopy>,
+}
+
+#[derive(Decode)]
+struct VersionOfCopy {
+    #[n(7)]
+    version: Option<ClusterVersion>,
 }
 
 impl ShardCopy {
@@ -54,6 +77,17 @@ impl ShardCopy {
 }
 
 impl Manifest {
+    /// Decodes the content of this file. That of a newer cluster is accepted if it has nothing unknown, so that an earlier binary
+    /// can still list and prune the backups that it makes.
+    pub(crate) fn read(file: String, content: &[u8]) -> Result<Self, BackupError> {
+        encoding::decode("manifest", content).or_else(|fault| {
+            if let Ok(Versions { shards }) = encoding::decode_lenient("manifest", content) {
+                check_version(shards.iter().filter_map(|it| it.version).max())?;
+            }
+            Err(BackupError::Unreadable { file, fault })
+        })
+    }
+
     /// Number of rows in all shards.
     #[must_use]
     pub fn rows(&self) -> u64 {
@@ -99,6 +133,12 @@ impl Manifest {
     }
 }
 
+/// Refuses a version whose rows this binary could misread.
+pub(crate) fn check_version(named: Option<ClusterVersion>) -> Result<(), BackupError> {
+    let newer = named.filter(|it| *it > SUPPORTED.last);
+    newer.map_or(Ok(()), |it| Err(BackupError::Newer(it)))
+}
+
 fn missing(first: u64, last: u64) -> BackupError {
     BackupError::NotWhole(format!(
         "there is no copy of the shards with the ring positions {first:016x} to {last:016x}"
@@ -120,11 +160,36 @@ mod tests {
             rows: 2,
             digest: [0; 32],
             files: Vec::new(),
+            version: None,
         };
         Manifest {
             cluster_id: "test".to_owned(),
             settings: ClusterSettings::default(),
             shards: (1..).zip(ranges).map(copy).collect(),
+        }
+    }
+
+    #[test]
+    fn a_manifest_with_an_unknown_field_is_newer_and_names_its_version() {
+        let next = ClusterVersion::new(SUPPORTED.last.get() + 1);
+        for (version, expected) in [
+            (None, "file is newer".to_owned()),
+            (Some(next), format!("has cluster version {next}")),
+        ] {
+            let mut manifest = manifest(&even_split(2));
+            manifest.shards[1].version = version;
+            let content = encoding::encode(&(
+                manifest.cluster_id,
+                manifest.settings,
+                manifest.shards,
+                "new",
+            ));
+            let error =
+                Manifest::read("file".to_owned(), &content).expect_err("decoding is strict");
+            assert!(
+                error.is_newer() && error.to_string().contains(&expected),
+                "{error}"
+            );
         }
     }
 

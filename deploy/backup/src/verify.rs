@@ -1,12 +1,16 @@
 //! Reads backups, and verifies them without a cluster.
 
-use quorate_core::{CoreError, checkpoint::Summarizer};
-use quorate_proto::{backup::StoredRow, counts::ShardSummary, ids::ShardId};
+use quorate_core::{CoreError, checkpoint::Summarizer, codec, keys::StateKind, ledger::ShardFacts};
+use quorate_proto::{
+    backup::StoredRow,
+    counts::ShardSummary,
+    ids::{ClusterVersion, ShardId},
+};
 
 use crate::{
     archive::{Archive, Backup},
     error::BackupError,
-    manifest::ShardCopy,
+    manifest::{ShardCopy, check_version},
 };
 
 impl Archive {
@@ -46,17 +50,48 @@ impl Archive {
         Ok(verified)
     }
 
+    /// The latest cluster version of a backup's shards. It reads the first file of each.
+    ///
+    /// # Errors
+    /// As of [`Self::read_rows`].
+    pub async fn cluster_version(&self, backup: &Backup) -> Result<ClusterVersion, BackupError> {
+        let mut latest = ClusterVersion::FIRST;
+        for copy in &backup.manifest.shards {
+            for file in 0..copy.files() {
+                if let Some(version) = version_in(&self.read_rows(copy, file).await?) {
+                    latest = latest.max(version);
+                    break;
+                }
+            }
+        }
+        Ok(latest)
+    }
+
     /// The rows of one file of a copy, from 0 to [`ShardCopy::files`].
     ///
     /// # Errors
-    /// It is missing or damaged.
+    /// It is missing or damaged, or newer than this binary.
     pub async fn read_rows(
         &self,
         copy: &ShardCopy,
         file: usize,
     ) -> Result<Vec<StoredRow>, BackupError> {
-        self.rows(&copy.files[file]).await
+        check_version(copy.version)?;
+        let rows = self.rows(&copy.files[file]).await?;
+        // If release 1.0.0 has copied a newer cluster, the manifest has no version.
+        check_version(version_in(&rows))?;
+        Ok(rows)
     }
+}
+
+/// The cluster version in the shard's facts, if they are among these rows and can be read.
+fn version_in(rows: &[StoredRow]) -> Option<ClusterVersion> {
+    let facts = rows
+        .iter()
+        .find(|it| StateKind::of(&it.key) == Some(StateKind::Facts))?;
+    codec::decode(&facts.value)
+        .ok()
+        .map(|it: ShardFacts| it.version)
 }
 
 /// Adds the shard to an error about one of its rows.

@@ -1,13 +1,11 @@
 //! Writes the copy of one shard.
 
-use quorate_core::{
-    checkpoint::RowDigest,
-    codec,
-    keys::{self, StateKind},
-    ledger::ShardFacts,
-};
+use quorate_core::{CoreError, checkpoint::RowDigest, codec, keys::StateKind, ledger::ShardFacts};
 use quorate_proto::{
-    backup::StoredRow, encoding::DecodeError, ids::ShardId, storage::AppliedPoint,
+    backup::StoredRow,
+    encoding::DecodeError,
+    ids::{ClusterVersion, ShardId},
+    storage::AppliedPoint,
 };
 
 use crate::{
@@ -53,9 +51,12 @@ impl ShardWriter<'_> {
     /// A file cannot be written, or the shard's facts cannot be read.
     pub async fn add(&mut self, row: StoredRow) -> Result<(), BackupError> {
         let noted = self.note(&row);
-        noted.map_err(|fault| BackupError::Copy {
+        noted.map_err(|fault| BackupError::Row {
             shard: self.shard,
-            why: format!("the {}: {fault}", keys::describe(&row.key)),
+            error: CoreError::Damaged {
+                key: row.key.clone(),
+                fault,
+            },
         })?;
         self.digest.add(&row.key, &row.value);
         self.rows += 1;
@@ -92,6 +93,7 @@ impl ShardWriter<'_> {
             rows: self.rows,
             digest: self.digest.finish(),
             files: self.files,
+            version: Some(self.facts.version).filter(|it| *it > ClusterVersion::SIXTH),
         };
         Ok((copy, self.bytes_written))
     }

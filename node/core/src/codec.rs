@@ -155,7 +155,7 @@ pub fn open<M: Message + Default>(
         M::decode(bytes.slice_ref(body)).map_err(|error| DecodeError::invalid(what, error))?;
     match message.encoded_len() == body.len() {
         true => Ok(message),
-        false => Err(DecodeError::invalid(what, "contains an unknown field")),
+        false => Err(DecodeError::unknown(what, "field")),
     }
 }
 

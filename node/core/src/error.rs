@@ -12,8 +12,12 @@ pub enum CoreError {
     /// The state could not be read.
     #[error("the state could not be read: {0}")]
     Read(ReadError),
-    /// A stored value is damaged.
-    #[error("the {} is damaged: {fault}", keys::describe(key))]
+    /// A stored value is damaged, or of a newer release.
+    #[error(
+        "the {} is {}: {fault}",
+        keys::describe(key),
+        if fault.is_newer() { "newer than this binary" } else { "damaged" }
+    )]
     Damaged {
         /// Key of the value.
         key: Vec<u8>,
@@ -64,6 +68,18 @@ impl From<UnsupportedVersion> for CoreError {
 }
 
 impl CoreError {
+    /// Whether a newer release has written what cannot be read.
+    #[must_use]
+    pub fn is_newer(&self) -> bool {
+        match self {
+            Self::Damaged { fault, .. } | Self::Command(fault) => fault.is_newer(),
+            Self::Version(it) => it.cluster > it.supported.last,
+            Self::Read(_) | Self::Time { .. } | Self::Contradiction(_) | Self::BadRecord { .. } => {
+                false
+            }
+        }
+    }
+
     /// Whether this node's disk is at fault. Any other error is the same on every replica of the same build, because all
     /// of them apply the same entries to the same state.
     #[must_use]

@@ -2,6 +2,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod new_key;
+mod newer;
+// It needs root. `make test` can count it as skipped, but `make quick` cannot.
+#[cfg(not(debug_assertions))]
 mod owners;
 mod pruning;
 

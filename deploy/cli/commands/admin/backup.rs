@@ -116,6 +116,10 @@ async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
 async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result<Exit, Failure> {
     let backup = archive.backup(name).await.map_err(place::failure)?;
     let verified = place::verify(archive, &backup, output).await?;
+    let version = archive
+        .cluster_version(&backup)
+        .await
+        .map_err(place::failure)?;
     let faults = verified.iter().flat_map(|(shard, summary)| {
         let contradictions = summary.contradictions().into_iter();
         contradictions.map(move |fault| format!("shard {shard}: {fault}"))
@@ -134,6 +138,7 @@ async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result
     result["citizens"] = citizens.into();
     result["sales"] = sales.into();
     result["sites"] = sites.into();
+    result["cluster_version"] = version.get().into();
     result["faults"] = json!(faults);
     output.print(&result, |painter| {
         let headline = match faults.is_empty() {
@@ -150,6 +155,7 @@ async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result
             ("citizens", thousands(citizens)),
             ("sales", thousands(sales)),
             ("sites", thousands(sites)),
+            ("cluster version", version.to_string()),
         ]);
         [&[headline, counts][..], &faults].concat().join("\n")
     })?;

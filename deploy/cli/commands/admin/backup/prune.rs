@@ -36,7 +36,7 @@ pub(super) async fn run(args: &PruneArgs, output: Output, env: &Env) -> Result<E
     let keep_ms = i64::from(args.keep_days) * DAY_MS;
     let pruned = archive.prune(keep_ms, args.dry_run).await;
     let pruned = pruned.map_err(|error| match error {
-        BackupError::Damaged { .. } | BackupError::Unreadable { .. } => place::failure(error).next(
+        BackupError::Damaged { .. } | BackupError::Unreadable { .. } if !error.is_newer() => place::failure(error).next(
             "no data file was deleted, because that backup may need any; bring the file back, or move it out of the archive",
         ),
         _ => place::failure(error),

@@ -6,11 +6,13 @@
 //! | `world` | runs a step on both sides, and compares |
 //! | `cluster` | the ledger's shards, with the work of nodes and gateways |
 //! | `model` | the oracle |
+//! | `excuse` | counts and bounds the comparisons that the model skips |
 //! | `translate` | the model's things in the ledger's vocabulary |
 
 #![forbid(unsafe_code)]
 
 mod cluster;
+mod excuse;
 mod failure;
 mod model;
 mod script;
@@ -22,6 +24,7 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
 };
 
+pub use excuse::Comparisons;
 pub use failure::{Check, Failure};
 pub use script::{Intent, Script, Step};
 use world::World;
@@ -53,8 +56,8 @@ pub struct Run {
 pub struct Counts {
     /// Of virtual time.
     pub days: u64,
-    /// For each check: the comparisons that were made, and those that were not because the model was in doubt.
-    pub compared: BTreeMap<Check, (u64, u64)>,
+    /// Those that were made, and those that were skipped.
+    pub comparisons: Comparisons,
     /// How often each rare thing has happened.
     pub events: BTreeMap<&'static str, u64>,
 }
@@ -63,10 +66,7 @@ impl Counts {
     /// Adds those of another run.
     pub fn add(&mut self, more: &Self) {
         self.days += more.days;
-        for (check, (made, skipped)) in &more.compared {
-            let sum = self.compared.entry(*check).or_default();
-            *sum = (sum.0 + made, sum.1 + skipped);
-        }
+        self.comparisons.add(&more.comparisons);
         for (event, count) in &more.events {
             *self.events.entry(event).or_default() += count;
         }

@@ -18,7 +18,7 @@ use quorate_years::{Check, Counts, Failure, Options, Script, run, shrink};
 #[command(name = "quorate-years")]
 struct Cli {
     /// One seed (`7`) or a range of seeds (`0..1000`).
-    #[arg(value_parser = seeds, default_value = "0..50")]
+    #[arg(value_parser = seeds, default_value = "0..100")]
     seeds: Range<u64>,
     /// Years that each seed runs.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=8))]
@@ -60,7 +60,7 @@ fn main() -> ExitCode {
         started.elapsed()
     );
     let Some((seed, failure)) = failures.first() else {
-        return ExitCode::SUCCESS;
+        return judge_skips(&cli, &counts);
     };
     if cli.shrink > 0 {
         let script = shrink(Script::new(*seed, cli.years), failure, options, cli.shrink);
@@ -84,6 +84,19 @@ fn main() -> ExitCode {
     }
     eprintln!("replay with: make years SEED={seed}, and the same YEARS_FLAGS");
     ExitCode::FAILURE
+}
+
+/// The limits on skipped comparisons fit only enough seeds of the usual kind.
+fn judge_skips(cli: &Cli, counts: &Counts) -> ExitCode {
+    if cli.seeds.end - cli.seeds.start < 100 || cli.years > 2 || cli.fifth {
+        println!(
+            "the skipped shares are not judged: that takes 100 seeds of one or two years, without --fifth"
+        );
+        return ExitCode::SUCCESS;
+    }
+    let excessive = counts.comparisons.excessive();
+    excessive.iter().for_each(|line| eprintln!("{line}"));
+    ExitCode::from(u8::from(!excessive.is_empty()))
 }
 
 /// The failures are in the order of their seeds.
@@ -111,10 +124,7 @@ fn run_all(cli: &Cli, options: Options) -> (Counts, Vec<Failed>) {
 }
 
 fn print_counts(counts: &Counts) {
-    println!("{:<14}{:>12}{:>12}", "check", "compared", "in doubt");
-    for (check, (made, skipped)) in &counts.compared {
-        println!("{:<14}{made:>12}{skipped:>12}", format!("{check:?}"));
-    }
+    print!("{}", counts.comparisons);
     let events = counts
         .events
         .iter()

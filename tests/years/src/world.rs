@@ -26,6 +26,7 @@ use rand::{RngExt as _, SeedableRng as _, seq::IteratorRandom as _};
 use crate::{
     Counts, Options,
     cluster::{Cluster, Who},
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, Holder, Model, Request, RequestNumber, Sale, Scheme},
     script::{Intent, Random, Step},
@@ -168,19 +169,24 @@ impl World {
         !self.cluster.is_sixth() && !self.options.fifth
     }
 
-    /// Compares, unless the model is in doubt.
+    /// Compares, unless the model has an excuse.
     fn expect<T: PartialEq + Debug>(
         &mut self,
         check: Check,
         what: impl Debug,
         found: T,
-        expected: Option<T>,
+        expected: Result<T, Excuse>,
     ) -> Checked {
-        let expected = expected.filter(|_| !self.is_early());
-        let (made, skipped) = self.counts.compared.entry(check).or_default();
-        *made += u64::from(expected.is_some());
-        *skipped += u64::from(expected.is_none());
+        let expected = if self.is_early() {
+            Err(Excuse::FifthVersion)
+        } else {
+            expected
+        };
+        self.counts
+            .comparisons
+            .count(check, expected.as_ref().err().copied(), 1);
         match expected
+            .ok()
             .filter(|it| *it != found && self.options.only.is_none_or(|only| only == check))
         {
             Some(expected) => Err(Failure::new(
@@ -189,6 +195,18 @@ impl World {
             )),
             None => Ok(()),
         }
+    }
+
+    /// Counts comparisons that are left out, or from which a part is.
+    fn skip(&mut self, check: Check, excuse: Excuse, count: usize) {
+        let excuse = if self.is_early() {
+            Excuse::FifthVersion
+        } else {
+            excuse
+        };
+        self.counts
+            .comparisons
+            .count(check, Some(excuse), count as u64);
     }
 
     fn note(&mut self, line: impl FnOnce() -> String) {

@@ -20,6 +20,7 @@ fn pass(seeds: impl IntoIterator<Item = u64>, years: u32) -> Counts {
         }
         counts.add(&run.counts);
     }
+    print!("{}", counts.comparisons);
     counts
 }
 
@@ -27,16 +28,9 @@ fn pass(seeds: impl IntoIterator<Item = u64>, years: u32) -> Counts {
 fn the_ledger_agrees_with_the_model_for_years() {
     let counts = pass(2..8, 1);
     assert!(counts.days > 5 * 365);
-    for (check, (made, skipped)) in &counts.compared {
-        assert!(
-            made > skipped,
-            "{check:?}: {made} compared, {skipped} in doubt"
-        );
+    for check in <Check as clap::ValueEnum>::value_variants() {
+        assert!(counts.comparisons.made(*check) > 0, "{check:?}");
     }
-    assert_eq!(
-        counts.compared.len(),
-        <Check as clap::ValueEnum>::value_variants().len()
-    );
     for event in [
         "repairs",
         "grants",
@@ -55,7 +49,9 @@ fn the_ledger_agrees_with_the_model_for_years() {
 #[test]
 #[cfg(not(debug_assertions))]
 fn a_hundred_further_years_pass() {
-    assert!(pass(8..108, 1).events.contains_key("blocks applied again"));
+    let counts = pass(8..108, 1);
+    assert!(counts.events.contains_key("blocks applied again"));
+    assert_eq!(counts.comparisons.excessive(), [""; 0]);
 }
 
 /// In turn: a lost block is refused in one of two programs, a window grows after a pepper is retired, a repair loses a slip

@@ -17,6 +17,7 @@ use quorate_proto::{
 use super::{SITES, World};
 use crate::{
     cluster::failed,
+    excuse::Excuse,
     failure::{Check, Checked},
     model::{DAY_MS, Denial, RequestNumber, Sale, date_of},
     translate::{self, program_id},
@@ -53,7 +54,7 @@ impl World {
             Check::Apply,
             "records that are set aside",
             set_aside,
-            Some(Vec::new()),
+            Ok(Vec::new()),
         )?;
         self.compare_stock()?;
         self.compare_statements()?;
@@ -80,6 +81,11 @@ impl World {
     pub(super) fn excuse_sites(&mut self, sites: &[usize], since_ms: i64) -> Checked {
         for (place, (found, expected)) in self.stock_moved(&self.verify()?) {
             if sites.contains(&place.0) {
+                self.skip(
+                    Check::Stock,
+                    Excuse::RepairedSite,
+                    usize::from(expected != found),
+                );
                 *self.stock_missed.entry(place).or_default() += expected - found;
             }
         }
@@ -117,20 +123,20 @@ impl World {
     fn compare_stock(&mut self) -> Checked {
         let verification = self.verify()?;
         for (place, (found, expected)) in self.stock_moved(&verification) {
-            self.expect(Check::Stock, place, found, Some(expected))?;
+            self.expect(Check::Stock, place, found, Ok(expected))?;
         }
         self.expect(
             Check::Verify,
             "contradictions",
             verification.contradictions,
-            Some(Vec::new()),
+            Ok(Vec::new()),
         )?;
         for ((_, product), (stock, offset)) in verification.stock {
             self.expect(
                 Check::Verify,
                 ("difference", product),
                 offset,
-                Some(stock.accepted.unwrap_or_default()),
+                Ok(stock.accepted.unwrap_or_default()),
             )?;
         }
         Ok(())
@@ -209,8 +215,13 @@ impl World {
                 .iter()
                 .filter(|it| it.recorded_ms > program.erasable_before_ms)
             {
-                let is_known =
-                    !(sale.flag.is_in_doubt || sale.flag.may_differ_at_site || sale.is_in_doubt);
+                let known = if sale.flag.may_differ_at_site {
+                    Err(Excuse::RepairedSite)
+                } else if sale.flag.is_in_doubt || sale.is_in_doubt {
+                    Err(Excuse::UnknownFlag)
+                } else {
+                    Ok(())
+                };
                 let mut expected = self.report_rows(who.0, sale);
                 let of = |report: &BTreeMap<_, Vec<_>>| {
                     report.get(&sale.number).cloned().unwrap_or_default()
@@ -223,14 +234,14 @@ impl World {
                         "irregular",
                         sale.number,
                         of(&irregular),
-                        is_known.then(|| expected.clone()),
+                        known.map(|()| expected.clone()),
                     ));
                     expected.retain(|(_, _, over_by, ..)| *over_by > 0);
                     differences.push((
                         "over quota",
                         sale.number,
                         of(&over_quota),
-                        is_known.then_some(expected),
+                        known.map(|()| expected),
                     ));
                 }
             }
@@ -301,11 +312,11 @@ impl World {
         for (key, counts) in self.cluster.gather::<(DayKey, DayCounts)>(query)? {
             found.entry(key.date).or_default().add(&counts);
         }
-        let first_day = self
-            .model
-            .zone
-            .day(self.counts_known_from_ms.max(self.now_ms() - 390 * DAY_MS))
-            + 2;
+        let after = |at_ms| self.model.zone.day(at_ms) + 2;
+        let (first_day, first_known) = (
+            after(self.now_ms() - 390 * DAY_MS),
+            after(self.counts_known_from_ms),
+        );
         let (mut expected, mut in_doubt) = (BTreeMap::<_, [u64; 5]>::new(), BTreeSet::new());
         let sales = self.model.programs[program]
             .holders
@@ -335,13 +346,13 @@ impl World {
                 it.still_over_quota(),
                 it.irregular_sales.unwrap_or(0),
             ];
-            let known = if in_doubt.contains(&day) { 3 } else { 5 };
-            self.expect(
-                Check::Daily,
-                (program, date_of(day)),
-                &counts[..known],
-                Some(&expected[..known]),
-            )?;
+            let (what, is_known) = ((program, date_of(day)), day >= first_known);
+            let known = is_known.then_some(&expected).ok_or(Excuse::ChangedCounts);
+            self.expect(Check::Daily, what, &counts[..3], known.map(|it| &it[..3]))?;
+            let flags = (!in_doubt.contains(&day))
+                .then_some(&expected[3..])
+                .ok_or(Excuse::UnknownFlag);
+            self.expect(Check::Daily, what, &counts[3..], known.and(flags))?;
         }
         Ok(())
     }
@@ -363,10 +374,15 @@ impl World {
                         .iter()
                         .all(|it| it.number != *number)
             });
+            self.skip(
+                Check::Awaited,
+                Excuse::ChangedGrant,
+                self.holder(who).awaited.len() - certain.len(),
+            );
             expected.extend(certain);
         }
         found.sort_unstable();
         expected.sort_unstable();
-        self.expect(Check::Awaited, "listed slips", found, Some(expected))
+        self.expect(Check::Awaited, "listed slips", found, Ok(expected))
     }
 }

@@ -10,6 +10,7 @@ use rand::{RngExt as _, seq::IteratorRandom as _};
 use super::{SITES, World};
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, RETENTION_MS, RequestNumber, Sale},
     translate::{self, program_id, request_id},
@@ -63,7 +64,7 @@ impl World {
             Check::Correction,
             ("void", number, site),
             outcome.refused,
-            expected,
+            expected.ok_or(Excuse::NearErasure),
         )?;
 
         let now_ms = self.now_ms();
@@ -159,7 +160,7 @@ impl World {
             Check::Correction,
             ("settlement", sale.number, site),
             outcome.refused,
-            expected,
+            expected.ok_or(Excuse::NearErasure),
         )?;
         if outcome.refused.is_none() {
             self.note_settlement(who, index, quantities);
@@ -203,7 +204,7 @@ impl World {
             Check::Correction,
             ("early void", number),
             outcome.refused,
-            Some(Some(VoidRefusal::SaleNotFound)),
+            Ok(Some(VoidRefusal::SaleNotFound)),
         )?;
         // An earlier cluster version forgets these.
         let (now_ms, is_kept) = (self.now_ms(), !self.is_early());

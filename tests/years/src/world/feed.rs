@@ -12,6 +12,7 @@ use rand::RngExt as _;
 
 use super::World;
 use crate::{
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, RequestNumber},
     translate,
@@ -95,7 +96,7 @@ impl World {
             Check::Feed,
             ("the switch of", shard),
             is_on,
-            Some(self.feed.is_on),
+            Ok(self.feed.is_on),
         )?;
         if let Some(erased_ms) = page.erased_through_ms {
             self.happen("gaps in the feed");
@@ -104,7 +105,7 @@ impl World {
                 Check::ErasedEarly,
                 "events of the feed were due",
                 is_due,
-                Some(true),
+                Ok(true),
             )?;
             self.feed.complete_after = self.last_request;
         }
@@ -118,7 +119,12 @@ impl World {
     fn add_event(&mut self, event: &FeedEvent) -> Checked {
         let is_new = self.feed.ids.insert(event.id());
         let expected = (!self.feed.may_repeat).then_some(true);
-        self.expect(Check::Feed, ("this event is new", event), is_new, expected)?;
+        self.expect(
+            Check::Feed,
+            ("this event is new", event),
+            is_new,
+            expected.ok_or(Excuse::RestoredFeed),
+        )?;
         if let (true, FeedEntry::Sale { lines, .. }) = (is_new, &event.entry) {
             for row in lines {
                 let (number, units) = (translate::request_number(row.request_id), row.units());
@@ -134,7 +140,9 @@ impl World {
 
     fn compare_feed(&mut self) -> Checked {
         let (after, is_on) = (self.feed.complete_after, self.feed.is_on);
+        let read = self.feed.sums.len();
         self.feed.sums.retain(|(number, ..), _| *number > after);
+        self.skip(Check::Feed, Excuse::BeforeGap, read - self.feed.sums.len());
         let products = self
             .model
             .programs
@@ -162,6 +170,6 @@ impl World {
                     .map(|(product, thousandths)| (key(product), *thousandths)),
             );
         }
-        self.expect(Check::Feed, "what was handed over", found, Some(expected))
+        self.expect(Check::Feed, "what was handed over", found, Ok(expected))
     }
 }

@@ -12,6 +12,7 @@ use rand::seq::IteratorRandom as _;
 use super::World;
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, Denial, Grant, Line, RETENTION_MS, Request, RequestNumber},
     translate,
@@ -53,12 +54,14 @@ impl World {
             })
         });
         let may_be_full = self.holder(who).grants.len() >= GRANTS_KEPT_MAX;
-        if !may_be_full || outcome.refused != Some(GrantRefusal::TooMany) {
+        if may_be_full && outcome.refused == Some(GrantRefusal::TooMany) {
+            self.skip(Check::Correction, Excuse::ManyGrants, 1);
+        } else {
             self.expect(
                 Check::Correction,
                 ("grant", number),
                 outcome.refused,
-                expected,
+                expected.ok_or(Excuse::ErasedPast),
             )?;
         }
         if outcome.refused.is_none() {
@@ -89,7 +92,7 @@ impl World {
             Check::Repeat,
             ("grant", grant.number),
             (outcome.repeated, outcome.decided_at_ms, remaining),
-            Some((true, grant.at_ms, grant.remaining)),
+            Ok((true, grant.at_ms, grant.remaining)),
         )
     }
 
@@ -137,9 +140,19 @@ impl World {
                 .map_or(0, |it| it.remaining[product]);
             let what = ("balance", who, product);
             let expected = expected.map(|it| (it.denied, it.remaining));
-            self.expect(Check::Verdict, what, (denied, remaining), expected)?;
+            self.expect(
+                Check::Verdict,
+                what,
+                (denied, remaining),
+                expected.ok_or(Excuse::ErasedPast),
+            )?;
             if found.next_eligible_ms.is_some() {
-                self.expect(Check::NextDate, what, None, at_date.map(|it| it.denied))?;
+                self.expect(
+                    Check::NextDate,
+                    what,
+                    None,
+                    at_date.map(|it| it.denied).ok_or(Excuse::ErasedPast),
+                )?;
             }
         }
         Ok(())

@@ -269,7 +269,7 @@ impl World {
                 Check::Verdict,
                 ("a record that is set aside is refused", who),
                 is_refused,
-                Some(true),
+                Ok(true),
             )?;
         }
         self.cluster.run(owner, CommandBody::RebuildRecord(name))

@@ -23,6 +23,7 @@ use super::{
 };
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, Entitlement, RowChange},
     translate::{self, program_id},
@@ -85,7 +86,7 @@ impl World {
             Check::Register,
             ("the plan of a row", who),
             planned,
-            Some(Some(effect)),
+            Ok(Some(effect)),
         )?;
         Ok(effect.change)
     }
@@ -129,7 +130,9 @@ impl World {
                 Check::Register,
                 what,
                 is_in_time,
-                (!last.may_be_lost).then_some(false),
+                (!last.may_be_lost)
+                    .then_some(false)
+                    .ok_or(Excuse::LostImport),
             );
         };
         self.scan(program, *import, Job::Undo(last.stamp))?;
@@ -182,7 +185,7 @@ impl World {
                     Check::Register,
                     "a repeated page",
                     again,
-                    Some(page.holders()),
+                    Ok(page.holders()),
                 )?;
             }
             if self.chance(0.02) {

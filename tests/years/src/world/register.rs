@@ -13,6 +13,7 @@ use rand::{RngExt as _, seq::IteratorRandom as _};
 use super::{HOLDERS, World};
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, Entitlement, Kind, OTHER, RowChange},
     translate::{self, program_id},
@@ -235,7 +236,9 @@ impl World {
                 Check::Register,
                 (what, who),
                 found,
-                (!is_outdated || !may_be_erased).then_some(false),
+                (!is_outdated || !may_be_erased)
+                    .then_some(false)
+                    .ok_or(Excuse::LapsedRow),
             )?;
         }
 

@@ -17,6 +17,7 @@ use rand::seq::IndexedRandom as _;
 use super::{SITES, World, housekeeping::PROBATION_MS};
 use crate::{
     cluster::{Rows, Who, failed, write},
+    excuse::Excuse,
     failure::{Check, Checked},
     model::{DAY_MS, Holder, Request, Sale, Slip},
     translate,
@@ -104,6 +105,7 @@ impl World {
             .take()
             .filter(|it| !it.has_old_slip && it.is_early == self.is_early())
         else {
+            self.happen("repairs left out");
             return Ok(());
         };
         self.happen("repairs");
@@ -181,7 +183,7 @@ impl World {
                 Check::Register,
                 what,
                 is_refused,
-                (!may_be_refused).then_some(false),
+                (!may_be_refused).then_some(false).ok_or(Excuse::LostBlock),
             )?;
             if let Some(before) = loss.holders.get_mut(who).filter(|_| !is_refused) {
                 before

@@ -13,6 +13,7 @@ use quorate_proto::{
 use super::World;
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked},
     model::{DAY_MS, HOUR_MS, RETENTION_MS, RequestNumber},
     translate::{self, REQUEST_PREFIX, program_id},
@@ -79,7 +80,7 @@ impl World {
                 Check::ErasedEarly,
                 ("sales of program", program),
                 missing,
-                Some(Vec::new()),
+                Ok(Vec::new()),
             )?;
             self.expect(
                 Check::KeptTooLong,
@@ -88,13 +89,19 @@ impl World {
                     program,
                 ),
                 overdue,
-                is_on_time.then(Vec::new),
+                is_on_time.then(Vec::new).ok_or(Excuse::UntrustedClock),
             )?;
         }
         if is_on_time {
             self.everybody()
                 .into_iter()
                 .try_for_each(|who| self.compare_record(who))?;
+        } else {
+            self.skip(
+                Check::KeptTooLong,
+                Excuse::UntrustedClock,
+                self.everybody().len(),
+            );
         }
         Ok(())
     }
@@ -125,7 +132,7 @@ impl World {
             Check::KeptTooLong,
             ("the record is due", who),
             is_due,
-            Some(false),
+            Ok(false),
         )?;
         let query = Query::Holder {
             citizen,
@@ -144,7 +151,7 @@ impl World {
             Check::KeptTooLong,
             ("the lapsed row", who),
             found,
-            Some(Entitlement::default()),
+            Ok(Entitlement::default()),
         )
     }
 

@@ -11,6 +11,7 @@ use rand::{RngExt as _, seq::IteratorRandom as _};
 use super::{FREQUENT, SITES, World};
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{
         self, DAY_MS, Denial, Denied, Flag, HOUR_MS, Line, RETENTION_MS, Request, RequestNumber,
@@ -199,7 +200,7 @@ impl World {
                 Check::Repeat,
                 ("a request was decided after its void", number),
                 is_new,
-                Some(false),
+                Ok(false),
             )?;
             self.follow_new_decision(who, number, request, outcome);
         }
@@ -212,7 +213,7 @@ impl World {
                 Check::Repeat,
                 ("denial", denial.number),
                 found,
-                Some(Some(expected)),
+                Ok(Some(expected)),
             )?;
             self.follow_new_decision(who, denial.number, denial.request, outcome);
         }
@@ -234,7 +235,7 @@ impl World {
         );
         let first = (None, Some(sale.granted[0].steps), sale.remaining);
         let expected = (true, first, (sale.voided.is_some(), sale.settled));
-        self.expect(Check::Repeat, ("sale", sale.number), found, Some(expected))
+        self.expect(Check::Repeat, ("sale", sale.number), found, Ok(expected))
     }
 
     /// An earlier cluster version may decide a request again that it has forgotten.
@@ -303,7 +304,7 @@ impl World {
             Check::Verdict,
             ("the time of the decision is right", at_ms),
             is_on_time,
-            Some(true),
+            Ok(true),
         )?;
         let expected = self.model.judge(who, now_ms).verdict(request, at_ms);
         let Some(verdict) = verdict else {
@@ -311,15 +312,21 @@ impl World {
                 Check::Verdict,
                 (who, request),
                 Some(Denial::TooLarge),
-                expected.map(|it| it.denied),
+                expected.map(|it| it.denied).ok_or(Excuse::ErasedPast),
             );
         };
         let is_taken = is_sale && verdict.denied.is_none();
         let (denied, granted, remaining) = summary(verdict, request);
         let decision = expected.as_ref().map(|it| (it.denied, it.granted));
-        self.expect(Check::Verdict, (who, request), (denied, granted), decision)?;
+        self.expect(
+            Check::Verdict,
+            (who, request),
+            (denied, granted),
+            decision.ok_or(Excuse::ErasedPast),
+        )?;
         if is_taken {
             // What remains after it is compared by the next request.
+            let known = expected.as_ref().map(|_| true).ok_or(Excuse::ErasedPast);
             let most = expected
                 .filter(|_| is_lawful)
                 .map(|it| it.remaining - it.granted.unwrap_or(0).min(it.remaining));
@@ -327,14 +334,17 @@ impl World {
                 Check::Verdict,
                 ("no more remains than before", who),
                 remaining <= most.unwrap_or(u32::MAX),
-                Some(true),
+                known,
             );
         }
         self.expect(
             Check::Verdict,
             ("remaining", who, request),
             remaining,
-            expected.as_ref().map(|it| it.remaining),
+            expected
+                .as_ref()
+                .map(|it| it.remaining)
+                .ok_or(Excuse::ErasedPast),
         )?;
         let Some(balance) = verdict.details.as_ref().and_then(|it| it.balance.as_ref()) else {
             return Ok(());
@@ -348,7 +358,9 @@ impl World {
             Check::Verdict,
             ("left of each limit", who),
             left,
-            expected.map(|it: model::Verdict| it.left),
+            expected
+                .map(|it: model::Verdict| it.left)
+                .ok_or(Excuse::ErasedPast),
         )
     }
 
@@ -384,7 +396,7 @@ impl World {
                 Check::NextDate,
                 ("a sale is possible", who, at_ms, next_ms),
                 found,
-                expected,
+                expected.ok_or(Excuse::ErasedPast),
             )?;
         }
         Ok(())
@@ -407,16 +419,31 @@ impl World {
             .filter(|it| is_listed(it))
             .collect();
         let mut expected: Vec<_> = listed.iter().map(|it| it.number).collect();
-        let is_known = !listed.iter().any(|it| it.is_in_doubt)
-            && !self.holder(who).displaced_sales().any(is_listed);
+        let is_known = !listed.iter().any(|it| it.is_in_doubt);
         let mut found: Vec<_> = verdict
             .sales
             .iter()
             .map(|it| translate::request_number(it.request_id))
             .collect();
+        let displaced = self.holder(who).displaced_sales().map(|it| it.number);
+        let missing: Vec<_> = displaced
+            .filter(|it| expected.contains(it) && !found.contains(it))
+            .collect();
+        // All other sales of the answer are still compared.
+        expected.retain(|it| !missing.contains(it));
+        self.skip(
+            Check::Listing,
+            Excuse::DisplacedSale,
+            usize::from(is_known && !missing.is_empty()),
+        );
         expected.sort_unstable();
         found.sort_unstable();
-        self.expect(Check::Listing, who, found, is_known.then_some(expected))
+        self.expect(
+            Check::Listing,
+            who,
+            found,
+            is_known.then_some(expected).ok_or(Excuse::ErasedPast),
+        )
     }
 }
 

@@ -12,6 +12,7 @@ use rand::{RngExt as _, seq::IteratorRandom as _};
 use super::World;
 use crate::{
     cluster::Who,
+    excuse::Excuse,
     failure::{Check, Checked, Failure},
     model::{DAY_MS, HOUR_MS, Line, RETENTION_MS, Request, Slip},
     translate::{self, request_id},
@@ -97,12 +98,12 @@ impl World {
             .judge(who, self.now_ms())
             .is_too_large(&slip.request, slip.sold_ms);
         let expected = match (is_late, is_accepted_late) {
-            (true, false) => Some(SlipResult::Rejected(SlipRejection::TooOld)),
+            (true, false) => Ok(SlipResult::Rejected(SlipRejection::TooOld)),
             // It waits if the ledger cannot tell that it is no duplicate.
-            (_, true) => None,
-            _ if !self.model.programs[who.0].knows(slip.sold_ms) => None,
-            _ if is_too_large => Some(SlipResult::AwaitsConfirmation),
-            _ => Some(SlipResult::Accepted),
+            (_, true) => Err(Excuse::OldSlip),
+            _ if !self.model.programs[who.0].knows(slip.sold_ms) => Err(Excuse::OldSlip),
+            _ if is_too_large => Ok(SlipResult::AwaitsConfirmation),
+            _ => Ok(SlipResult::Accepted),
         };
         let found = if is_recorded(&outcome) {
             SlipResult::Accepted
@@ -157,7 +158,7 @@ impl World {
             Check::Awaited,
             ("it is listed", number),
             listed.is_some(),
-            Some(true),
+            Ok(true),
         )?;
         let mut ways = [true, false];
         ways.rotate_left(usize::from(self.chance(0.5)));
@@ -191,7 +192,7 @@ impl World {
             Check::Awaited,
             ("it is recorded", number),
             found,
-            Some(Some(confirmed)),
+            Ok(Some(confirmed)),
         )?;
 
         let is_booked = decided.as_ref().is_some_and(|(_, is_booked)| *is_booked);
@@ -225,8 +226,14 @@ impl World {
             let steps = slip.request.lines[0].steps;
             self.note_settlement(who, index, vec![steps]);
             let sale = &self.holder(who).sales[index];
-            let is_measured = steps > sale.granted[0].steps && !sale.flag.is_in_doubt;
-            let expected = is_measured.then_some(sale.flag.over_by);
+            let expected = if steps > sale.granted[0].steps {
+                (!sale.flag.is_in_doubt)
+                    .then_some(sale.flag.over_by)
+                    .ok_or(Excuse::UnknownFlag)
+            } else {
+                // The slip has taken nothing that was not granted.
+                Ok(0)
+            };
             return self.expect(
                 Check::Flag,
                 ("excess of the raised sale", slip.number),
@@ -248,7 +255,9 @@ impl World {
         let irregularity = outcome
             .irregularity
             .and_then(|it| translate::denial(it, outcome.irregularity_detail));
-        let expected = (!flag.is_in_doubt).then_some((flag.over_by, flag.irregularity));
+        let expected = (!flag.is_in_doubt)
+            .then_some((flag.over_by, flag.irregularity))
+            .ok_or(Excuse::UnknownFlag);
         self.expect(
             Check::Flag,
             ("excess and irregularity", slip.number),
@@ -302,7 +311,7 @@ impl World {
             Check::Repeat,
             ("slip", slip.number),
             outcome.result,
-            Some(SlipResult::Duplicate),
+            Ok(SlipResult::Duplicate),
         )
     }
 

@@ -15,6 +15,7 @@ use rand::RngExt as _;
 use super::World;
 use crate::{
     cluster::failed,
+    excuse::Excuse,
     failure::{Check, Checked},
     model::{HOUR_MS, date_of},
     translate,
@@ -75,7 +76,7 @@ impl World {
             Check::Statement,
             "a closed day that has changed",
             changed,
-            Some(None),
+            Ok(None),
         )?;
 
         let first = self.random.random_range(oldest..=today);
@@ -88,7 +89,7 @@ impl World {
                     Check::Statement,
                     ("the opening of", day),
                     day.opening,
-                    Some(balance),
+                    Ok(balance),
                 )?;
                 balance = day.closing();
             }
@@ -97,7 +98,7 @@ impl World {
                 Check::Statement,
                 ("the closing of", stock),
                 [balance, closing],
-                Some([on_hand; 2]),
+                Ok([on_hand; 2]),
             )?;
         }
 
@@ -109,7 +110,7 @@ impl World {
             Check::Statement,
             "past days are closed",
             days.values().all(is_right),
-            Some(true),
+            Ok(true),
         )?;
         self.statements.days = days;
         Ok(())
@@ -144,14 +145,18 @@ impl World {
                 booked += products[&it.product].thousandths(steps);
             }
         }
-        if let Some(before) = self.statements.paper.replace((booked, sold)) {
-            self.expect(
-                Check::Statement,
-                "sold on paper",
-                booked - before.0,
-                Some(sold - before.1),
-            )?;
-        }
+        // The model and the books may differ by what a restore or a repair has left, but by no more.
+        let before = self
+            .statements
+            .paper
+            .replace((booked, sold))
+            .ok_or(Excuse::UnknownPaper);
+        self.expect(
+            Check::Statement,
+            "booked less sold on paper",
+            booked - sold,
+            before.map(|it| it.0 - it.1),
+        )?;
         let rows = self
             .cluster
             .shards
@@ -166,7 +171,7 @@ impl World {
             Check::KeptTooLong,
             "totals of a day",
             overdue,
-            is_on_time.then_some(None),
+            is_on_time.then_some(None).ok_or(Excuse::UntrustedClock),
         )
     }
 

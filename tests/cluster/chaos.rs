@@ -87,6 +87,13 @@ fn inject(
         assert!(report.count(*event) > 0, "{event}");
     }
     assert!(report.operations > 0 && report.grants > 0);
+    if scheme.is_some() {
+        let calls: Vec<_> = report.changes.keys().collect();
+        assert_eq!(
+            calls,
+            ["block", "correct", "grant", "hold", "import", "undo"]
+        );
+    }
 }
 
 #[test]

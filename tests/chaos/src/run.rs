@@ -17,6 +17,7 @@ use futures_util::{
     FutureExt as _,
     future::{LocalBoxFuture, join},
 };
+use quorate_client::AdminClient;
 use quorate_harness::{
     checker::{AnyHistory, Report as CheckResult, facts::Totals},
     cluster::ClusterOptions,
@@ -25,7 +26,7 @@ use quorate_harness::{
     shelves::Shelves,
     workload::{Workload, WorkloadOptions},
 };
-use quorate_proto::program::Program;
+use quorate_proto::{admin::SetFeedRequest, program::Program};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use crate::{
@@ -47,6 +48,8 @@ const CALM: Duration = Duration::from_secs(3);
 /// After this many grants a workload counts as started.
 const FIRST_GRANTS: u64 = 200;
 const FIRST_GRANTS_MAX: Duration = Duration::from_secs(60);
+/// For a change of a setting before the first fault.
+const SETTING_TIME_MAX: Duration = Duration::from_secs(60);
 /// A generous limit for the initial fill.
 const FILL_TIME_MAX: Duration = Duration::from_secs(3600);
 /// A process that was started with a wrong clock, a slow disk or cut links runs with them for this long.
@@ -146,6 +149,9 @@ async fn rounds(
     let env = testbed.env();
     let begun = env.monotonic();
     let scheme = Scheme::install(&mut testbed.cluster, options.scheme.as_ref()).await?;
+    let (operator, on) = (testbed.cluster.operator()?, SetFeedRequest { is_on: true });
+    let feed = operator.change(on, AdminClient::set_feed, SETTING_TIME_MAX);
+    feed.await.context("cannot turn the feed on")?;
     let mut verified = Verified {
         counted: Totals::default(),
         shelves: Some(Shelves::stock_up_under(&scheme, &testbed.cluster).await?),
@@ -199,6 +205,9 @@ async fn rounds(
             format!("; other shards kept {kept} % or more")
         });
         log(&format!("round {}: {checked}{kept}", number + 1));
+        for line in checked.skipped.lines() {
+            log(&format!("  skipped: {line}"));
+        }
         if is_last {
             break;
         }

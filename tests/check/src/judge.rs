@@ -23,8 +23,9 @@ use crate::{
     },
     facts::Fact,
     history::{History, Record, Reply},
-    limits,
+    limits, model,
     report::{Check, Report, Violation},
+    skips::{Excuse, Skips},
 };
 
 /// Checks a finished run.
@@ -94,8 +95,29 @@ pub fn check_on(history: &History, threads: usize) -> Report {
     let mut report = counts.report(history.records.len());
     report.shards = shards.len();
     report.known_before = citizens.known_before.len();
+    for (excuse, skipped) in [
+        (Excuse::KNOWN_BEFORE, &citizens.known_before),
+        (Excuse::TWO_LOGS, &citizens.moved),
+        (Excuse::UNCERTAIN_TIMES, &in_doubt),
+    ] {
+        report
+            .skipped
+            .count(excuse, skipped.len() as u64, report.citizens as u64);
+    }
+    count_believed_denials(&history.records, &mut report.skipped);
     report.found(found);
     report
+}
+
+fn count_believed_denials(records: &[Record], skips: &mut Skips) {
+    let (mut believed, mut verdicts) = (0, 0);
+    for record in records {
+        if let Reply::Verdict(verdict) = &record.reply {
+            verdicts += 1;
+            believed += u64::from(verdict.denied.is_some_and(|it| !model::predicts(it)));
+        }
+    }
+    skips.count(Excuse::UNMODELLED_DENIAL, believed, verdicts);
 }
 
 fn invalid_rules(history: &History, why: &str) -> Report {

@@ -13,7 +13,7 @@
 //! Two searches use the model. One follows the log positions in the answers; the other ignores positions and looks for
 //! any order that is consistent with real time, so wrong positions cannot hide a violation.
 //!
-//! A history that cannot be checked fails.
+//! A history that cannot be checked fails. Single comparisons that cannot be made are counted in [`Skips`].
 
 #![forbid(unsafe_code)]
 
@@ -34,7 +34,9 @@ mod report;
 pub mod rules;
 pub mod saturation;
 mod search;
+mod skips;
 
 pub use any::{AnyHistory, AnyRecord, Summary};
 pub use judge::{check, check_on};
 pub use report::{Check, Report, Violation};
+pub use skips::{Excuse, Skips};

@@ -28,6 +28,9 @@ pub const VOIDS_PER_DAY_MAX: usize = 8;
 /// Denials that the ledger keeps of one person: the 64 of the contract.
 pub const DENIALS_KEPT_MAX: usize = 64;
 
+/// Grants that the ledger keeps of one holder: the 64 of the contract.
+pub const GRANTS_KEPT_MAX: usize = 64;
+
 /// Attempts to undo one sale that the ledger keeps.
 pub const VOID_ATTEMPTS_KEPT_MAX: usize = 8;
 
@@ -37,7 +40,7 @@ pub const SETTLE_MS_MAX: i64 = 24 * 60 * 60 * 1000;
 /// Sales beyond the ration that the ledger measures again after a settlement or a void: the holder's last ones.
 pub const FLAGS_FOLLOWED_MAX: usize = 16;
 
-/// How far the estimated time of a correction or a block may be from the true one, milliseconds. It is longer than any run, and
+/// How far the estimated time of a correction, a hold or a block may be from the true one, milliseconds. It is longer than any run, and
 /// shorter than the day by which the workload dates its slips back.
 pub const CHANGE_TIME_ERROR_MS_MAX: i64 = 6 * 60 * 60 * 1000;
 

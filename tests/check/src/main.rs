@@ -174,6 +174,9 @@ fn print_table(report: &Report, history: &AnyHistory, read: Duration, checked: D
         let known = format!("{} citizens who were known before", report.known_before);
         table.add_row(["not checked".to_owned(), known]);
     }
+    for line in report.skipped.lines() {
+        table.add_row(["skipped".to_owned(), line]);
+    }
     println!("{}", table.trim_fmt());
     if report.passed() {
         println!("\nEvery check passed.");

@@ -294,18 +294,20 @@ fn agree(decision: Decision, terms: &Terms, verdict: &Verdict) -> bool {
 
 /// Whether the rule can deny a sale for a reason outside the model.
 fn may_deny(terms: &Terms, given: DenialReason) -> bool {
-    match given {
+    !predicts(given) && terms.may_deny.as_ref().is_none_or(|it| it.contains(&given))
+}
+
+/// Whether the model decides this clause itself.
+pub(crate) const fn predicts(reason: DenialReason) -> bool {
+    match reason {
         DenialReason::OverLimit | DenialReason::AlreadyVisited | DenialReason::ProgramClosed => {
-            false
+            true
         }
         DenialReason::NotYourDay
         | DenialReason::SiteTypeNotAllowed
         | DenialReason::ProxyNotAllowed
         | DenialReason::QuantityTooLarge
         | DenialReason::SiteSuspended
-        | DenialReason::IdSchemeNotAccepted => {
-            let reasons = terms.may_deny.as_ref();
-            reasons.is_none_or(|reasons| reasons.contains(&given))
-        }
+        | DenialReason::IdSchemeNotAccepted => false,
     }
 }

@@ -1,10 +1,10 @@
 //! The result of a run's checks: counts and violations.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use serde::Serialize;
 
-use crate::limits;
+use crate::{Skips, limits};
 
 /// A property that every history must have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -171,6 +171,10 @@ pub struct Report {
     pub unknown: u64,
     /// Calls that were known to have done nothing.
     pub not_done: u64,
+    /// Grants and changes of the register that were accepted, by the name of their call. A file counts once for each holder.
+    pub changes: BTreeMap<&'static str, u64>,
+    /// The comparisons that were skipped or loosened.
+    pub skipped: Skips,
     /// Number of violations.
     pub violations_total: usize,
     /// The first violations by line, at most [`limits::VIOLATIONS_MAX`].
@@ -236,6 +240,10 @@ impl fmt::Display for Report {
             self.not_done,
             self.violations_total,
         )?;
+        for (number, (call, count)) in self.changes.iter().enumerate() {
+            let before = if number == 0 { "; by operators:" } else { "," };
+            write!(f, "{before} {call} {count}")?;
+        }
         for violation in &self.violations {
             write!(f, "\n  {violation}")?;
         }

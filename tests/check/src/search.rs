@@ -3,7 +3,8 @@
 //!
 //! Each operation has a span; an operation whose span ends before another's starts comes first. Two kinds of spans:
 //! * [`along_the_log`]: an operation with a known log position is a point. If only a repeated answer is known, the span
-//!   reaches from the last operation answered before it was sent to that repetition.
+//!   reaches from the last operation answered before it was sent to that repetition. An answer without a position
+//!   reaches to the first operation that was sent after it.
 //! * [`along_real_time`]: from the first call to the first answer; positions are ignored.
 //!
 //! The decision times of one citizen's commands never decrease, so commands are tried in the order of these times.
@@ -130,6 +131,12 @@ pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
             let first = placed.iter().rposition(ended).map_or(0, |last| last + 1);
             let before = operation.before.map(|at| (at.index, at.ordinal.into()));
             let until = before.map(|before| placed.partition_point(|(place, _)| *place < before));
+            let until = until.or_else(|| {
+                let answered_us = operation.answered_us?;
+                placed
+                    .iter()
+                    .position(|&(_, at)| answered_us < operations[at].timing().start_us)
+            });
             Span {
                 start: 2 * first as u64,
                 end: until.map_or(u64::MAX, |until| 2 * until.max(first) as u64),

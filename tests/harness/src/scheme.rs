@@ -12,6 +12,7 @@ use quorate_proto::{
     ids::ProgramId,
     program::{Program, ProgramDraft, Rule, RuleState, WindowKind, sample},
 };
+pub use quorate_workload::OperatorCalls;
 use quorate_workload::{EnrolError, Holders};
 use tokio::sync::Mutex;
 
@@ -38,6 +39,8 @@ const SPARE_HOLDERS: u64 = 1000;
 pub struct Scheme {
     /// Workloads use the [first half](Scheme::of_workloads), and probes the second.
     pub holders: Arc<Holders>,
+    /// With which calls they are enrolled, and workloads change the register. The default is today's.
+    pub operator_calls: OperatorCalls,
     /// Enrolled holders of the second half whom no probe has taken yet.
     spare: Arc<Mutex<Range<u64>>>,
 }
@@ -141,6 +144,7 @@ impl Scheme {
         let half = holders.count() / 2;
         Self {
             holders: Arc::new(holders),
+            operator_calls: OperatorCalls::Current,
             spare: Arc::new(Mutex::new(half..half)),
         }
     }
@@ -167,7 +171,13 @@ impl Scheme {
         let known = loop {
             match self
                 .holders
-                .enrol(holders.clone(), operator, CALL_TIME_MAX, &|_| {})
+                .enrol(
+                    holders.clone(),
+                    operator,
+                    self.operator_calls,
+                    CALL_TIME_MAX,
+                    &|_| {},
+                )
                 .await
             {
                 // A gateway prints no cards while it rejects terminals.

@@ -174,6 +174,7 @@ impl Workload {
         });
         let clients = match Menu::of(
             &scheme.holders,
+            scheme.operator_calls,
             SITES.len() as u64,
             options.hot_citizens(),
             cluster.env.unix_ms(),

@@ -94,7 +94,7 @@ async fn under_load(
         trial.finish(played).await
     };
     let trial = Trial::start(builds, program).await?;
-    let also_with_fuel = program.is_none() && trial.takes_every_program()?;
+    let also_with_fuel = program.is_none() && trial.takes_every_program();
     play(trial).await?;
     if also_with_fuel {
         println!("== again, under {FUEL}");

@@ -12,7 +12,7 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge_round,
     rolling::{self, Which, check_calls},
-    scheme::Scheme,
+    scheme::{OperatorCalls, Scheme},
     shelves::Shelves,
     workload::{Workload, WorkloadOptions},
 };
@@ -64,6 +64,8 @@ impl Builds {
 pub(crate) struct Trial {
     pub(crate) cluster: Cluster,
     pub(crate) builds: Builds,
+    /// The cluster version with which the old build has founded the cluster.
+    first_version: ClusterVersion,
     shelves: Shelves,
     workload: Workload,
     clerks: Clerks,
@@ -78,7 +80,16 @@ impl Trial {
             ..ClusterOptions::new(&builds.old.to_string_lossy()).gateways(2)
         };
         let mut cluster = Cluster::start(options).await?;
-        let scheme = Scheme::install(&mut cluster, program).await?;
+        let status = cluster.cli().run(0, &["admin", "upgrade", "status"])?;
+        let version = status["cluster_version"]
+            .as_u64()
+            .context("no cluster version")?;
+        let first_version = ClusterVersion::new(version.try_into()?);
+        let mut scheme = Scheme::install(&mut cluster, program).await?;
+        // Operators make the calls of the old build throughout.
+        if first_version < ClusterVersion::SIXTH {
+            scheme.operator_calls = OperatorCalls::Earlier;
+        }
         let load = WorkloadOptions {
             call_time_limit: CALL_TIME_MAX,
             ..WorkloadOptions::with_slips(45)
@@ -88,17 +99,14 @@ impl Trial {
             clerks: Clerks::start(&cluster, builds)?,
             workload: Workload::under(&scheme, &cluster, load).await?,
             builds: builds.clone(),
+            first_version,
             cluster,
         })
     }
 
-    /// Whether the old build knows cards, classes and decimals. Only valid before the upgrade.
-    pub(crate) fn takes_every_program(&self) -> anyhow::Result<bool> {
-        let status = self.admin(Build::Old, &["upgrade", "status"])?;
-        let version = status["cluster_version"]
-            .as_u64()
-            .context("no cluster version")?;
-        Ok(version >= ClusterVersion::FIFTH.get().into())
+    /// Whether the old build knows cards, classes and decimals.
+    pub(crate) fn takes_every_program(&self) -> bool {
+        self.first_version >= ClusterVersion::FIFTH
     }
 
     /// Restarts a process with this build, and lets the terminals sell.
@@ -128,7 +136,9 @@ impl Trial {
         let judged = async {
             played?;
             let mut history = self.workload.finish().await?;
-            history.add_earlier_version();
+            if self.first_version < ClusterVersion::SIXTH {
+                history.add_earlier_version();
+            }
             check_calls(&history)?;
             let of_clerks = self.clerks.finish(&cluster).await?;
             self.shelves.judge(&cluster, &history).await?;

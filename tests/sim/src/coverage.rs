@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use quorate_check::{Excuse, Skips};
 
 use crate::faults::FaultKind;
 use crate::load::LoadKind;
@@ -61,11 +62,13 @@ pub enum Event {
     WriteLost,
     /// The pepper was replaced under load.
     PepperReplaced,
+    /// A sale, a settlement or a void was read from the feed.
+    ReadFromFeed,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 25] = [
+    pub const ALL: [Event; 26] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -91,6 +94,7 @@ impl Event {
         Event::SystemRepaired,
         Event::WriteLost,
         Event::PepperReplaced,
+        Event::ReadFromFeed,
     ];
 }
 
@@ -109,6 +113,8 @@ pub struct Counts {
     pub loads: BTreeMap<LoadKind, u64>,
     /// Events.
     pub events: BTreeMap<Event, u64>,
+    /// Comparisons that were skipped or loosened.
+    pub skipped: Skips,
 }
 
 impl Coverage {
@@ -129,6 +135,16 @@ impl Coverage {
         }
     }
 
+    /// Counts that so many of so many comparisons were skipped.
+    pub fn skipped(&self, excuse: Excuse, skipped: u64, of: u64) {
+        self.counts.lock().skipped.count(excuse, skipped, of);
+    }
+
+    /// Counts what the check of a history has skipped.
+    pub fn skipped_in_history(&self, skips: &Skips) {
+        self.counts.lock().skipped.add(skips);
+    }
+
     /// The counts so far.
     #[must_use]
     pub fn counts(&self) -> Counts {
@@ -147,6 +163,7 @@ impl Counts {
         sum(&mut self.faults, &other.faults);
         sum(&mut self.loads, &other.loads);
         sum(&mut self.events, &other.events);
+        self.skipped.add(&other.skipped);
     }
 
     /// Everything that never happened.

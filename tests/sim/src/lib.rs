@@ -25,6 +25,7 @@ pub mod cluster;
 pub mod coverage;
 pub mod disk;
 mod env;
+pub mod excuses;
 pub mod executor;
 pub mod faults;
 pub mod invariants;

@@ -72,13 +72,19 @@ pub enum LoadKind {
     Register,
     /// Import rows of the register.
     Import,
+    /// Undo an import.
+    Undo,
+    /// Put a holder on hold, or release them.
+    Hold,
+    /// Give a holder more than the ration.
+    Grant,
     /// Block cards.
     Block,
 }
 
 impl LoadKind {
     /// Every kind.
-    pub const ALL: [LoadKind; 18] = [
+    pub const ALL: [LoadKind; 21] = [
         LoadKind::Check,
         LoadKind::Sell,
         LoadKind::Void,
@@ -96,6 +102,9 @@ impl LoadKind {
         LoadKind::SettleBySlip,
         LoadKind::Register,
         LoadKind::Import,
+        LoadKind::Undo,
+        LoadKind::Hold,
+        LoadKind::Grant,
         LoadKind::Block,
     ];
 }

@@ -101,5 +101,8 @@ fn one(seed: u64, bug: Option<Bug>, verbose: bool) -> Outcome {
     }
     let outcome = quorate_sim::run_with_bug(seed, bug, sink);
     println!("{outcome}");
+    for line in outcome.counts.skipped.lines() {
+        println!("  skipped: {line}");
+    }
     outcome
 }

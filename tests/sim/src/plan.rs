@@ -263,6 +263,12 @@ impl Plan {
         (is_possible && prng.one_in(3)).then(|| prng.u64())
     }
 
+    /// Whether the cluster has numbered imports, holds, grants and the feed from its founding on.
+    #[must_use]
+    pub fn begins_at_sixth(&self) -> bool {
+        self.first_build.last >= ClusterVersion::SIXTH
+    }
+
     /// Every node.
     pub fn node_ids(&self) -> impl Iterator<Item = ProcessId> + use<> {
         1..=self.nodes

@@ -5,6 +5,7 @@
 //! outboxes drain, replicas are compared, and the history is checked.
 
 mod extended;
+mod feed;
 mod outage;
 mod rehearsal;
 mod repair;
@@ -32,6 +33,7 @@ use crate::bug::Bug;
 use crate::cluster::{Cluster, ClusterParts};
 use crate::coverage::{Counts, Coverage, Event};
 use crate::disk::SimDisk;
+use crate::excuses;
 use crate::executor::{DRIVER, Executor};
 use crate::faults::FaultInjector;
 use crate::invariants::{Disks, Invariants, OnDisk, Violation};
@@ -306,8 +308,27 @@ impl Driver {
             return 0;
         }
         let totals = self.cluster.observe_states();
+        if self.has_feed()
+            && let Err(what) = self.check_feed(totals).await
+        {
+            self.invariants.report("the feed has every sale once", what);
+        }
         let (totals, calls) = self.check_extended(totals).await;
-        calls + self.check_history(totals).await
+        let calls = calls + self.check_history(totals).await;
+        let lost = self
+            .coverage
+            .counts()
+            .events
+            .get(&Event::WriteLost)
+            .copied();
+        self.coverage
+            .skipped(excuses::LOST_ANSWER, lost.unwrap_or(0), calls as u64);
+        self.coverage.skipped(
+            excuses::REPAIRED_STOCK,
+            self.plan.repair.is_some().into(),
+            1,
+        );
+        calls
     }
 
     fn has_replaced_pepper(&self) -> bool {
@@ -362,6 +383,9 @@ impl Driver {
             while !self.put_site(site).await {
                 self.wait(deadline, &what).await?;
             }
+        }
+        if self.has_feed() {
+            self.turn_feed_on(deadline).await?;
         }
         for citizen in 0..CITIZENS * 4 {
             what = format!("citizen {citizen} is not served");
@@ -480,6 +504,7 @@ impl Driver {
             }
         }
         let report = check_on(&history, 1);
+        self.coverage.skipped_in_history(&report.skipped);
         self.log.write(format_args!("{report}"));
         for violation in &report.violations {
             self.invariants.report("history", violation.to_string());

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressStyle};
 use parking_lot::Mutex;
 use quorate_sim::coverage::Counts;
-use quorate_sim::{Outcome, run};
+use quorate_sim::{Outcome, excuses, run};
 
 /// With at least this many seeds, every event must have happened. The rarest happen once in several hundred seeds.
 const COVERED_SEEDS_MIN: u64 = 2_000;
@@ -115,7 +115,12 @@ pub(crate) fn many(first: u64, end: u64, threads: usize, summary: Option<&Path>)
     if !covered {
         eprintln!("never happened: {}", missing.join(", "));
     }
-    if sum.failures.is_empty() && covered {
+    let mut excessive = sum.counts.skipped.above(excuses::PERCENTS_MAX);
+    excessive.retain(|_| sum.seeds >= excuses::SEEDS_MIN);
+    for line in &excessive {
+        eprintln!("skipped too often: {line}");
+    }
+    if sum.failures.is_empty() && covered && excessive.is_empty() {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE
@@ -165,6 +170,10 @@ impl Sum {
         }
         for (event, count) in &self.counts.events {
             line(format_args!("| event {event:?} | {count} |"));
+        }
+        line(format_args!("\nSkipped comparisons:\n"));
+        for skipped in self.counts.skipped.lines() {
+            line(format_args!("- {skipped}"));
         }
         for failure in &self.failures {
             line(format_args!("\n{failure}\nmake sim SEED={}", failure.seed));

@@ -111,9 +111,13 @@ impl Customers {
         ));
         let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
         let bar = progress::counter("holders", self.count, context.output);
+        // Numbered imports would fill the operators' list, and displace one that awaits approval.
+        let calls = quorate_workload::OperatorCalls::Earlier;
         let enrolled = self
             .holders
-            .enrol(0..self.count, &operator, time_limit, &|done| bar.inc(done))
+            .enrol(0..self.count, &operator, calls, time_limit, &|done| {
+                bar.inc(done)
+            })
             .await;
         bar.finish_and_clear();
         self.registered_before = enrolled.map_err(not_enrolled)?;

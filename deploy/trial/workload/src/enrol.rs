@@ -7,12 +7,15 @@ use std::{ops::Range, time::Duration};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
 use quorate_client::{AdminClient, AdminError, Operator};
 use quorate_proto::{
-    admin::{self, ImportRegisterRequest, ImportedRow, IssueCardsRequest, IssueVouchersRequest},
+    admin::{self, FileRow, ImportedRow, IssueCardsRequest, IssueVouchersRequest},
     v1::CitizenId,
 };
-use tokio::sync::mpsc;
 
-use crate::{Holder, Holders, ids::Ids};
+use crate::{
+    Holder, Holders, OperatorCalls,
+    ids::Ids,
+    imports::{File, Importer},
+};
 
 /// The earliest date that a gateway accepts in every time zone.
 const DATED: &str = "1970-01-02";
@@ -44,17 +47,23 @@ impl Holders {
         &'a self,
         holders: Range<u64>,
         operator: &'a Operator,
+        calls: OperatorCalls,
         time_limit: Duration,
         progress: &'a (dyn Fn(u64) + Sync),
     ) -> BoxFuture<'a, Result<Vec<u64>, EnrolError>> {
         let end = holders.end;
+        let importer = Importer {
+            operator,
+            program: self.program().id(),
+            time_limit,
+        };
         let batches = holders
             .step_by(BATCH_HOLDERS as usize)
             .map(move |first| async move {
                 let batch = first..end.min(first + BATCH_HOLDERS);
                 self.issue_vouchers(batch.clone(), operator, time_limit)
                     .await?;
-                let known = self.import(batch.clone(), operator, time_limit).await?;
+                let known = self.import(batch.clone(), importer, calls).await?;
                 self.issue_cards(batch.clone(), operator, time_limit)
                     .await?;
                 progress(batch.end - first);
@@ -92,22 +101,27 @@ impl Holders {
     async fn import(
         &self,
         holders: Range<u64>,
-        operator: &Operator,
-        time_limit: Duration,
+        importer: Importer<'_>,
+        calls: OperatorCalls,
     ) -> Result<Vec<u64>, EnrolError> {
         let mut known = Vec::new();
         let mut parts = Vec::from_iter(self.have_rows().then_some(holders));
         while let Some(part) = parts.pop() {
-            let request = ImportRegisterRequest {
-                program: self.program().id().to_string(),
+            let row = |(holder, line): (Holder, u64)| FileRow {
+                line,
+                citizen: Some(holder.to_message()),
+                values: Some((&holder.entitlement).into()),
+            };
+            let file = File {
                 dated: DATED.to_owned(),
-                dry_run: false,
                 rows: part
                     .clone()
-                    .map(|holder| self.get(holder).to_row(holder))
+                    .map(|it| self.get(it))
+                    .zip(1..)
+                    .map(row)
                     .collect(),
             };
-            let outdated = import_rows(request, operator, time_limit).await?;
+            let outdated = importer.import(file, calls).await?;
             if outdated == part.end - part.start {
                 known.extend(part);
             } else if outdated > 0 {
@@ -172,25 +186,4 @@ impl Holder {
             }),
         }
     }
-}
-
-/// Imports the rows of one request. Returns how many of their holders keep another row of a later date.
-///
-/// # Errors
-/// See [`EnrolError`].
-pub async fn import_rows(
-    request: ImportRegisterRequest,
-    operator: &Operator,
-    time_limit: Duration,
-) -> Result<u64, EnrolError> {
-    let (_, no_more) = mpsc::channel(1);
-    let (mut refused, mut outdated) = (Vec::new(), 0);
-    let imported = operator.import_register(request, no_more, time_limit, |response| {
-        outdated += u64::from(response.outdated);
-        refused.extend(response.refused);
-    });
-    imported.await.map_err(|error| error.source)?;
-    refused
-        .pop()
-        .map_or(Ok(outdated), |row| Err(EnrolError::Refused(row.message)))
 }

@@ -2,7 +2,7 @@
 //!
 //! * [`Holders`]: numbered holders with valid IDs, their rows of the register, and what each may buy. It [enrols](Holders::enrol)
 //!   them at a cluster, and [starts](Holders::history) a history with the program as the checker's model has it.
-//! * [`Requests`]: a mix of checks, sales, settlements, voids, slips and changes of the register, drawn from a [`Menu`].
+//! * [`Requests`]: a mix of checks, sales, settlements, voids, slips, grants and changes of the register, drawn from a [`Menu`].
 //!   A [`Sender`] makes those calls.
 //! * [`examples`]: the few holders of a demo. [`people`]: Korean numbers. [`prng`]: random numbers.
 //!
@@ -12,8 +12,10 @@
 
 mod enrol;
 pub mod examples;
+mod files;
 mod holders;
 mod ids;
+mod imports;
 mod menu;
 mod model;
 pub mod people;
@@ -23,9 +25,10 @@ mod record;
 mod requests;
 mod send;
 
-pub use enrol::{EnrolError, import_rows};
+pub use enrol::EnrolError;
 pub use holders::{Holder, Holders, Sale};
-pub use menu::{Cards, Menu, Offer};
+pub use imports::{ImportNumbers, import_rows};
+pub use menu::{Cards, Menu, Offer, OperatorCalls};
 pub use rations::Goods;
 pub use record::Caller;
 pub use requests::{Kind, Request, Requests, is_final, request_id};

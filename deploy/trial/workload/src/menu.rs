@@ -1,7 +1,7 @@
 //! What a mix of requests may contain: products, quantities, classes, cards and exceptions.
 
 use jiff::civil::Date;
-use quorate_check::extended::Decimal;
+use quorate_check::extended::{Decimal, history::Row};
 use quorate_proto::{
     ids::ClassId,
     limits::{DAY_MS, LINES_MAX},
@@ -9,10 +9,13 @@ use quorate_proto::{
     quantity::Amount,
 };
 
-use crate::{Holders, holders::local_date, model::decimal, rations::fitting};
+use crate::{Holders, holders::local_date, model::decimal, prng::Prng, rations::fitting};
 
 /// In an outage, all clients would otherwise turn to the last few sales, and leave more unknown outcomes than the checker can search.
 const FOLLOW_UPS_MAX: u32 = 12;
+
+/// An undo reads every record of the cluster, so more frequent imports would take the processors from the sales of a long run.
+const IMPORT_INTERVAL_MS: i64 = 1000;
 
 /// The choices of [`Requests`](crate::Requests).
 #[derive(Clone, Debug)]
@@ -29,8 +32,10 @@ pub struct Menu {
     pub classes: Vec<String>,
     /// Days on which a row may end; one or more.
     pub last_days: Vec<Date>,
-    /// Whether files with rows of the hot holders arrive. Their dates differ by milliseconds, which only a shard can be told.
-    pub has_imports: bool,
+    /// Which calls operators make.
+    pub operator_calls: OperatorCalls,
+    /// The least time between the starts of two imports, milliseconds.
+    pub import_interval_ms: i64,
     /// Days by which a slip may be late; one or more.
     pub slip_ages_days: Vec<i64>,
     /// The number of sites.
@@ -56,6 +61,15 @@ pub struct Offer {
     pub on_slip: u64,
 }
 
+/// The calls with which operators change what a holder gets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OperatorCalls {
+    /// Those of our commands: numbered imports and their undo, dated corrections, holds and grants. They need cluster version 6.
+    Current,
+    /// Those of release 0.3.0: imports without a number, and corrections without a date.
+    Earlier,
+}
+
 /// Which cards are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cards {
@@ -73,7 +87,13 @@ impl Menu {
 
     /// Requests of which a few use up a typical ration. `None`: the program takes no lines, or has no rule at `now_ms`.
     #[must_use]
-    pub fn of(holders: &Holders, sites: u64, hot_holders: u64, now_ms: i64) -> Option<Self> {
+    pub fn of(
+        holders: &Holders,
+        operator_calls: OperatorCalls,
+        sites: u64,
+        hot_holders: u64,
+        now_ms: i64,
+    ) -> Option<Self> {
         let program = holders.program();
         let rule = program.rule_at(now_ms).filter(|_| program.takes_lines())?;
         // For each product that anybody gets: the ration of the middle class, and the steps of the largest sale.
@@ -114,7 +134,8 @@ impl Menu {
                 .map(|it| it.to_string())
                 .collect(),
             last_days: vec![today.yesterday().ok()?, today],
-            has_imports: false,
+            operator_calls,
+            import_interval_ms: IMPORT_INTERVAL_MS,
             slip_ages_days: Self::SLIP_AGES_DAYS
                 .into_iter()
                 .filter(is_under_rule)
@@ -124,6 +145,20 @@ impl Menu {
             hot_holders,
             follow_ups_max: FOLLOW_UPS_MAX,
         })
+    }
+
+    /// Half of the rows end: before the day of the run, or on it.
+    pub(crate) fn row(&self, prng: &mut Prng) -> Row {
+        let last_day = *prng.pick(&self.last_days);
+        let until = prng.one_in(2).then_some(last_day);
+        let mut class = || prng.pick(&self.classes).clone();
+        let (class, then) = (class(), class());
+        Row {
+            class,
+            members: *prng.pick(&[1, 3, 5]),
+            until,
+            then: (until.is_some() && prng.one_in(2)).then_some(then),
+        }
     }
 
     pub(crate) fn offer(&self, product: &str) -> Option<&Offer> {

@@ -15,7 +15,8 @@ use quorate_check::extended::{
 use quorate_proto::{ids::RequestId, limits::DAY_MS, program::CardUse};
 
 use crate::{
-    menu::{Cards, Menu},
+    files::Files,
+    menu::{Cards, Menu, OperatorCalls},
     prng::Prng,
 };
 
@@ -23,6 +24,11 @@ use crate::{
 const REQUESTS_PER_HOLDER: u64 = 25;
 /// Repeats, settlements and voids are about this many of the latest requests and sales.
 const RECENT: usize = 8;
+/// Some corrections and holds were decided this long ago, so they arrive after later ones.
+const LATE_ORDER_MS: i64 = 60_000;
+
+/// The cause of an undo that is not sent, because it would restore only the rows of the second import.
+pub(crate) const IMPORTED_TWICE: &str = "the file was imported again after a repair";
 
 /// Why a request was chosen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,6 +53,12 @@ pub enum Kind {
     Register,
     /// A file with several rows.
     Import,
+    /// The undo of a file.
+    Undo,
+    /// A hold or a release.
+    Hold,
+    /// A grant beyond the ration.
+    Grant,
     /// A block of cards.
     Block,
     /// A request that was answered before.
@@ -68,9 +80,14 @@ pub struct Request {
 
 /// What all clients know.
 pub struct Requests {
-    /// Without a final reply, and not under way.
-    pub open: Vec<Request>,
+    /// The calls that have no final reply and are not under way. That of a file has a request for each of its holders.
+    pub open: Vec<Vec<Request>>,
     menu: Menu,
+    files: Files,
+    /// Holders to check next, because an import or an undo may have ended after they were hot.
+    to_check: Vec<u64>,
+    /// Holders whose last order was a hold.
+    held: BTreeSet<u64>,
     /// The holders who become hot one after the other, and then again from the first.
     holders: Range<u64>,
     /// The latest answered requests.
@@ -85,7 +102,7 @@ pub struct Requests {
     sold: Vec<(Request, Vec<Line>)>,
     /// The ids of all slips. One id has one content.
     slips: BTreeSet<RequestId>,
-    /// A correction of the register has no request id, so its repeat would undo a later one. Each holder gets one at most.
+    /// The repeat of a correction without a date would undo a later one, so each holder gets one of those at most.
     corrected: BTreeSet<u64>,
     /// Of two concurrent blocks in a repaired cluster, one can stop the card that the other has issued. So each holder of issued cards
     /// gets one request at most.
@@ -103,6 +120,26 @@ impl Request {
             holder: record.holder,
             call: record.call.clone(),
         }
+    }
+
+    /// Its row and the date of its file in Unix milliseconds, if it is a part of an import.
+    #[must_use]
+    pub const fn imported(&self) -> Option<(&Row, i64)> {
+        match &self.call {
+            Call::Import { row, dated_ms, .. }
+            | Call::Register {
+                row,
+                dated_ms: Some(dated_ms),
+                ..
+            } => Some((row, *dated_ms)),
+            _ => None,
+        }
+    }
+
+    /// Whether it is a part of an import or of an undo.
+    #[must_use]
+    pub const fn is_of_file(&self) -> bool {
+        self.imported().is_some() || matches!(self.call, Call::Undo { .. })
     }
 
     /// The record of an attempt between two times.
@@ -123,9 +160,12 @@ impl Request {
 impl Requests {
     /// Requests about these holders, of whom there must be at least one.
     #[must_use]
-    pub const fn new(menu: Menu, holders: Range<u64>, prng: Prng) -> Self {
+    pub fn new(menu: Menu, holders: Range<u64>, prng: Prng) -> Self {
         Self {
             menu,
+            files: Files::default(),
+            to_check: Vec::new(),
+            held: BTreeSet::new(),
             holders,
             answered_ids: BTreeSet::new(),
             follow_ups: BTreeMap::new(),
@@ -152,17 +192,22 @@ impl Requests {
         self.holders.end = end;
     }
 
-    /// One request, or the rows of an import.
+    /// The next call: one request, or one for each holder of a file. It must be [noted](Self::note) or [put off](Self::put_off).
     pub fn next(&mut self, now_ms: i64) -> (Kind, Vec<Request>) {
         self.count += 1;
         let first = self.count / REQUESTS_PER_HOLDER;
         let id = request_id(now_ms, self.prng.u64());
         let choice = self.prng.below(100);
-        if choice < 4 && self.menu.has_imports {
-            return (Kind::Import, self.import(id, first));
+        let whole = match choice {
+            0..6 => self.file(id, first, now_ms),
+            6..22 => self.resolve(now_ms),
+            _ => None,
+        };
+        if let Some(call) = whole {
+            return call;
         }
         let earlier = match choice {
-            4..22 => self.resolve(now_ms),
+            0..22 => self.check_after_file(),
             22..30 => self.repeat(),
             30..46 => self.settle(id),
             46..52 => self.settle_by_slip(now_ms),
@@ -176,8 +221,26 @@ impl Requests {
         (kind, vec![request])
     }
 
-    /// Notes the reply to a request.
-    pub fn note(&mut self, request: Request, reply: &Reply) {
+    /// Takes back a call that was not sent. It comes again if others wait for it.
+    pub fn put_off(&mut self, kind: Kind, requests: Vec<Request>) {
+        if matches!(kind, Kind::Resolve | Kind::Import | Kind::Undo) {
+            self.open.push(requests);
+        }
+    }
+
+    /// Notes the reply to a call. All requests of a file are answered, or none.
+    pub fn note(&mut self, mut requests: Vec<Request>, reply: &Reply) {
+        if !requests[0].is_of_file() {
+            self.note_single(requests.remove(0), reply);
+        } else if is_final(reply) {
+            self.files.is_busy = false;
+            self.to_check = requests.iter().map(|it| it.holder).collect();
+        } else {
+            self.open.push(requests);
+        }
+    }
+
+    fn note_single(&mut self, request: Request, reply: &Reply) {
         let Some(id) = request.call.request() else {
             return;
         };
@@ -190,7 +253,7 @@ impl Requests {
             return;
         }
         if !is_final(reply) {
-            self.open.push(request);
+            self.open.push(vec![request]);
             return;
         }
         if let Some((answer, order)) = reply.answer().zip(request.call.order()) {
@@ -230,14 +293,28 @@ impl Requests {
     /// A request that refers to no earlier one.
     fn fresh(&mut self, request: RequestId, holder: u64, now_ms: i64) -> (Kind, Request) {
         let site = Some(self.prng.below(self.menu.sites));
+        let is_current = self.menu.operator_calls == OperatorCalls::Current;
+        let has_register = !self.menu.classes.is_empty();
         let (kind, site, call) = match self.prng.below(100) {
             0..12 => {
                 let or_less = self.prng.one_in(2);
                 (Kind::Check, site, Call::Check(self.order(holder, or_less)))
             }
             12..18 => (Kind::List, None, Call::List),
-            18..23 if !self.menu.classes.is_empty() && self.corrected.insert(holder) => {
-                let (row, dated_ms) = (self.row(), None);
+            18..23 if has_register && is_current => {
+                let (row, decided_ms) = (self.menu.row(&mut self.prng), self.decided_ms(now_ms));
+                (
+                    Kind::Register,
+                    None,
+                    Call::Correct {
+                        request,
+                        row,
+                        decided_ms,
+                    },
+                )
+            }
+            18..23 if has_register && self.corrected.insert(holder) => {
+                let (row, dated_ms) = (self.menu.row(&mut self.prng), None);
                 (
                     Kind::Register,
                     None,
@@ -277,7 +354,16 @@ impl Requests {
                     },
                 )
             }
-            40..65 => (
+            40..45 if is_current => {
+                // A line of `or_less` can be too large for a grant.
+                let is_large = self.prng.one_in(4);
+                let lines = self.order(holder, is_large).lines;
+                (Kind::Grant, None, Call::Grant { request, lines })
+            }
+            45..47 if has_register && is_current => self.hold_or_release(request, holder, now_ms),
+            // Holds are short, so that most answers depend on the limits.
+            80.. if self.held.contains(&holder) => self.hold_or_release(request, holder, now_ms),
+            40..69 => (
                 Kind::Basket,
                 site,
                 Call::Sell {
@@ -297,6 +383,30 @@ impl Requests {
         (kind, Request { site, holder, call })
     }
 
+    fn hold_or_release(
+        &mut self,
+        request: RequestId,
+        holder: u64,
+        now_ms: i64,
+    ) -> (Kind, Option<u64>, Call) {
+        let is_held = !self.held.remove(&holder);
+        self.held.extend(is_held.then_some(holder));
+        let decided_ms = self.decided_ms(now_ms);
+        (
+            Kind::Hold,
+            None,
+            Call::Hold {
+                request,
+                is_held,
+                decided_ms,
+            },
+        )
+    }
+
+    fn decided_ms(&mut self, now_ms: i64) -> i64 {
+        now_ms - LATE_ORDER_MS * i64::from(self.prng.one_in(5))
+    }
+
     /// Whether the holder's cards may be blocked, which is then noted.
     fn may_block(&mut self, holder: u64) -> bool {
         match self.menu.cards {
@@ -306,27 +416,30 @@ impl Requests {
         }
     }
 
-    /// Files arrive in any order. No two have the same date, and all are older than any correction.
-    fn import(&mut self, request: RequestId, first: u64) -> Vec<Request> {
-        let dated_ms = Some(self.prng.below(100).cast_signed() * DAY_MS + self.count.cast_signed());
-        let hot = first..first + self.menu.hot_holders;
-        let row = |number| Request {
-            site: None,
-            holder: self.holder(number),
-            call: Call::Register {
-                request,
-                row: self.row(),
-                dated_ms,
-            },
-        };
-        hot.map(row).collect()
+    fn file(
+        &mut self,
+        request: RequestId,
+        first: u64,
+        now_ms: i64,
+    ) -> Option<(Kind, Vec<Request>)> {
+        let hot = (first..first + self.menu.hot_holders).map(|it| self.holder(it));
+        let hot = hot.collect();
+        self.files
+            .next(request, hot, now_ms, &self.menu, &mut self.prng)
+    }
+
+    fn check_after_file(&mut self) -> Option<(Kind, Request)> {
+        let holder = self.to_check.pop()?;
+        let site = Some(self.prng.below(self.menu.sites));
+        let call = Call::Check(self.order(holder, false));
+        Some((Kind::Check, Request { site, holder, call }))
     }
 
     /// Repeats a request without an answer. A terminal may also give up on a sale, and write a slip with its id.
-    fn resolve(&mut self, now_ms: i64) -> Option<(Kind, Request)> {
+    fn resolve(&mut self, now_ms: i64) -> Option<(Kind, Vec<Request>)> {
         let open = (!self.open.is_empty()).then(|| self.open.remove(0))?;
-        let slip = self.prng.one_in(2).then(|| self.slip_of(&open, now_ms));
-        Some((Kind::Resolve, slip.flatten().unwrap_or(open)))
+        let slip = self.prng.one_in(2).then(|| self.slip_of(&open[0], now_ms));
+        Some((Kind::Resolve, slip.flatten().map_or(open, |it| vec![it])))
     }
 
     /// A pump has lost its connection after the grant.
@@ -446,20 +559,6 @@ impl Requests {
             }
         }
     }
-
-    /// Half of the rows end: before the day of the run, or on it.
-    fn row(&mut self) -> Row {
-        let last_day = *self.prng.pick(&self.menu.last_days);
-        let until = self.prng.one_in(2).then_some(last_day);
-        let mut class = || self.prng.pick(&self.menu.classes).clone();
-        let (class, then) = (class(), class());
-        Row {
-            class,
-            members: *self.prng.pick(&[1, 3, 5]),
-            until,
-            then: (until.is_some() && self.prng.one_in(2)).then_some(then),
-        }
-    }
 }
 
 /// Whether repeating the request cannot tell more. A sale is refused for good once a slip has its id.
@@ -467,7 +566,7 @@ impl Requests {
 pub fn is_final(reply: &Reply) -> bool {
     match reply {
         Reply::Answer(_) => true,
-        Reply::NotDone { cause } => cause == ID_TAKEN,
+        Reply::NotDone { cause } => cause == ID_TAKEN || cause == IMPORTED_TWICE,
         Reply::Unknown { .. } => false,
     }
 }

@@ -4,20 +4,28 @@ use std::time::Duration;
 
 use quorate_check::extended::{
     answers,
-    history::{self, Call, Line, Reply, Row},
+    history::{self, Call, Line, Outcome, Reply, Row},
 };
 use quorate_client::{
     AdminClient, Operator, Order, PaperSale, RecordedSale, RequestId, SaleLine, SealingKey,
     SignedSlip, Terminal,
 };
-use quorate_proto::admin::{
-    self, BlockCardsRequest, CorrectSaleRequest, SetRegisterRowRequest, SettleSaleRequest,
+use quorate_proto::{
+    admin::{
+        BlockCardsRequest, CorrectRegisterRowRequest, CorrectSaleRequest, FileRow, GrantRequest,
+        RowValues, SetHoldRequest, SetRegisterRowRequest, SettleSaleRequest,
+    },
+    time::timestamp,
 };
 
-use crate::{Holders, Request};
+use crate::{
+    EnrolError, Holders, ImportNumbers, OperatorCalls, Request,
+    holders::local_date,
+    imports::{File, Importer},
+};
 
 /// The reason and the case number that the audit log gets.
-const REASON: &str = "workload";
+pub(crate) const REASON: &str = "workload";
 
 /// Everything that a call needs.
 pub struct Sender<'a> {
@@ -27,6 +35,8 @@ pub struct Sender<'a> {
     pub terminal: &'a Terminal,
     /// For the requests without a site.
     pub operator: &'a Operator,
+    /// Shared by all senders of a run.
+    pub imports: &'a ImportNumbers,
     /// The key to which slips are sealed.
     pub sealing_key: &'a SealingKey,
     /// For one call, retries included.
@@ -34,11 +44,12 @@ pub struct Sender<'a> {
 }
 
 impl Sender<'_> {
-    /// Makes one attempt.
+    /// Makes one attempt at a [call](crate::Requests::next). Its requests share the reply.
     ///
     /// # Panics
     /// The request was not drawn from the [menu of these holders](crate::Menu::of).
-    pub async fn send(&self, asked: &Request) -> Reply {
+    pub async fn send(&self, requests: &[Request]) -> Reply {
+        let asked = &requests[0];
         let Self {
             terminal,
             time_limit,
@@ -87,13 +98,33 @@ impl Sender<'_> {
                 }
                 None => self.correct(*request, &sold(*sale)).await,
             },
-            Call::Register { row, dated_ms, .. } => {
-                assert!(
-                    dated_ms.is_none(),
-                    "a gateway takes only whole days as dates"
-                );
-                self.set_row(holder, row).await
+            Call::Register {
+                row,
+                dated_ms: None,
+                ..
+            } => self.set_row(holder, row).await,
+            Call::Register { .. } | Call::Import { .. } | Call::Undo { .. } => {
+                // An import waits for as long as its gateway is busy, and any failure can leave a part of it done.
+                let cause = match terminal
+                    .env()
+                    .timeout(time_limit, self.import_or_undo(requests))
+                    .await
+                {
+                    Ok(Ok(reply)) => return reply,
+                    Ok(Err(error)) => error.to_string(),
+                    Err(_elapsed) => format!("not finished after {time_limit:?}"),
+                };
+                Reply::Unknown { cause }
             }
+            Call::Correct {
+                row, decided_ms, ..
+            } => self.correct_row(holder, row, *decided_ms).await,
+            Call::Hold {
+                is_held,
+                decided_ms,
+                ..
+            } => self.set_hold(holder, *is_held, *decided_ms).await,
+            Call::Grant { request, lines } => self.grant(*request, holder, lines).await,
             Call::Block { below_serial, .. } => self.replace_card(holder, *below_serial).await,
             Call::List => answers::listed(
                 &terminal
@@ -192,16 +223,89 @@ impl Sender<'_> {
         answers::voided(&answer.await.map(|it| it.result.unwrap_or_default()))
     }
 
+    async fn grant(&self, id: RequestId, holder: u64, lines: &[Line]) -> Reply {
+        let request = GrantRequest {
+            request_id: id.to_string(),
+            citizen: Some(self.holders.id(holder).to_message()),
+            program: self.holders.program().id().to_string(),
+            lines: SaleLine::to_messages(&sale_lines(lines)),
+            reason: REASON.to_owned(),
+            case_number: REASON.to_owned(),
+        };
+        let answer = self
+            .operator
+            .write(id, request, AdminClient::grant, self.time_limit);
+        answers::granted(&answer.await)
+    }
+
+    async fn import_or_undo(&self, requests: &[Request]) -> Result<Reply, EnrolError> {
+        let importer = Importer {
+            operator: self.operator,
+            program: self.holders.program().id(),
+            time_limit: self.time_limit,
+        };
+        match requests[0].call {
+            Call::Undo { import, .. } => return importer.undo(import, self.imports).await,
+            Call::Import { request, .. } => {
+                importer
+                    .attempt(request, self.file(requests), self.imports)
+                    .await?
+            }
+            _ => {
+                importer
+                    .import(self.file(requests), OperatorCalls::Earlier)
+                    .await?
+            }
+        };
+        Ok(answers::only(Outcome::Done))
+    }
+
+    fn file(&self, requests: &[Request]) -> File {
+        let (_, dated_ms) = requests[0].imported().expect("a row of a file");
+        let row = |(request, line): (&Request, u64)| FileRow {
+            line,
+            citizen: Some(self.holders.id(request.holder).to_message()),
+            values: request.imported().map(|(row, _)| values(row)),
+        };
+        File {
+            dated: local_date(self.holders.program(), dated_ms).to_string(),
+            rows: requests.iter().zip(1..).map(row).collect(),
+        }
+    }
+
+    async fn correct_row(&self, holder: u64, row: &Row, decided_ms: i64) -> Reply {
+        let request = CorrectRegisterRowRequest {
+            citizen: Some(self.holders.id(holder).to_message()),
+            program: self.holders.program().id().to_string(),
+            values: Some(values(row)),
+            reason: REASON.to_owned(),
+            decided_at: Some(timestamp(decided_ms)),
+        };
+        let answer =
+            self.operator
+                .change(request, AdminClient::correct_register_row, self.time_limit);
+        answers::changed(&answer.await)
+    }
+
+    async fn set_hold(&self, holder: u64, is_held: bool, decided_ms: i64) -> Reply {
+        let request = SetHoldRequest {
+            citizen: Some(self.holders.id(holder).to_message()),
+            program: self.holders.program().id().to_string(),
+            is_held,
+            reason: REASON.to_owned(),
+            decided_at: Some(timestamp(decided_ms)),
+        };
+        let answer = self
+            .operator
+            .change(request, AdminClient::set_hold, self.time_limit);
+        answers::changed(&answer.await)
+    }
+
     async fn set_row(&self, holder: u64, row: &Row) -> Reply {
         let request = SetRegisterRowRequest {
             citizen: Some(self.holders.id(holder).to_message()),
             program: self.holders.program().id().to_string(),
-            entitlement: Some(admin::Entitlement {
-                class: row.class.clone(),
-                members: row.members.into(),
-                until: row.until.map(|it| it.to_string()).unwrap_or_default(),
-                then: row.then.clone().unwrap_or_default(),
-            }),
+            entitlement: Some((&values(row)).into()),
             reason: REASON.to_owned(),
         };
         answers::changed(
@@ -239,6 +343,17 @@ impl Sender<'_> {
             };
         }
         answers::changed(&blocked)
+    }
+}
+
+/// An omitted value would keep the stored one, so those that the row lacks are empty.
+fn values(row: &Row) -> RowValues {
+    RowValues {
+        class: row.class.clone(),
+        members: Some(row.members.into()),
+        until: Some(row.until.map(|it| it.to_string()).unwrap_or_default()),
+        then: Some(row.then.clone().unwrap_or_default()),
+        ..RowValues::default()
     }
 }
 

@@ -66,6 +66,9 @@ pub struct RunReport {
     pub unknown_attempts: u64,
     /// Repeated answers to requests that were sent again.
     pub repeated: u64,
+    /// Accepted grants and changes of the register, by the name of their call in a history.
+    #[serde(default)]
+    pub changes: BTreeMap<String, u64>,
     /// Power cuts of a single node.
     pub power_cuts: usize,
     /// Sums over the steps.
@@ -209,6 +212,9 @@ impl RunReport {
         self.slips += result.slips;
         self.unknown_attempts += result.unknown;
         self.repeated += repeated;
+        for (call, count) in &result.changes {
+            *self.changes.entry((*call).to_owned()).or_default() += count;
+        }
     }
 
     /// Computes the sums, and lists the limits that were exceeded and what did not happen. Call it at the end of the

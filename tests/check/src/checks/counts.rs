@@ -104,8 +104,6 @@ impl Counts {
             calls,
             operations: self.operations,
             citizens: self.citizens,
-            known_before: 0,
-            shards: 0,
             grants: self.receipts.grants,
             units_granted: self.receipts.units_granted,
             denials: self.denials,
@@ -116,8 +114,7 @@ impl Counts {
             slips_over_quota: self.slips_over_quota,
             unknown: self.unknown,
             not_done: self.not_done,
-            violations_total: 0,
-            violations: Vec::new(),
+            ..Report::default()
         }
     }
 }

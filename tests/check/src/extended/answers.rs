@@ -1,7 +1,10 @@
 //! Converts the answers of the client library to the replies of a history.
 
 use quorate_client::{AdminError, ErrorReason, ReadError, WriteError};
-use quorate_proto::v1::{self, DenialDetail, DenialReason, SlipOutcome, SlipRejection};
+use quorate_proto::{
+    admin::{GrantRefusal, GrantResponse},
+    v1::{self, DenialDetail, DenialReason, SlipOutcome, SlipRejection},
+};
 use serde::{Deserialize as _, de::value};
 
 use super::{
@@ -70,6 +73,36 @@ pub fn voided(answer: &Result<v1::VoidResponse, WriteError>) -> Reply {
     })
 }
 
+/// The reply to a grant.
+#[must_use]
+pub fn granted(answer: &Result<GrantResponse, WriteError>) -> Reply {
+    written(answer, |answer| {
+        let outcome = if answer.granted {
+            Outcome::Granted
+        } else {
+            not_granted(answer.refusal())?
+        };
+        Some(Reply::Answer(Answer {
+            decision: with_lines(outcome, &answer.lines)?,
+            decided_ms: unix_ms(answer.decided_at),
+            repeated: answer.repeated_answer,
+            position: None,
+        }))
+    })
+}
+
+/// The outcome of a refused grant; `None`: the answer gives no reason.
+#[must_use]
+pub const fn not_granted(refusal: GrantRefusal) -> Option<Outcome> {
+    match refusal {
+        GrantRefusal::Unspecified => None,
+        GrantRefusal::ProgramClosed => Some(Outcome::ProgramClosed),
+        GrantRefusal::NotEntitled => Some(Outcome::NotEntitled),
+        GrantRefusal::TooLarge => Some(Outcome::QuantityTooLarge),
+        GrantRefusal::TooMany => Some(Outcome::TooManyGrants),
+    }
+}
+
 /// The reply to a slip: its answer, if there was one, and how the stream ended.
 #[must_use]
 pub fn handed_in(answer: Option<v1::UploadSlipsResponse>, ended: Result<(), ReadError>) -> Reply {
@@ -124,10 +157,16 @@ pub fn listed(answer: &Result<v1::ListSalesResponse, ReadError>) -> Reply {
 #[must_use]
 pub fn changed<T>(answer: &Result<T, AdminError>) -> Reply {
     match answer {
-        Ok(_) => untimed(Outcome::Done.into(), None),
+        Ok(_) => only(Outcome::Done),
         Err(error @ AdminError::OutcomeUnknown(_)) => unknown(error),
         Err(error) => not_done(error),
     }
+}
+
+/// An answer that has nothing but its outcome.
+#[must_use]
+pub fn only(outcome: Outcome) -> Reply {
+    untimed(outcome.into(), None)
 }
 
 fn read<T>(answer: &Result<T, ReadError>, reply: impl FnOnce(&T) -> Option<Reply>) -> Reply {

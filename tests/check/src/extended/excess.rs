@@ -9,10 +9,10 @@ use jiff::civil::Date;
 
 use super::{
     Decimal,
-    history::{Line, Row},
-    past::Changing,
+    history::Line,
     program::Limit,
-    ration::{Ration, Taken, Terms, includes, is_of_visits},
+    ration::{Ration, Terms, Usage, includes, is_of_visits},
+    register::{Register, Status},
 };
 
 /// Weighted as in [`super::ration`]. Once a sale has it, each part is a whole number of steps.
@@ -23,7 +23,7 @@ pub(super) struct Excess {
     lines: Vec<u128>,
 }
 
-/// The least and the most that an excess can be. They differ only if it is not known which row held.
+/// The least and the most that an excess can be. They differ only if the holder's status at the time is not known.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Bounds {
     pub(super) least: Excess,
@@ -34,37 +34,36 @@ pub(super) struct Bounds {
 #[derive(Clone, Copy)]
 pub(super) struct Measure<'m> {
     pub(super) terms: &'m Terms<'m>,
-    pub(super) rows: &'m Changing<Option<Row>>,
-    /// The holder's other sales.
-    pub(super) others: &'m [Taken],
+    pub(super) register: &'m Register,
+    /// The holder's other sales, and their grants.
+    pub(super) others: &'m Usage,
     pub(super) lines: &'m [Line],
     /// Unix milliseconds.
     pub(super) sold_ms: i64,
 }
 
 impl Measure<'_> {
-    /// Under every row that may have held.
+    /// Under every status that the holder may have had.
     pub(super) fn bounds(self) -> Bounds {
-        let rows = self.rows.at(self.sold_ms).into_iter();
-        let each = rows.map(|row| self.under(row.as_ref()));
+        let each = self.register.at(self.sold_ms).map(|it| self.under(it));
         each.reduce(Bounds::or).expect("some row has held")
     }
 
-    /// If this row held when it was sold.
-    pub(super) fn under(self, row: Option<&Row>) -> Bounds {
+    /// If the holder had this status when it was sold.
+    pub(super) fn under(self, status: Status<'_>) -> Bounds {
         let sold_on = self.terms.day(self.sold_ms);
-        let own = self.on(row, self.sold_ms, sold_on);
+        let own = self.on(status, self.sold_ms, sold_on);
         let mut bounds = Bounds::exactly(own.unwrap_or_else(|| Excess::none(self.lines)));
-        let days = self.others.iter().map(|it| self.terms.day(it.0));
+        let days = self.others.sales.iter().map(|it| self.terms.day(it.0));
         for day in days.filter(|day| *day > sold_on).collect::<BTreeSet<_>>() {
-            let Some(later) = self.on(row, self.sold_ms, day) else {
+            let Some(later) = self.on(status, self.sold_ms, day) else {
                 break;
             };
-            let times = self.others.iter().map(|it| it.0);
+            let times = self.others.sales.iter().map(|it| it.0);
             let at_ms = times.filter(|at_ms| self.terms.day(*at_ms) == day).max();
             let at_ms = at_ms.unwrap_or(self.sold_ms);
-            let excused = self.rows.at(at_ms).into_iter().map(|row| {
-                let of_day = self.on(row.as_ref(), at_ms, day);
+            let excused = self.register.at(at_ms).map(|status| {
+                let of_day = self.on(status, at_ms, day);
                 Bounds::exactly(later.with(of_day.as_ref().unwrap_or(&later), Ord::min))
             });
             let excused = excused.reduce(Bounds::or).expect("some row has held");
@@ -76,12 +75,11 @@ impl Measure<'_> {
         bounds.map(|excess| excess.rounded(self.terms, self.lines))
     }
 
-    /// By the limits of a row at an instant, in their windows of `day`. `None`: the program was closed.
-    fn on(self, row: Option<&Row>, at_ms: i64, day: Date) -> Option<Excess> {
+    /// By the limits of a status at an instant, in their windows of `day`. `None`: the program was closed.
+    fn on(self, status: Status<'_>, at_ms: i64, day: Date) -> Option<Excess> {
         let (terms, lines) = (self.terms, self.lines);
-        let up_to_day = self.others.iter().filter(|it| terms.day(it.0) <= day);
-        let up_to_day: Vec<Taken> = up_to_day.cloned().collect();
-        let ration: Ration<'_> = terms.ration_on(row, &up_to_day, at_ms, day)?;
+        let up_to_day = self.others.up_to(day, terms);
+        let ration: Ration<'_> = terms.ration_on(status, &up_to_day, at_ms, day)?;
         let is_uncovered = |line: &Line| ration.remaining(&line.0).is_none();
         let uncovered = terms.weighted(lines.iter().filter(|line| is_uncovered(line)));
         let mut excess = self.spread(uncovered, is_uncovered);

@@ -88,7 +88,7 @@ pub enum Call {
         #[serde(with = "text")]
         sale: RequestId,
     },
-    /// Set the holder's row of the register.
+    /// Set the holder's row of the register, as clients did before cluster version 6.
     Register {
         /// Only the history has it.
         #[serde(with = "text")]
@@ -98,6 +98,53 @@ pub enum Call {
         /// The date of its file, Unix milliseconds. `None`: a correction, which is later than every file of the run.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         dated_ms: Option<i64>,
+    },
+    /// Write the holder's row of a numbered import.
+    Import {
+        /// Names the import. Only the history has it.
+        #[serde(with = "text")]
+        request: RequestId,
+        /// The new values.
+        row: Row,
+        /// The date of its file, Unix milliseconds.
+        dated_ms: i64,
+    },
+    /// Undo a numbered import, as far as it concerns the holder.
+    Undo {
+        /// Only the history has it.
+        #[serde(with = "text")]
+        request: RequestId,
+        /// The import.
+        #[serde(with = "text")]
+        import: RequestId,
+    },
+    /// Correct the holder's row, unless it has this date or a later one.
+    Correct {
+        /// Only the history has it.
+        #[serde(with = "text")]
+        request: RequestId,
+        /// The new values.
+        row: Row,
+        /// When the operator decided it, Unix milliseconds.
+        decided_ms: i64,
+    },
+    /// Put the holder on hold or release them, unless an order of this time or a later one has arrived.
+    Hold {
+        /// Only the history has it.
+        #[serde(with = "text")]
+        request: RequestId,
+        /// False releases the holder.
+        is_held: bool,
+        /// When the operator decided it, Unix milliseconds.
+        decided_ms: i64,
+    },
+    /// Give the holder more than the ration.
+    Grant {
+        /// Names the grant.
+        #[serde(with = "text")]
+        request: RequestId,
+        /// What the holder may take in addition, in one more visit.
+        lines: Vec<Line>,
     },
     /// Block the holder's cards.
     Block {
@@ -168,13 +215,13 @@ pub enum Reply {
 pub struct Answer {
     /// What the model must decide too.
     pub decision: Decision,
-    /// Unix milliseconds. Answers to checks, sales, settlements and voids have it.
+    /// Unix milliseconds. Answers to checks, sales, settlements, voids and grants have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decided_ms: Option<i64>,
     /// True if this repeats an earlier answer.
     #[serde(default, skip_serializing_if = "is_false")]
     pub repeated: bool,
-    /// Of this answer's own entry, repeated or not. The operators' API gives none for a change of the register.
+    /// Of this answer's own entry, repeated or not. The operators' API gives none for a grant or a change of the register.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<Position>,
 }
@@ -185,7 +232,7 @@ pub struct Answer {
 pub struct Decision {
     /// In one word.
     pub outcome: Outcome,
-    /// Of checks, sales, settlements and voids: each product, its quantity in the answer, and what remains of it.
+    /// Of checks, sales, settlements, voids and grants: each product, its quantity in the answer, and what remains of it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<(String, Decimal, Decimal)>,
     /// Of checks and sales: what is left of each limit that applies, in the order of the rule.
@@ -206,15 +253,15 @@ pub struct Decision {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Outcome {
-    /// A check or a sale is granted.
+    /// A check or a sale is granted, or a grant is given.
     Granted,
     /// No rule allows sales.
     ProgramClosed,
     /// The card is blocked or missing.
     CardNotValid,
-    /// The lines exceed the largest sale. The service reports this as an error, so no answer has it.
+    /// The lines exceed the largest sale. Only the answer to a grant says so; for a sale it is an error.
     QuantityTooLarge,
-    /// No amount of the holder's class covers a product.
+    /// No amount of the holder's class covers a product, or the holder is on hold.
     NotEntitled,
     /// The rotation gives the holder other days.
     NotYourDay,
@@ -240,7 +287,7 @@ pub enum Outcome {
     SaleNotFound,
     /// Another site made the sale.
     OtherSite,
-    /// Only an operator can still change the sale.
+    /// Only an operator can still change the sale, or an import can no longer be undone.
     TooLate,
     /// The sale was settled before.
     AlreadySettled,
@@ -252,7 +299,9 @@ pub enum Outcome {
     OtherProducts,
     /// The site has undone too many sales of the holder today.
     TooManyToday,
-    /// A row is set, cards are blocked, or sales are listed.
+    /// The holder has as many grants as the ledger keeps.
+    TooManyGrants,
+    /// The register has taken a change, or sales are listed.
     Done,
 }
 
@@ -358,8 +407,47 @@ impl Call {
             | Self::Settle { request, .. }
             | Self::Void { request, .. }
             | Self::Register { request, .. }
+            | Self::Import { request, .. }
+            | Self::Undo { request, .. }
+            | Self::Correct { request, .. }
+            | Self::Hold { request, .. }
+            | Self::Grant { request, .. }
             | Self::Block { request, .. } => Some(request),
             Self::Check(_) | Self::List => None,
+        }
+    }
+
+    /// Whether it changes the register. Such a call is idempotent, and its answer does not say which attempt took effect.
+    #[must_use]
+    pub const fn changes_register(&self) -> bool {
+        matches!(
+            self,
+            Self::Register { .. }
+                | Self::Import { .. }
+                | Self::Undo { .. }
+                | Self::Correct { .. }
+                | Self::Hold { .. }
+                | Self::Block { .. }
+        )
+    }
+
+    /// Its key in a file.
+    #[must_use]
+    pub const fn name(&self) -> &'static str {
+        match self {
+            Self::Check(_) => "check",
+            Self::Sell { .. } => "sell",
+            Self::Slip { .. } => "slip",
+            Self::Settle { .. } => "settle",
+            Self::Void { .. } => "void",
+            Self::Register { .. } => "register",
+            Self::Import { .. } => "import",
+            Self::Undo { .. } => "undo",
+            Self::Correct { .. } => "correct",
+            Self::Hold { .. } => "hold",
+            Self::Grant { .. } => "grant",
+            Self::Block { .. } => "block",
+            Self::List => "list",
         }
     }
 

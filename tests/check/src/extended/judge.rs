@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
-    history::{Call, Decision, Fact, History, Outcome, Record, Reply},
+    history::{Call, Decision, Fact, History, Line, Outcome, Record, Reply},
     operation::{self, Numbered, Operation},
     program::Program,
     ration::Terms,
+    skipped,
     stock::{self, Sold},
 };
 use crate::{
@@ -18,6 +19,7 @@ use crate::{
     facts::Totals,
     report::{Check, Report, Violation},
     search,
+    skips::Excuse,
 };
 
 /// Checks a finished run. The report counts sales as the last lists have them, and their units in steps of the products.
@@ -102,7 +104,11 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
         report.operations += operations.len();
         let positions = records.iter().filter_map(|(_, record)| record.position());
         let logs: BTreeSet<u32> = positions.map(|at| at.shard).collect();
-        if !known_before.contains(&holder) {
+        if !report
+            .skipped
+            .note(Excuse::KNOWN_BEFORE, known_before.contains(&holder))
+        {
+            skipped::count(&operations, terms, &mut report.skipped);
             let terms = &terms.of(enrolled.get(&holder).copied());
             // Further unknown operations multiply the orders to try, so they are the second attempt.
             let replayed = |check| {
@@ -113,7 +119,8 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
                 }
             };
             // Only real time orders the two logs of a holder whom a new pepper has moved.
-            if logs.len() < 2 || !is_pepper_replaced {
+            let has_moved = logs.len() > 1 && is_pepper_replaced;
+            if !report.skipped.note(Excuse::TWO_LOGS, has_moved) {
                 order::one_shard(holder, records, &mut found);
                 found.extend(replayed(Check::LogOrder));
             }
@@ -127,11 +134,27 @@ fn check_all<'h>(history: &'h History, terms: &Terms<'h>, report: &mut Report) -
                     .is_some_and(|it| it.decision.outcome != Outcome::Granted)
         });
         report.denials += denials.count() as u64;
+        for call in operations.iter().filter_map(accepted_change) {
+            *report.changes.entry(call.name()).or_default() += 1;
+        }
     }
     sold.iter().for_each(|sale| count(sale, terms, report));
     found.append(&mut stock::check(history, &sold));
     found.extend(check_cluster(history, report));
     found
+}
+
+/// The call, if it is a grant or a change of the register that was not refused.
+fn accepted_change<'h>(operation: &Operation<'h>) -> Option<&'h Call> {
+    let is_accepted = matches!(
+        operation.answer?.decision.outcome,
+        Outcome::Done | Outcome::Granted
+    );
+    Some(&operation.record.1.call).filter(|call| is_accepted && changes_entitlement(call))
+}
+
+const fn changes_entitlement(call: &Call) -> bool {
+    call.changes_register() || matches!(call, Call::Grant { .. })
 }
 
 /// Compares the cluster's counts with those of the report, and its replicas with each other.
@@ -158,24 +181,30 @@ fn check_cluster(history: &History, report: &Report) -> impl Iterator<Item = Vio
 
 /// Why the model cannot execute a record.
 fn misfit(record: &Record, program: &Program) -> Option<&'static str> {
-    let order = record.call.order();
-    let is_valid = order.is_none_or(|order| {
-        let products: BTreeSet<_> = order
-            .lines
+    let are_valid = |lines: &[Line], lines_max| {
+        let known = lines
             .iter()
-            .filter_map(|it| Some(&program.product(&it.0)?.id))
-            .collect();
-        let lines_max = if order.or_less { 1 } else { usize::MAX };
-        products.len() == order.lines.len() && (1..=lines_max).contains(&products.len())
-    });
+            .filter_map(|it| Some(&program.product(&it.0)?.id));
+        known.collect::<BTreeSet<_>>().len() == lines.len()
+            && (1..=lines_max).contains(&lines.len())
+    };
+    let is_valid = match (&record.call, record.call.order()) {
+        (Call::Grant { lines, .. }, _) => are_valid(lines, usize::MAX),
+        (_, Some(order)) => are_valid(&order.lines, if order.or_less { 1 } else { usize::MAX }),
+        (_, None) => true,
+    };
     let needs_time = matches!(
         record.call,
-        Call::Check(_) | Call::Sell { .. } | Call::Settle { .. } | Call::Void { .. }
+        Call::Check(_)
+            | Call::Sell { .. }
+            | Call::Settle { .. }
+            | Call::Void { .. }
+            | Call::Grant { .. }
     );
-    let needs_position = !matches!(record.call, Call::Register { .. } | Call::Block { .. });
+    let needs_position = !changes_entitlement(&record.call);
     if !is_valid {
         Some(
-            "an order has one or more lines of different products of the program, and only one with `or_less`",
+            "an order or a grant has one or more lines of different products of the program, and only one with `or_less`",
         )
     } else if needs_time
         && record

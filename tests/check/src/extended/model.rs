@@ -9,22 +9,18 @@ use quorate_proto::ids::RequestId;
 use super::{
     Decimal,
     excess::{Bounds, Measure},
-    history::{Call, Decision, Line, Order, Outcome, Purchase, Row},
-    past::Changing,
-    ration::{Ration, Taken, Terms},
+    history::{Call, Decision, Line, Order, Outcome, Purchase},
+    ration::{Counted, Ration, Terms, Usage},
+    register::{Register, Status},
 };
 use crate::limits;
 
 /// Everything that the ledger knows of a holder.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Account {
-    /// `None`: that of the holder's enrolment.
-    row: Changing<Option<Row>>,
-    /// The date of its file, Unix milliseconds.
-    row_dated_ms: Option<i64>,
-    /// Cards with a lower serial are blocked.
-    first_serial: Changing<u32>,
+    register: Register,
     sales: BTreeMap<RequestId, Sale>,
+    grants: BTreeMap<RequestId, Counted>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -41,9 +37,6 @@ struct Sale {
     settled_by: Option<RequestId>,
 }
 
-/// The row, and the lowest valid serial of a card.
-type Held<'a> = (Option<&'a Row>, u32);
-
 /// The circumstances of a call.
 #[derive(Clone, Copy)]
 pub(super) struct Occasion<'t> {
@@ -53,7 +46,7 @@ pub(super) struct Occasion<'t> {
     /// Unix milliseconds.
     pub(super) at_ms: i64,
     /// The recorded decision. It is believed only where a history lacks the facts: when a slip was uploaded, who undid a sale when,
-    /// and when a row was corrected or a card blocked.
+    /// when a change of the register took effect, and which other imports have begun.
     pub(super) answered: Option<&'t Decision>,
 }
 
@@ -98,21 +91,28 @@ impl Account {
                 lines,
             } => self.settle(*request, *sale, lines, now),
             Call::Void { sale, .. } => self.void(*sale, now),
-            Call::Register { row, dated_ms, .. } => {
-                let dated = Some(dated_ms.unwrap_or(i64::MAX));
-                if self.row_dated_ms <= dated {
-                    self.row_dated_ms = dated;
-                    match dated_ms {
-                        Some(from_ms) => self.row.set_from(Some(row.clone()), *from_ms),
-                        None => self.row.set_around(Some(row.clone()), now.at_ms),
-                    }
-                }
-                Outcome::Done.into()
-            }
+            Call::Grant { request, lines } => self.grant(*request, lines, now),
+            Call::Register { row, dated_ms, .. } => self.change(|it| match dated_ms {
+                Some(dated_ms) => it.import(None, row, *dated_ms),
+                None => it.correct(row, None, now.at_ms),
+            }),
+            Call::Import {
+                request,
+                row,
+                dated_ms,
+            } => self.change(|it| it.import(Some(*request), row, *dated_ms)),
+            Call::Undo { .. } if now.is_answered(Outcome::TooLate) => Outcome::TooLate.into(),
+            Call::Undo { import, .. } => self.change(|it| it.undo(*import)),
+            Call::Correct {
+                row, decided_ms, ..
+            } => self.change(|it| it.correct(row, Some(*decided_ms), now.at_ms)),
+            Call::Hold {
+                is_held,
+                decided_ms,
+                ..
+            } => self.change(|it| it.hold(*is_held, *decided_ms, now.at_ms)),
             Call::Block { below_serial, .. } => {
-                let serial = self.first_serial.now.max(*below_serial);
-                self.first_serial.set_around(serial, now.at_ms);
-                Outcome::Done.into()
+                self.change(|it| it.block(*below_serial, now.at_ms))
             }
             Call::List => Decision {
                 purchases: self.sales.values().map(|it| it.purchase(now)).collect(),
@@ -121,21 +121,45 @@ impl Account {
         }
     }
 
+    fn change(&mut self, change: impl FnOnce(&mut Register)) -> Decision {
+        change(&mut self.register);
+        Outcome::Done.into()
+    }
+
+    /// A grant is refused if the holder could not use it on any day, or if no sale could have its lines.
+    fn grant(&mut self, request: RequestId, lines: &[Line], now: Occasion<'_>) -> Decision {
+        let Some(ration) = self.ration(now) else {
+            return Outcome::ProgramClosed.into();
+        };
+        if ration.is_too_large(lines) {
+            Outcome::QuantityTooLarge.into()
+        } else if !ration.covers(lines) {
+            Outcome::NotEntitled.into()
+        } else if self.grants.len() >= limits::GRANTS_KEPT_MAX {
+            Outcome::TooManyGrants.into()
+        } else {
+            self.grants.insert(request, (now.at_ms, lines.to_vec()));
+            Decision {
+                lines: balances(lines.to_vec(), self.ration(now).as_ref()),
+                ..Outcome::Granted.into()
+            }
+        }
+    }
+
     /// A sale, or without `request` a check.
     fn sell(&mut self, request: Option<RequestId>, order: &Order, now: Occasion<'_>) -> Decision {
-        let judged = self.judge(order, self.held(), now);
+        let first_serial = self.register.first_serial.now;
+        let judged = self.judge(order, self.register.now(), first_serial, now);
         let lines = judged.as_ref().unwrap_or(&order.lines);
         if let (Ok(lines), Some(request)) = (&judged, request) {
             let mut sale = Sale::new(request, order, lines, self.sales.len(), now);
             if lifts_limits(order, now) {
-                let others = self.taken(&[]);
-                sale.excess = self
-                    .measure(&others, lines, now)
-                    .under(self.row.now.as_ref());
+                let others = self.usage(&[]);
+                sale.excess = self.measure(&others, lines, now).under(self.register.now());
             }
             self.sales.insert(request, sale);
         }
-        let is_valid = has_valid_card(order, self.first_serial.now, now);
+        let is_valid = has_valid_card(order, first_serial, now);
         let ration = self.ration(now).filter(|_| is_valid);
         Decision {
             lines: balances(lines.iter().cloned(), ration.as_ref()),
@@ -153,10 +177,11 @@ impl Account {
     fn judge(
         &self,
         order: &Order,
-        (row, first_serial): Held<'_>,
+        status: Status<'_>,
+        first_serial: u32,
         now: Occasion<'_>,
     ) -> Result<Vec<Line>, Outcome> {
-        let ration = now.terms.ration(row, &self.taken(&[]), now.at_ms);
+        let ration = now.terms.ration(status, &self.usage(&[]), now.at_ms);
         let ration = ration.ok_or(Outcome::ProgramClosed)?;
         let (mut lines, is_lifted) = (order.lines.clone(), lifts_limits(order, now));
         if order.or_less {
@@ -172,7 +197,7 @@ impl Account {
             Err(Outcome::CardNotValid)
         } else if ration.is_too_large(&lines) {
             Err(Outcome::QuantityTooLarge)
-        } else if lines.iter().any(|line| ration.remaining(&line.0).is_none()) {
+        } else if !ration.covers(&lines) {
             Err(Outcome::NotEntitled)
         } else if !ration.is_their_day() {
             Err(Outcome::NotYourDay)
@@ -236,11 +261,11 @@ impl Account {
         if then.terms.believes_flags {
             return (sale, answered.and_then(|it| it.irregularity));
         }
-        let (others, mut possible) = (self.taken(&[]), Vec::new());
-        for row in self.row.at(then.at_ms).into_iter().map(Option::as_ref) {
-            let excess = self.measure(&others, &order.lines, then).under(row);
-            for serial in self.first_serial.at(then.at_ms) {
-                let denied = self.judge(order, (row, *serial), then).err();
+        let (others, mut possible) = (self.usage(&[]), Vec::new());
+        for status in self.register.at(then.at_ms) {
+            let excess = self.measure(&others, &order.lines, then).under(status);
+            for serial in self.register.first_serial.at(then.at_ms) {
+                let denied = self.judge(order, status, *serial, then).err();
                 let irregularity =
                     denied.filter(|it| !matches!(it, Outcome::OverLimit | Outcome::AlreadyVisited));
                 possible.push((excess.clone(), irregularity));
@@ -268,7 +293,7 @@ impl Account {
         let is_raised = *kept > *granted;
         sale.settle(request, now.terms);
         if is_raised {
-            let (others, at_ms) = (self.taken(&[request]), sale.sold_ms);
+            let (others, at_ms) = (self.usage(&[request]), sale.sold_ms);
             let then = Occasion { at_ms, ..now };
             sale.excess = self.measure(&others, &slip.lines, then).bounds();
         }
@@ -293,7 +318,7 @@ impl Account {
         for mut sale in flagged {
             let (request, lines, at_ms) = (sale.listed.request, sale.kept(), sale.sold_ms);
             let beside = |later: &[RequestId]| {
-                let others = self.taken(&[later, &[request]].concat());
+                let others = self.usage(&[later, &[request]].concat());
                 self.measure(&others, &lines, Occasion { at_ms, ..now })
                     .bounds()
             };
@@ -384,40 +409,39 @@ impl Account {
         }
     }
 
-    fn held(&self) -> Held<'_> {
-        (self.row.now.as_ref(), self.first_serial.now)
-    }
-
     fn ration<'t>(&self, now: Occasion<'t>) -> Option<Ration<'t>> {
-        let row = self.row.now.as_ref();
-        now.terms.ration(row, &self.taken(&[]), now.at_ms)
+        now.terms
+            .ration(self.register.now(), &self.usage(&[]), now.at_ms)
     }
 
     /// Of lines that were sold at the instant of `then`.
     const fn measure<'m>(
         &'m self,
-        others: &'m [Taken],
+        others: &'m Usage,
         lines: &'m [Line],
         then: Occasion<'m>,
     ) -> Measure<'m> {
         Measure {
             terms: then.terms,
-            rows: &self.row,
+            register: &self.register,
             others,
             lines,
             sold_ms: then.at_ms,
         }
     }
 
-    /// The sales that count. One of which nothing was handed over is no visit.
-    fn taken(&self, except: &[RequestId]) -> Vec<Taken> {
+    /// The grants, and the sales that count. A sale of which nothing was handed over is no visit.
+    fn usage(&self, except: &[RequestId]) -> Usage {
         let counts = |it: &Purchase| {
             !it.voided
                 && !except.contains(&it.request)
                 && it.lines.iter().any(|line| !line.2.is_zero())
         };
         let sales = self.sales.values().filter(|sale| counts(&sale.listed));
-        sales.map(|sale| (sale.sold_ms, sale.kept())).collect()
+        Usage {
+            sales: sales.map(|sale| (sale.sold_ms, sale.kept())).collect(),
+            grants: self.grants.values().cloned().collect(),
+        }
     }
 }
 

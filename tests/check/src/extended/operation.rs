@@ -37,12 +37,12 @@ pub(super) struct Operation<'h> {
     /// `None`: it may or may not have been executed.
     pub(super) answer: Option<&'h Answer>,
     /// Unix milliseconds.
-    at_ms: i64,
+    pub(super) at_ms: i64,
     /// The same for its last attempt without an answer.
     last_ms: i64,
     /// The ledger's time was at least this when it began.
     earliest_ms: i64,
-    timing: Timing,
+    pub(super) timing: Timing,
 }
 
 /// The operations of one holder, by their first start. `clock` estimates the ledger's time at the start of a call.
@@ -218,7 +218,14 @@ fn is_recorded(call: &Call, answer: &Answer) -> bool {
     let outcome = answer.decision.outcome;
     match call {
         Call::Check(_) | Call::List => false,
-        Call::Sell { .. } | Call::Register { .. } | Call::Block { .. } => true,
+        Call::Sell { .. }
+        | Call::Register { .. }
+        | Call::Import { .. }
+        | Call::Undo { .. }
+        | Call::Correct { .. }
+        | Call::Hold { .. }
+        | Call::Block { .. } => true,
+        Call::Grant { .. } => outcome == Outcome::Granted,
         Call::Slip { .. } => !matches!(
             outcome,
             Outcome::RequestIdConflict | Outcome::AwaitsConfirmation
@@ -230,9 +237,7 @@ fn is_recorded(call: &Call, answer: &Answer) -> bool {
 
 /// Whether the request may have taken effect before the position of this answer. Changes of the register do not say.
 fn is_repeated(call: &Call, answer: &Answer) -> bool {
-    answer.repeated
-        || answer.decision.outcome == Outcome::Duplicate
-        || matches!(call, Call::Register { .. } | Call::Block { .. })
+    answer.repeated || answer.decision.outcome == Outcome::Duplicate || call.changes_register()
 }
 
 impl Attempt for Record {
@@ -390,7 +395,7 @@ impl<'h> Searched for Operation<'h> {
     fn changes_nothing(&self) -> bool {
         let outcome = self.answer.map(|it| it.decision.outcome);
         let effective = match self.record.1.call {
-            Call::Sell { .. } => Outcome::Granted,
+            Call::Sell { .. } | Call::Grant { .. } => Outcome::Granted,
             Call::Settle { .. } => Outcome::Settled,
             Call::Void { .. } => Outcome::Voided,
             _ => return self.timing.is_read,

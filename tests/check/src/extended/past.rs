@@ -1,7 +1,7 @@
-//! What a holder's row and the block of their cards were at an earlier instant.
+//! What a holder's row, their hold and the block of their cards were at an earlier instant.
 //!
-//! A file holds from its date on. A history does not say when a correction or a block was decided, so close to one of those, both
-//! the value before it and the one after it may have held.
+//! A file holds from its date on. A history does not say when a correction, a hold or a block took effect, so close to one of
+//! those, both the value before it and the one after it may have held.
 
 use std::ops::RangeInclusive;
 

@@ -8,8 +8,9 @@ use jiff::{
 
 use super::{
     Decimal,
-    history::{Enrolled, Line, Row},
+    history::{Enrolled, Line},
     program::{Limit, Most, Program, Rule},
+    register::Status,
 };
 use crate::{calendar::RulesError, rules::BirthYearLimit};
 
@@ -22,8 +23,14 @@ pub(super) struct Terms<'p> {
     pub(super) believes_flags: bool,
 }
 
-/// What counts of an earlier sale: its time in Unix milliseconds, and its lines.
-pub(super) type Taken = (i64, Vec<Line>);
+/// What counts of a sale or a grant: its time in Unix milliseconds, and its lines.
+pub(super) type Counted = (i64, Vec<Line>);
+
+/// What a holder has taken, and what operators have given them beyond the ration.
+pub(super) struct Usage {
+    pub(super) sales: Vec<Counted>,
+    pub(super) grants: Vec<Counted>,
+}
 
 /// The limits that apply to a holder at an instant, each with what is left of it. A visit counts as one unit.
 pub(super) struct Ration<'t> {
@@ -77,18 +84,18 @@ impl<'p> Terms<'p> {
     /// `None`: the program is closed.
     pub(super) fn ration(
         &self,
-        row: Option<&Row>,
-        taken: &[Taken],
+        status: Status<'_>,
+        usage: &Usage,
         at_ms: i64,
     ) -> Option<Ration<'_>> {
-        self.ration_on(row, taken, at_ms, self.day(at_ms))
+        self.ration_on(status, usage, at_ms, self.day(at_ms))
     }
 
     /// The limits of an instant, with what is left of them in their windows of `today`.
     pub(super) fn ration_on(
         &self,
-        row: Option<&Row>,
-        taken: &[Taken],
+        status: Status<'_>,
+        usage: &Usage,
         at_ms: i64,
         today: Date,
     ) -> Option<Ration<'_>> {
@@ -98,7 +105,7 @@ impl<'p> Terms<'p> {
             .iter()
             .rfind(|rule| rule.from_ms <= at_ms);
         let rule = rule.filter(|rule| !rule.allow.is_empty())?;
-        let row = row.or_else(|| self.holder?.row.as_ref());
+        let row = status.row.or_else(|| self.holder?.row.as_ref());
         let born = self.holder.and_then(|it| it.born);
         let by_birth = BirthYearLimit::first_fitting(&rule.birth_year_limits, born);
         let class = row.and_then(|row| match row.until {
@@ -112,12 +119,16 @@ impl<'p> Terms<'p> {
                 Most::PerMember(amount) => amount.times(Decimal::ONE) * members,
                 Most::Sales(sales) => visit() * u128::from(sales),
             };
-            let inside = taken
-                .iter()
-                .filter(|it| limit.per.joins(today, self.day(it.0)));
-            allowed.saturating_sub(inside.map(|(_, lines)| self.used(limit, lines)).sum())
+            let in_window = |all: &[Counted]| -> u128 {
+                let inside = all
+                    .iter()
+                    .filter(|it| limit.per.joins(today, self.day(it.0)));
+                inside.map(|(_, lines)| self.used(limit, lines)).sum()
+            };
+            (allowed + in_window(&usage.grants)).saturating_sub(in_window(&usage.sales))
         };
-        let limits = rule.allow.iter();
+        // A holder on hold has no limit that covers any product.
+        let limits = rule.allow.iter().filter(|_| !status.is_held);
         let own = limits.filter(|limit| includes(&limit.classes, class.unwrap_or("other")));
         Some(Ration {
             terms: self,
@@ -149,7 +160,7 @@ impl<'p> Terms<'p> {
         lines.into_iter().filter_map(counted).sum()
     }
 
-    /// What a sale takes from a limit.
+    /// What a sale takes from a limit, or a grant adds to it.
     fn used(&self, limit: &Limit, lines: &[Line]) -> u128 {
         if is_of_visits(limit) {
             return visit();
@@ -159,6 +170,22 @@ impl<'p> Terms<'p> {
                 .iter()
                 .filter(|line| includes(&limit.products, &line.0)),
         )
+    }
+}
+
+impl Usage {
+    /// Without the sales and grants of later days.
+    pub(super) fn up_to(&self, day: Date, terms: &Terms<'_>) -> Self {
+        let up_to_day = |all: &[Counted]| {
+            all.iter()
+                .filter(|it| terms.day(it.0) <= day)
+                .cloned()
+                .collect()
+        };
+        Self {
+            sales: up_to_day(&self.sales),
+            grants: up_to_day(&self.grants),
+        }
     }
 }
 
@@ -173,6 +200,10 @@ impl Ration<'_> {
             self.terms
                 .fitting(product, if self.has_visit() { least } else { 0 }),
         )
+    }
+
+    pub(super) fn covers(&self, lines: &[Line]) -> bool {
+        lines.iter().all(|line| self.remaining(&line.0).is_some())
     }
 
     pub(super) fn is_their_day(&self) -> bool {

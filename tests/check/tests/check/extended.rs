@@ -1,5 +1,7 @@
 //! Histories of an extended program. Their answers are computed by hand.
 
+mod operators;
+
 use quorate_check::{
     Check,
     extended::{
@@ -447,7 +449,13 @@ fn right_answers_pass_and_are_counted() {
 #[test]
 fn every_number_of_every_answer_is_checked() {
     let mut changed = 0;
-    for valid in [pump(), household(), slips()] {
+    for valid in [
+        pump(),
+        household(),
+        slips(),
+        operators::grants(),
+        operators::register(),
+    ] {
         for (at, mut record) in valid.records.iter().cloned().enumerate() {
             for number in 0..numbers(&mut record).len() {
                 let mut history = valid.clone();

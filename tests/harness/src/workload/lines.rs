@@ -1,4 +1,4 @@
-//! The clients of a program that takes lines: baskets, `or_less`, settlements, cards and the register.
+//! The clients of a program that takes lines: baskets, `or_less`, settlements, grants, cards and the register.
 //!
 //! They share one stream of [`Requests`], so any client makes any call, as the site or the operator that the request names.
 
@@ -13,7 +13,7 @@ use quorate_check::{
     extended::history::{Call, Reply},
 };
 use quorate_client::{Operator, SealingKey, Terminal};
-use quorate_workload::{Kind, Menu, Request, Requests, Sender, is_final, prng::Prng};
+use quorate_workload::{ImportNumbers, Menu, Request, Requests, Sender, is_final, prng::Prng};
 use tokio::sync::Semaphore;
 
 use super::Shared;
@@ -38,6 +38,7 @@ pub(super) fn clients(
     let sessions = (0..SITES.len()).map(|site| cluster.terminal(site * cluster.gateways.len()));
     let sessions = sessions.collect::<anyhow::Result<Vec<_>>>()?;
     let permits = Arc::new(Semaphore::new(OPERATOR_CALLS_MAX));
+    let imports = Arc::new(ImportNumbers::default());
     let client = |number| {
         let connection = cluster.connection(number)?;
         let terminal = |site: usize| sessions[site].over(connection.clone());
@@ -45,6 +46,7 @@ pub(super) fn clients(
             terminals: std::array::from_fn(terminal),
             operator: operator.clone(),
             permits: permits.clone(),
+            imports: imports.clone(),
             sealing_key: cluster.sealing_key(),
             requests: requests.clone(),
             shared: shared.clone(),
@@ -60,6 +62,7 @@ struct Client {
     operator: Operator,
     /// For the operator's calls.
     permits: Arc<Semaphore>,
+    imports: Arc<ImportNumbers>,
     sealing_key: SealingKey,
     requests: Arc<Mutex<Requests>>,
     shared: Arc<Shared>,
@@ -71,27 +74,25 @@ impl super::Client for Client {
             let permit = self.permits.try_acquire().ok();
             let requests = self.next_requests(permit.is_some());
             let _permit = permit.filter(|_| requests.iter().any(is_by_operator));
-            for request in requests {
-                let reply = self.send(&request).await;
-                lock(&self.requests).note(request, &reply);
-            }
+            let reply = self.send(&requests).await;
+            lock(&self.requests).note(requests, &reply);
         })
     }
 
     fn resolve(&mut self, deadline: Duration) -> BoxFuture<'_, anyhow::Result<()>> {
         Box::pin(async move {
             let next = || lock(&self.requests).open.pop();
-            while let Some(request) = next() {
-                let _permit = if is_by_operator(&request) {
+            while let Some(requests) = next() {
+                let _permit = if requests.iter().any(is_by_operator) {
                     Some(self.permits.acquire().await?)
                 } else {
                     None
                 };
-                while let reply = self.send(&request).await
+                while let reply = self.send(&requests).await
                     && !is_final(&reply)
                 {
                     self.shared
-                        .before_retry(deadline, (&request, reply))
+                        .before_retry(deadline, (&requests, reply))
                         .await?;
                 }
             }
@@ -111,27 +112,29 @@ impl Client {
             if is_operator_free || !next.iter().any(is_by_operator) {
                 return next;
             }
-            if kind == Kind::Resolve {
-                requests.open.extend(next);
-            }
+            requests.put_off(kind, next);
         }
     }
 
-    async fn send(&self, request: &Request) -> Reply {
+    async fn send(&self, requests: &[Request]) -> Reply {
         let recorder = &self.shared.recorder;
         let sender = Sender {
             holders: &recorder.scheme().holders,
-            terminal: &self.terminals[request.site.unwrap_or(0) as usize],
+            terminal: &self.terminals[requests[0].site.unwrap_or(0) as usize],
             operator: &self.operator,
+            imports: &self.imports,
             sealing_key: &self.sealing_key,
             time_limit: self.shared.options.call_time_limit,
         };
         let start_us = recorder.now_us();
-        let reply = sender.send(request).await;
-        let record = request.to_record(start_us, recorder.now_us(), reply.clone());
-        self.shared
-            .count(reply.answer().is_some(), Summary::from(&record).is_grant);
-        recorder.push(AnyRecord::Extended(record));
+        let reply = sender.send(requests).await;
+        let (end_us, mut is_grant) = (recorder.now_us(), false);
+        for request in requests {
+            let record = request.to_record(start_us, end_us, reply.clone());
+            is_grant |= Summary::from(&record).is_grant;
+            recorder.push(AnyRecord::Extended(record));
+        }
+        self.shared.count(reply.answer().is_some(), is_grant);
         reply
     }
 }

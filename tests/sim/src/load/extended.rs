@@ -1,9 +1,10 @@
-//! The load of an extended program, beside that of `mask`: pumps, baskets, settlements, cards and the register. Every call and
-//! reply is recorded.
+//! The load of an extended program, beside that of `mask`: pumps, baskets, settlements, grants, cards and the register. Every
+//! call and reply is recorded.
 //!
 //! Any client repeats any request without an answer, as the site or the operator that has sent it.
 
 mod calls;
+mod files;
 mod program;
 mod replies;
 mod stock;
@@ -32,6 +33,7 @@ pub struct ExtendedLoad {
     cluster: Arc<Cluster>,
     env: Env,
     coverage: Coverage,
+    imports: files::Begun,
     state: Mutex<State>,
 }
 
@@ -50,7 +52,7 @@ impl ExtendedLoad {
             running: 0,
             has_program: false,
             requests: Requests::new(
-                program::menu(),
+                program::menu(cluster.plan()),
                 0..u64::MAX,
                 Prng::new(cluster.plan().seed).fork("extended requests"),
             ),
@@ -60,6 +62,7 @@ impl ExtendedLoad {
             cluster,
             env,
             coverage,
+            imports: files::Begun::default(),
             state: Mutex::new(state),
         })
     }
@@ -113,7 +116,7 @@ impl ExtendedLoad {
             }
             let cause = "a repair has lost it".to_owned();
             record.reply = Reply::Unknown { cause };
-            lost.extend(record.call.request().map(|_| Request::of(record)));
+            lost.extend(record.call.request().map(|_| vec![Request::of(record)]));
             record.call.request().is_some()
         });
         let count = lost.len();
@@ -128,10 +131,12 @@ impl ExtendedLoad {
         // A list must start after an answer to be guaranteed to contain it.
         self.env.sleep(RETRY_PAUSE).await;
         let holders: BTreeSet<u64> = self.lock().records.iter().map(|it| it.holder).collect();
-        let list = |holder| Request {
-            site: None,
-            holder,
-            call: Call::List,
+        let list = |holder| {
+            vec![Request {
+                site: None,
+                holder,
+                call: Call::List,
+            }]
         };
         self.until_answered(holders.into_iter().map(list).collect())
             .await
@@ -177,9 +182,7 @@ impl ExtendedLoad {
                 if replies.iter().any(|reply| reply.answer().is_some()) {
                     self.coverage.load(kind.into());
                 }
-                for (request, reply) in requests.into_iter().zip(&replies) {
-                    self.lock().requests.note(request, reply);
-                }
+                self.lock().requests.note(requests, &replies[0]);
             }
             let pause_max = self.cluster.plan().load.pause_max;
             self.env
@@ -202,16 +205,16 @@ impl ExtendedLoad {
         }
     }
 
-    async fn until_answered(&self, requests: Vec<Request>) -> Result<(), String> {
+    async fn until_answered(&self, calls: Vec<Vec<Request>>) -> Result<(), String> {
         let deadline = self.env.monotonic() + ANSWER_TIME_MAX;
-        for request in requests {
+        for requests in calls {
             for attempt in 0.. {
-                let replies = self.call(std::slice::from_ref(&request), attempt).await;
+                let replies = self.call(&requests, attempt).await;
                 if replies.iter().all(is_final) {
                     break;
                 }
                 if self.env.monotonic() > deadline {
-                    return Err(format!("{request:?} is not answered: {replies:?}"));
+                    return Err(format!("{requests:?} is not answered: {replies:?}"));
                 }
                 self.env.sleep(RETRY_PAUSE).await;
             }
@@ -219,13 +222,23 @@ impl ExtendedLoad {
         Ok(())
     }
 
-    /// Makes one call, and records it for each request. Only an import has several.
+    /// Makes one call, and records it for each request. Only a file has several.
     async fn call(&self, requests: &[Request], choice: u64) -> Vec<Reply> {
         let now_us = || u64::try_from(self.env.monotonic().as_micros()).unwrap_or(u64::MAX);
         let start_us = now_us();
         let replies = if let Some((gateway, env)) = self.cluster.gateway(choice) {
-            let deadline = env.monotonic() + self.cluster.plan().load.call_time_max;
-            calls::send(&gateway, requests, deadline).await
+            if requests[0].is_of_file() {
+                let attempt = files::Attempt {
+                    cluster: &self.cluster,
+                    gateway: &gateway,
+                    env: &env,
+                    begun: &self.imports,
+                };
+                attempt.send(requests).await
+            } else {
+                let deadline = env.monotonic() + self.cluster.plan().load.call_time_max;
+                vec![calls::send(&gateway, &requests[0], deadline).await]
+            }
         } else {
             let cause = "no gateway is running".to_owned();
             vec![Reply::NotDone { cause }; requests.len()]
@@ -262,6 +275,9 @@ impl From<Kind> for LoadKind {
             Kind::Void => Self::Void,
             Kind::Register => Self::Register,
             Kind::Import => Self::Import,
+            Kind::Undo => Self::Undo,
+            Kind::Hold => Self::Hold,
+            Kind::Grant => Self::Grant,
             Kind::Block => Self::Block,
             Kind::Repeat => Self::Repeat,
             Kind::Resolve => Self::Resolve,

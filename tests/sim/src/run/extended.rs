@@ -28,6 +28,7 @@ impl Driver {
             }
         }
         let report = extended::check(&history);
+        self.coverage.skipped_in_history(&report.skipped);
         self.log.write(format_args!("extended program: {report}"));
         for violation in &report.violations {
             self.invariants

@@ -14,6 +14,7 @@ use quorate_proto::admin::{LostShard, lost_shard::Source};
 use super::{Driver, HEAL_TIME_MAX};
 use crate::cluster::StopKind;
 use crate::coverage::Event;
+use crate::excuses;
 use crate::faults::{FaultKind, Outage};
 use crate::load::Load;
 use crate::net::ProcessId;
@@ -49,7 +50,10 @@ impl Driver {
                 prng.duration(Duration::ZERO, Duration::from_millis(150)),
             )
         });
-        if self.repair(crash).await? {
+        let is_repaired = self.repair(crash).await?;
+        self.coverage
+            .skipped(excuses::NEEDS_ARCHIVE, (!is_repaired).into(), 1);
+        if is_repaired {
             self.load.sell_everywhere().await?;
             return self.bring_back(outage).await;
         }

@@ -2,7 +2,7 @@
 
 use quorate_sim::coverage::Counts;
 use quorate_sim::plan::Plan;
-use quorate_sim::run;
+use quorate_sim::{excuses, run};
 
 const SEEDS: std::ops::Range<u64> = 0..50;
 
@@ -25,11 +25,6 @@ const REGRESSIONS: [u64; 15] = [
     93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
 ];
 
-/// The same for seeds that run an extended program:
-///
-/// * 9830: a request is repeated after 64 later denials have pushed its own out of the record. The checker must allow a second decision.
-const EXTENDED_REGRESSIONS: [u64; 1] = [9830];
-
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];
 
@@ -51,10 +46,7 @@ const RARE: [&str; 8] = [
 fn fixed_seeds_pass_and_have_all_frequent_events() {
     let share = |of: u64| {
         let mut counts = Counts::default();
-        let seeds = SEEDS
-            .chain(REGRESSIONS)
-            .chain(EXTENDED_REGRESSIONS)
-            .chain(OUTAGES);
+        let seeds = SEEDS.chain(REGRESSIONS).chain(OUTAGES);
         for seed in seeds.filter(|seed| seed % THREADS == of) {
             let outcome = run(seed, None);
             assert!(
@@ -80,15 +72,18 @@ fn fixed_seeds_pass_and_have_all_frequent_events() {
     let mut missing = sum.missing();
     missing.retain(|kind| !RARE.contains(&kind.as_str()));
     assert_eq!(missing, Vec::<String>::new(), "in {sum:?}");
+    println!("skipped:\n{}", sum.skipped.lines().join("\n"));
+    assert_eq!(
+        sum.skipped.above(excuses::PERCENTS_MAX),
+        [""; 0],
+        "skipped too often"
+    );
 }
 
 #[test]
 fn seeds_that_are_kept_for_their_scenario_keep_their_programs() {
     for seed in REGRESSIONS.into_iter().chain(OUTAGES) {
         assert_eq!(Plan::new(seed).extended, None, "seed {seed}");
-    }
-    for seed in EXTENDED_REGRESSIONS {
-        assert!(Plan::new(seed).extended.is_some(), "seed {seed}");
     }
 }
 

@@ -3,13 +3,16 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use quorate_check::extended::history::{Call, Order, Outcome as Decided, Reply, Row};
+use quorate_check::extended::history::{Call, Order, Reply, Row};
 use quorate_gateway::seams::{Dispatch, DispatchError, RecordKeys};
+use quorate_proto::balance::HolderQuery;
 use quorate_proto::command::{GatewayCommand, RecordSale, RecordSlip, SettleSale, VoidSale};
+use quorate_proto::grant::GiveGrant;
+use quorate_proto::id_scheme::IdScheme;
 use quorate_proto::ids::CitizenKey;
-use quorate_proto::outcome::Outcome;
 use quorate_proto::query::Query;
-use quorate_proto::register::{BlockCards, Entitlement, ImportRegisterRows, SetRegisterRow};
+use quorate_proto::register::statement::{CorrectRow, SetHold, Statement};
+use quorate_proto::register::{BlockCards, Entitlement, Hold, SetRegisterRow};
 use quorate_proto::sale::{Claims, Goods, SaleRequest, Terms, VoidBy};
 use quorate_workload::Request;
 
@@ -17,29 +20,19 @@ use super::program::{self, parse};
 use super::replies;
 use crate::point_of_sale::{self, PointOfSale, cause, correction, device, site_code};
 
-/// Makes one call: a request, or the rows of an import. Returns a reply for each. `deadline` is on the gateway's monotonic clock.
-pub(super) async fn send(
-    gateway: &Dispatch,
-    requests: &[Request],
-    deadline: Duration,
-) -> Vec<Reply> {
-    let replies = match requests {
-        [request] => send_one(gateway, request, deadline)
-            .await
-            .map(|reply| vec![reply]),
-        rows => import(gateway, rows, deadline).await,
-    };
-    replies.unwrap_or_else(|error| {
+/// Sends a request that is no part of a file. `deadline` is on the gateway's monotonic clock.
+pub(super) async fn send(gateway: &Dispatch, request: &Request, deadline: Duration) -> Reply {
+    let answered = answer(gateway, request, deadline).await;
+    answered.unwrap_or_else(|error| {
         let cause = cause(&error);
-        let reply = match error {
+        match error {
             DispatchError::OutcomeUnknown => Reply::Unknown { cause },
             _ => Reply::NotDone { cause },
-        };
-        vec![reply; requests.len()]
+        }
     })
 }
 
-async fn send_one(
+async fn answer(
     gateway: &Dispatch,
     request: &Request,
     deadline: Duration,
@@ -63,53 +56,7 @@ async fn send_one(
     Ok(replies::to_query(&request.call, &answer, at))
 }
 
-/// Sends all rows to the shard of the first. Those that it skips are repeated one by one, as a gateway does.
-async fn import(
-    gateway: &Dispatch,
-    rows: &[Request],
-    deadline: Duration,
-) -> Result<Vec<Reply>, DispatchError> {
-    let keys = record_keys(rows[0].holder);
-    let command = |first: CitizenKey| {
-        let mut peppers = keys.by_pepper.iter();
-        let pepper = peppers.position(|(_, key)| key.in_epoch(first.epoch()) == first);
-        let pepper = pepper.expect("the gateway takes one of the keys");
-        let mut import = ImportRegisterRows {
-            program: program::id(),
-            dated_ms: 0,
-            rows: Vec::new(),
-        };
-        for Request { holder, call, .. } in rows {
-            let Call::Register {
-                row,
-                dated_ms: Some(dated_ms),
-                ..
-            } = call
-            else {
-                unreachable!("an import has only dated rows");
-            };
-            let key = record_keys(*holder).by_pepper[pepper].1;
-            import
-                .rows
-                .push((key.in_epoch(first.epoch()), entitlement(row)));
-            import.dated_ms = *dated_ms;
-        }
-        GatewayCommand::ImportRegisterRows(import)
-    };
-    let (outcome, at) = gateway.write_about(&keys, command, deadline).await?;
-    let reply = |index: usize| match &outcome {
-        Outcome::RegisterImport(import) if import.changes[index].is_some() => {
-            replies::plain(Decided::Done.into(), at)
-        }
-        // An earlier attempt of the gateway may have set it.
-        _ => Reply::Unknown {
-            cause: "the shard has skipped the row".to_owned(),
-        },
-    };
-    Ok((0..rows.len()).map(reply).collect())
-}
-
-fn command(asked: &Request, citizen: CitizenKey) -> GatewayCommand {
+pub(super) fn command(asked: &Request, citizen: CitizenKey) -> GatewayCommand {
     let (program, claims) = (program::id(), Claims::default());
     let by = asked.site.map_or_else(
         || VoidBy::Administrator(correction()),
@@ -117,6 +64,9 @@ fn command(asked: &Request, citizen: CitizenKey) -> GatewayCommand {
     );
     match &asked.call {
         Call::Check(_) | Call::List => unreachable!("a query has no request id"),
+        Call::Import { .. } | Call::Undo { .. } => {
+            unreachable!("a numbered import takes several commands")
+        }
         Call::Sell { request, order } => GatewayCommand::RecordSale(RecordSale {
             request_id: *request,
             sale: sale(asked, citizen, order),
@@ -160,6 +110,29 @@ fn command(asked: &Request, citizen: CitizenKey) -> GatewayCommand {
             entitlement: entitlement(row),
             dated_ms: *dated_ms,
         }),
+        Call::Correct {
+            row, decided_ms, ..
+        } => GatewayCommand::CorrectRow(CorrectRow {
+            citizen,
+            program,
+            statement: Statement::of(entitlement(row)),
+            decided_ms: *decided_ms,
+        }),
+        &Call::Hold {
+            is_held,
+            decided_ms,
+            ..
+        } => GatewayCommand::SetHold(SetHold {
+            citizen,
+            program,
+            hold: Hold::new(is_held, decided_ms),
+        }),
+        Call::Grant { request, lines } => GatewayCommand::GiveGrant(GiveGrant::new(
+            *request,
+            HolderQuery::new(citizen, program, claims, IdScheme::KrRrn, None),
+            lines.iter().map(program::steps).collect(),
+            correction().case_number,
+        )),
         &Call::Block { below_serial, .. } => GatewayCommand::BlockCards(BlockCards {
             citizen,
             program,
@@ -191,7 +164,7 @@ fn sale(request: &Request, citizen: CitizenKey, order: &Order) -> SaleRequest {
     }
 }
 
-fn entitlement(row: &Row) -> Entitlement {
+pub(super) fn entitlement(row: &Row) -> Entitlement {
     Entitlement {
         class: parse(&row.class),
         members: row.members,
@@ -203,7 +176,7 @@ fn entitlement(row: &Row) -> Entitlement {
 }
 
 /// Holders are the citizens of `mask`, so each has records in two programs.
-fn record_keys(holder: u64) -> RecordKeys {
+pub(super) fn record_keys(holder: u64) -> RecordKeys {
     RecordKeys {
         program: program::id(),
         ..point_of_sale::record_keys(holder)

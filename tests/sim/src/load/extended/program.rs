@@ -7,9 +7,9 @@ use quorate_proto::program::{
     Allowance, CardUse, Exception, Limit, Period, Product, Program, ProgramDraft, Rule, sample,
 };
 use quorate_proto::quantity::Decimals;
-use quorate_workload::{Cards, Menu, Offer};
+use quorate_workload::{Cards, Menu, Offer, OperatorCalls};
 
-use crate::plan::{SITES, ZONE};
+use crate::plan::{Plan, SITES, ZONE};
 
 /// Each with its decimals and its weight.
 pub(super) const PRODUCTS: [(&str, u32, &str); 3] =
@@ -126,7 +126,7 @@ pub(super) fn for_the_model() -> model::Program {
 }
 
 /// What its clients ask for. Only with `or_less` do they exceed the largest sale.
-pub(super) fn menu() -> Menu {
+pub(super) fn menu(plan: &Plan) -> Menu {
     let offer = |(product, decimals, _): (&str, u32, &str)| {
         let steps = |units: u32| u64::from(units) * 10_u64.pow(decimals);
         Offer {
@@ -144,7 +144,12 @@ pub(super) fn menu() -> Menu {
         cards: Cards::Below(4),
         classes: CLASSES.map(parse).into(),
         last_days: [8, 12, 13].map(|day| date(2020, 3, day)).into(),
-        has_imports: true,
+        operator_calls: if plan.begins_at_sixth() {
+            OperatorCalls::Current
+        } else {
+            OperatorCalls::Earlier
+        },
+        import_interval_ms: 0,
         slip_ages_days: Menu::SLIP_AGES_DAYS.into(),
         sites: SITES,
         hot_holders: 4,

@@ -1,9 +1,9 @@
 //! Translates the answers of shards into the replies of a history.
 
-use quorate_check::extended::Decimal;
 use quorate_check::extended::history::{
     Answer as Answered, Call, Decision, Order, Outcome as Decided, Purchase, Reply,
 };
+use quorate_check::extended::{Decimal, answers};
 use quorate_proto::outcome::{Outcome, SlipOutcome, SlipResult};
 use quorate_proto::query::Answer;
 use quorate_proto::sale::{
@@ -34,6 +34,14 @@ pub(super) fn to_command(call: &Call, outcome: &Outcome, at: LogPosition) -> Rep
             let outcome = it.refused.map_or(Decided::Voided, not_voided);
             (
                 with_lines(outcome, &it.lines),
+                it.decided_at_ms,
+                it.repeated,
+            )
+        }
+        (Outcome::Grant(it), _) => {
+            let refusal = it.refused.and_then(|why| answers::not_granted(why.into()));
+            (
+                with_lines(refusal.unwrap_or(Decided::Granted), &it.lines),
                 it.decided_at_ms,
                 it.repeated,
             )

@@ -1,0 +1,49 @@
+//! Counts the answers about one holder that the model accepts without predicting them exactly.
+//!
+//! The search tries an operation many times, so they are counted here, from the operations alone. Each count is an upper bound.
+
+use super::{
+    history::{Call, Outcome},
+    operation::Operation,
+    ration::Terms,
+};
+use crate::{
+    limits::CHANGE_TIME_ERROR_MS_MAX,
+    skips::{Excuse, Skips},
+};
+
+pub(super) fn count(operations: &[Operation<'_>], terms: &Terms<'_>, skips: &mut Skips) {
+    for operation in operations {
+        let Some(outcome) = operation.answer.map(|it| it.decision.outcome) else {
+            continue;
+        };
+        match operation.record.1.call {
+            Call::Slip { .. } => {
+                let is_blurred = operations.iter().any(|it| blurs(it, operation));
+                skips.note(Excuse::EARLIER_FLAGS, terms.believes_flags);
+                skips.note(Excuse::UNTIMED_CHANGE, is_blurred && !terms.believes_flags);
+            }
+            Call::Settle { .. } | Call::Void { .. } | Call::Undo { .. } => {
+                let is_believed = matches!(outcome, Outcome::TooLate | Outcome::TooManyToday);
+                skips.note(Excuse::BELIEVED_REFUSAL, is_believed);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Whether a change of the register may have come before a slip's upload, and so close to its sale that their order is unknown.
+fn blurs(change: &Operation<'_>, slip: &Operation<'_>) -> bool {
+    let is_untimed = matches!(
+        change.record.1.call,
+        Call::Register { dated_ms: None, .. }
+            | Call::Correct { .. }
+            | Call::Hold { .. }
+            | Call::Block { .. }
+    );
+    let is_near =
+        |sold_ms: i64| sold_ms.abs_diff(change.at_ms) <= CHANGE_TIME_ERROR_MS_MAX.unsigned_abs();
+    is_untimed
+        && Some(change.timing.start_us) <= slip.timing.answered_us
+        && matches!(slip.record.1.call, Call::Slip { sold_ms, .. } if is_near(sold_ms))
+}

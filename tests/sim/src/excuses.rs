@@ -1,0 +1,24 @@
+//! The comparisons that runs may skip, and their largest shares. A run fails if a change makes the checks skip more.
+
+use quorate_check::Excuse;
+
+pub(crate) const REPAIRED_STOCK: Excuse = Excuse(
+    "runs do not compare the stock exactly: a site may have counted a sale that a repair lost",
+);
+pub(crate) const LOST_ANSWER: Excuse = Excuse("calls are not compared: a repair lost their entry");
+pub(crate) const NEEDS_ARCHIVE: Excuse = Excuse("repairs are not made: they need the archive");
+
+/// With fewer seeds, the shares depend too much on the plans of single ones.
+pub const SEEDS_MIN: u64 = 200;
+
+/// In percent, a little above the shares that `docs/internals/testing.md` has.
+pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
+    (REPAIRED_STOCK, 16.0),
+    (LOST_ANSWER, 1.5),
+    (NEEDS_ARCHIVE, 15.0),
+    (Excuse::TWO_LOGS, 14.0),
+    (Excuse::UNCERTAIN_TIMES, 65.0),
+    (Excuse::EARLIER_FLAGS, 12.0),
+    (Excuse::UNTIMED_CHANGE, 40.0),
+    (Excuse::BELIEVED_REFUSAL, 0.5),
+];

@@ -1,0 +1,112 @@
+//! Turns the feed on before the first sale, and checks at the end that it has every sale and void once.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use quorate_check::facts::Totals;
+use quorate_proto::command::GatewayCommand;
+use quorate_proto::feed::{FeedEntry, FeedPage};
+use quorate_proto::ids::RingPosition;
+use quorate_proto::query::{Answer, Query};
+use quorate_proto::stock::{OutboxKind, OutboxRow};
+
+use super::{Driver, HEAL_TIME_MAX};
+use crate::coverage::Event;
+
+/// So few that most shards have several pages.
+const PAGE_EVENTS: u32 = 100;
+
+impl Driver {
+    /// The other runs leave it off, as most clusters do.
+    pub(super) fn has_feed(&self) -> bool {
+        self.plan.extended.is_some() && self.plan.begins_at_sixth()
+    }
+
+    pub(super) async fn turn_feed_on(&self, deadline: Duration) -> Result<(), String> {
+        let mut done = BTreeSet::new();
+        while let Some(shard) = self.first_shard_not_in(&done) {
+            let (gateway, env) = self.cluster.gateway(0).ok_or("no gateway runs")?;
+            let call_deadline = env.monotonic() + self.plan.load.call_time_max;
+            let on = GatewayCommand::SetFeed { is_on: true };
+            if gateway.write(shard, &on, call_deadline).await.is_ok() {
+                done.insert(shard);
+            } else {
+                self.wait(deadline, "the feed is not turned on").await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares the feed with the cluster's counts, which the histories must match too.
+    pub(super) async fn check_feed(&self, totals: Totals) -> Result<(), String> {
+        let events = self.read_feed().await?;
+        self.coverage
+            .event(Event::ReadFromFeed, events.len() as u64);
+        for (kind, counted) in [
+            (OutboxKind::Sold, totals.grants + totals.slips),
+            (OutboxKind::Voided, totals.voids),
+        ] {
+            let of_kind = events
+                .iter()
+                .filter(|it| it.kind == kind)
+                .map(|it| it.request_id);
+            let (all, different) = (
+                of_kind.clone().count(),
+                of_kind.collect::<BTreeSet<_>>().len(),
+            );
+            if all as u64 != counted || different != all {
+                return Err(format!(
+                    "{kind:?}: {all} events about {different} sales, but the cluster counts {counted}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The first line of every event.
+    async fn read_feed(&self) -> Result<Vec<OutboxRow>, String> {
+        let deadline = self.env.monotonic() + HEAL_TIME_MAX;
+        let (mut events, mut done) = (Vec::new(), BTreeSet::new());
+        while let Some(shard) = self.first_shard_not_in(&done) {
+            let mut next = Some(0);
+            while let Some(after) = next {
+                let page = self.page(shard, after, deadline).await?;
+                next = page.has_more.then_some(page.through);
+                for event in page.events {
+                    let FeedEntry::Sale { lines, .. } = event.entry else {
+                        return Err(format!("the feed has a gap: {event:?}"));
+                    };
+                    events.push(lines[0]);
+                }
+            }
+            done.insert(shard);
+        }
+        Ok(events)
+    }
+
+    async fn page(
+        &self,
+        shard: RingPosition,
+        after: u64,
+        deadline: Duration,
+    ) -> Result<FeedPage, String> {
+        let query = Query::Feed {
+            after,
+            events_max: PAGE_EVENTS,
+        };
+        loop {
+            let (gateway, env) = self.cluster.gateway(after).ok_or("no gateway runs")?;
+            let call_deadline = env.monotonic() + self.plan.load.call_time_max;
+            match gateway.read(shard, &query, call_deadline).await {
+                Ok((Answer::Feed(page), _)) => return Ok(page),
+                other => self.wait(deadline, &format!("no page: {other:?}")).await?,
+            }
+        }
+    }
+
+    /// Shards are named by their first positions, which they keep in a split.
+    fn first_shard_not_in(&self, done: &BTreeSet<RingPosition>) -> Option<RingPosition> {
+        let ranges = self.cluster.shards().into_iter().filter_map(|it| it.range);
+        ranges.map(|it| it.first()).find(|it| !done.contains(it))
+    }
+}

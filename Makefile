@@ -65,10 +65,10 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 quick: own-target ## test the ledger and the program files, without C++ or a browser; TEST=name runs some
 	@cargo test --locked --quiet --tests $(TEST)
 
-test: deps ## run all tests but the sweeps; TEST=name runs those whose names contain it
+test: deps ## run all tests; TEST=name runs those whose names contain it
 	@.ci/test $(TEST)
 
-sweeps: deps ## run the long searches: many seeds, scenarios and programs, and planted bugs
+sweeps: deps ## run only the long searches: many seeds, scenarios and programs, and planted bugs
 	@.ci/test --sweeps
 
 lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead
@@ -264,7 +264,8 @@ deps: ## install missing build dependencies and compile RocksDB
 .PHONY: own-target
 # Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
 own-target:
-	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
+	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { for profile in release dev lint; do \
+		cargo clean --quiet --locked --profile $$profile --workspace || exit; done \
 		&& rm -rf $(OPTIMISED_DIR) && mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 clean-demo: ## delete the data of the demo

@@ -26,7 +26,7 @@ check() {
 
 # provide NEED: sets `provided` to the path that .ci/need prints. Fails and sets `reason` if there is none.
 provide() {
-  local errors=$scratch/errors status=0
+  local errors=$scratch/errors-$$ status=0
   # shellcheck disable=SC2034 # for the caller
   { provided=$({ .ci/need "$1" 2>&1 >&3 | tee "$errors" >&2; } 3>&1); } || status=$?
   reason=$(tail -n 1 "$errors")

@@ -5,7 +5,7 @@
 # Usage: deploy/install-build-deps.sh [--plan] [--browser] [--tests]
 #   --plan      only prints the missing packages
 #   --browser   also installs Chromium and fonts for the shipped languages, for the tests of the web pages and for screenshots
-#   --tests     also installs all that `make test` needs from Debian: those, curl, git, jq, OpenSSL, ShellCheck and Python's venv
+#   --tests     also installs all that `make test` needs from Debian: those, curl, git, jq, OpenSSL, rsync, ShellCheck and Python's venv
 set -euo pipefail
 
 plan_only=false
@@ -51,6 +51,7 @@ if $tests; then
   command -v git >/dev/null || missing+=(git)
   command -v jq >/dev/null || missing+=(jq)
   command -v openssl >/dev/null || missing+=(openssl)
+  command -v rsync >/dev/null || missing+=(rsync)
   command -v shellcheck >/dev/null || missing+=(shellcheck)
   python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 fi

@@ -13,7 +13,6 @@ mod handover;
 mod late_state;
 mod lone_node;
 mod lost_log;
-mod mutants;
 mod seeds;
 mod silent_node;
 mod sleep;

@@ -179,19 +179,20 @@ fn usual_headers(column: &Column) -> impl Iterator<Item = (String, Likeness)> {
 
 /// A name without what people write differently.
 pub(crate) fn folded(name: &str) -> String {
-    const ACCENTS: [(&str, char); 6] = [
-        ("áàâä", 'a'),
-        ("éèêë", 'e'),
-        ("íîïì", 'i'),
-        ("óôöò", 'o'),
-        ("úùûü", 'u'),
-        ("’", '\''),
+    // Lists, not strings: a string is slow to search for a letter outside ASCII.
+    const ACCENTS: [(&[char], char); 6] = [
+        (&['á', 'à', 'â', 'ä'], 'a'),
+        (&['é', 'è', 'ê', 'ë'], 'e'),
+        (&['í', 'î', 'ï', 'ì'], 'i'),
+        (&['ó', 'ô', 'ö', 'ò'], 'o'),
+        (&['ú', 'ù', 'û', 'ü'], 'u'),
+        (&['’'], '\''),
     ];
-    let is_filler =
-        |letter: char| letter.is_whitespace() || "_-.*:#\u{200c}\u{200d}".contains(letter);
+    const FILLERS: [char; 8] = ['_', '-', '.', '*', ':', '#', '\u{200c}', '\u{200d}'];
+    let is_filler = |letter: char| letter.is_whitespace() || FILLERS.contains(&letter);
     let bare = |letter: char| {
         let mut accents = ACCENTS.iter().filter(|_| !letter.is_ascii());
-        let found = accents.find(|(letters, _)| letters.contains(letter));
+        let found = accents.find(|(letters, _)| letters.contains(&letter));
         found.map_or(letter, |(_, bare)| *bare)
     };
     let name = plain(name).to_lowercase();

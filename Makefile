@@ -68,7 +68,7 @@ quick: own-target ## test the ledger and the program files, without C++ or a bro
 test: deps ## run all tests; TEST=name runs those whose names contain it
 	@.ci/test $(TEST)
 
-sweeps: deps ## run only the long searches: many seeds, scenarios and programs, and planted bugs
+sweeps: deps ## run only the long searches, at their full size: many seeds, scenarios and programs, and planted bugs
 	@.ci/test --sweeps
 
 lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead
@@ -264,8 +264,7 @@ deps: ## install missing build dependencies and compile RocksDB
 .PHONY: own-target
 # Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
 own-target:
-	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { for profile in release dev lint; do \
-		cargo clean --quiet --locked --profile $$profile --workspace || exit; done \
+	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
 		&& rm -rf $(OPTIMISED_DIR) && mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 clean-demo: ## delete the data of the demo

@@ -4,7 +4,10 @@ use std::{env, ops::Range, process::Command};
 
 use anyhow::ensure;
 use quorate_harness::need;
-use quorate_scenarios::{Adapter, Options, play, random, rust_adapter, scenario};
+use quorate_scenarios::{
+    Adapter, Options, play, random, rust_adapter,
+    scenario::{self, Scenario},
+};
 
 use crate::PROGRAM;
 
@@ -13,9 +16,13 @@ const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
 /// Set for the copy of this test program that acts as the adapter.
 const IS_ADAPTER: &str = "QUORATE_TEST_IS_ADAPTER";
 
-/// Plays the written scenarios and some random ones, on one cluster.
-fn examine(adapter: Adapter, seeds: Range<u64>, parallel: usize) -> anyhow::Result<()> {
-    let mut scenarios = scenario::written();
+/// Plays these scenarios and some random ones, on one cluster.
+fn examine(
+    adapter: Adapter,
+    mut scenarios: Vec<Scenario>,
+    seeds: Range<u64>,
+    parallel: usize,
+) -> anyhow::Result<()> {
     scenarios.extend(seeds.map(random::scenario));
     let options = Options {
         binary: PROGRAM.into(),
@@ -23,6 +30,17 @@ fn examine(adapter: Adapter, seeds: Range<u64>, parallel: usize) -> anyhow::Resu
         parallel,
     };
     play(&scenarios, &options)
+}
+
+/// All written scenarios in `make sweeps`, and otherwise a sample, because they take minutes in Python and in a browser.
+#[expect(clippy::disallowed_methods, reason = "the test runner sets it")]
+fn written_for_slow_terminals() -> Vec<Scenario> {
+    let step = if env::var_os("QUORATE_SWEEPS").is_some() {
+        1
+    } else {
+        4
+    };
+    scenario::written().into_iter().step_by(step).collect()
 }
 
 #[test]
@@ -35,7 +53,12 @@ fn the_rust_terminal_lives_through_the_scenarios() -> anyhow::Result<()> {
     let mut command = vec![env::current_exe()?.into()];
     command.extend(["--exact", name, "--nocapture"].map(Into::into));
     let variables = vec![(IS_ADAPTER.to_owned(), "1".into())];
-    examine(Adapter { command, variables }, 0..12, 8)
+    examine(
+        Adapter { command, variables },
+        scenario::written(),
+        0..12,
+        8,
+    )
 }
 
 #[test]
@@ -50,7 +73,12 @@ fn the_python_package_lives_through_the_scenarios() -> anyhow::Result<()> {
     let script = format!("{TESTS}/terminals/python_adapter.py");
     let command = vec![directory.path().join("bin/python").into(), script.into()];
     let variables = Vec::new();
-    examine(Adapter { command, variables }, 0..6, 6)
+    examine(
+        Adapter { command, variables },
+        written_for_slow_terminals(),
+        0..6,
+        6,
+    )
 }
 
 #[test]
@@ -58,5 +86,10 @@ fn the_browser_till_lives_through_the_scenarios() -> anyhow::Result<()> {
     let script = format!("{TESTS}/terminals/till.mjs");
     let command = vec!["node".into(), script.into(), need("browser")?.into()];
     let variables = Vec::new();
-    examine(Adapter { command, variables }, 0..3, 3)
+    examine(
+        Adapter { command, variables },
+        written_for_slow_terminals(),
+        0..3,
+        3,
+    )
 }

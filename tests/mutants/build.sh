@@ -21,7 +21,7 @@ GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$next" apply "$PWD/tests/mutan
 
 if [ "$program" = --check ]; then
   # Cargo keeps the workspace's crates apart for each wrapper, so this shares only the dependencies with clippy.
-  RUSTC_WORKSPACE_WRAPPER=$copy/.ci/rustc exec cargo check --locked --profile lint --target-dir "$product" \
+  RUSTC_WORKSPACE_WRAPPER=$copy/.ci/rustc exec cargo check --locked --release --target-dir "$product" \
     --manifest-path "$copy/Cargo.toml" --workspace --bin quorate-sim
 fi
 

@@ -11,7 +11,7 @@ pub(crate) const NEEDS_ARCHIVE: Excuse = Excuse("repairs are not made: they need
 /// With fewer seeds, the shares depend too much on the plans of single ones.
 pub const SEEDS_MIN: u64 = 200;
 
-/// In percent, a little above the shares that `docs/internals/testing.md` has.
+/// In percent. `docs/internals/testing.md` has the measured shares.
 pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (REPAIRED_STOCK, 16.0),
     (LOST_ANSWER, 1.5),

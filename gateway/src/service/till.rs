@@ -3,119 +3,34 @@
 //! It has a listener of its own, so that the page for everybody and the tills never share an origin. Operators' calls are not
 //! served here. National IDs travel over this connection: without TLS, it must not leave the machine.
 
+mod files;
 pub(super) mod languages;
 pub(super) mod look;
 
-use std::{
-    borrow::Cow,
-    hash::{DefaultHasher, Hash as _, Hasher as _},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use futures_util::FutureExt as _;
-use http::{HeaderMap, Request, StatusCode, header::CONTENT_TYPE};
-use prost::Message as _;
-use prost_types::FileDescriptorSet;
+use http::{HeaderMap, Request, header::CONTENT_TYPE};
 use quorate_link::proxies::Listener;
-use quorate_proto::{
-    FILE_DESCRIPTOR_SET,
-    program::Program,
-    v1::{
-        ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
-        stock_server::StockServer,
-    },
+use quorate_proto::v1::{
+    ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
+    stock_server::StockServer,
 };
 use tonic::{body::Body, service::Routes};
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
-use self::languages::TextFile;
+use self::files::Files;
 use super::{Services, Shared, connect};
 use crate::{
     admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
     http::{
-        answer::Answer,
-        gzip,
         http1::{self, Handler, Incoming, TimeShare},
-        unbuffered,
-        web::{self, File, file},
+        unbuffered, web,
     },
     languages::Languages,
     limits,
 };
-
-const FILES: &[File] = &[
-    file!("/", "till/index.html"),
-    file!("/till.css", "shared/look.css", "till/till.css"),
-    file!("/icon.svg", "shared/icon.svg"),
-    file!("/till.webmanifest", "till/till.webmanifest"),
-    file!("/program.json", "till/program.json"),
-    file!("/app.js", "till/app.js"),
-    file!("/basket.js", "till/basket.js"),
-    file!("/books.js", "till/books.js"),
-    file!("/camera.js", "till/camera.js"),
-    file!("/card.js", "till/card.js"),
-    file!("/clock.js", "till/clock.js"),
-    file!("/closing.js", "till/closing.js"),
-    file!("/connection.js", "till/connection.js"),
-    file!("/counter.js", "till/counter.js"),
-    file!("/enrol.js", "till/enrol.js"),
-    file!("/entry.js", "till/entry.js"),
-    file!("/files.js", "till/files.js"),
-    file!("/format.js", "till/format.js"),
-    file!("/gateway.js", "till/gateway.js"),
-    file!("/id.js", "till/id.js"),
-    file!("/journal.js", "till/journal.js"),
-    file!("/kept.js", "till/kept.js"),
-    file!("/keyboard.js", "till/keyboard.js"),
-    file!("/language.js", "till/language.js"),
-    file!("/late.js", "till/late.js"),
-    file!("/licence.js", "till/licence.js"),
-    file!("/machine.js", "till/machine.js"),
-    file!("/memory.js", "till/memory.js"),
-    file!("/offer.js", "till/offer.js"),
-    file!("/outbox.js", "till/outbox.js"),
-    file!("/quantity.js", "till/quantity.js"),
-    file!("/qr-reader.js", "till/qr-reader.js"),
-    file!("/ration.js", "till/ration.js"),
-    file!("/receipt.js", "till/receipt.js"),
-    file!("/resend.js", "till/resend.js"),
-    file!("/saved.js", "till/saved.js"),
-    file!("/scanner.js", "till/scanner.js"),
-    file!("/scheme.js", "till/scheme.js"),
-    file!("/selling.js", "till/selling.js"),
-    file!("/settling.js", "till/settling.js"),
-    file!("/slip.js", "till/slip.js"),
-    file!("/sound.js", "till/sound.js"),
-    file!("/statement.js", "till/statement.js"),
-    file!("/stock.js", "till/stock.js"),
-    file!("/store.js", "till/store.js"),
-    file!("/sync.js", "till/sync.js"),
-    file!("/tasks.js", "till/tasks.js"),
-    file!("/text.js", "till/text.js"),
-    file!("/types.js", "till/types.js"),
-    file!("/view-answer.js", "till/view-answer.js"),
-    file!("/view-basket.js", "till/view-basket.js"),
-    file!("/view-entry.js", "till/view-entry.js"),
-    file!("/view-problems.js", "till/view-problems.js"),
-    file!("/view-ration.js", "till/view-ration.js"),
-    file!("/view-sales.js", "till/view-sales.js"),
-    file!("/view-settle.js", "till/view-settle.js"),
-    file!("/view-sheet.js", "till/view-sheet.js"),
-    file!("/view-statement.js", "till/view-statement.js"),
-    file!("/view-stock.js", "till/view-stock.js"),
-    file!("/view.js", "till/view.js"),
-    file!("/words.js", "till/words.js"),
-    file!("/worker.js", "till/worker.js"),
-    file!("/libraries.js", "vendor/libraries.js"),
-    file!("/qr.js", "vendor/qr.js"),
-];
-
-/// It has the paths of the languages and the version of all files at its end. When that changes, browsers install it again, and replace the files.
-const WORKER: &str = "/worker.js";
-
-/// The contract, from which the page learns the messages.
-const CONTRACT: &str = "/contract.bin";
 
 /// Serves until `shutdown`, then finishes the requests in progress.
 pub(crate) async fn serve(
@@ -148,8 +63,7 @@ pub(crate) async fn serve(
         .prepare();
     let connect = connect::guard(&gate, &ErrorBodies::new(env.clone()), routes.clone());
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
-    let contract: Arc<[u8]> = contract().into();
-    let texts: Arc<[TextFile]> = languages::files(languages).into();
+    let files = Arc::new(Files::new(languages));
     let share = Arc::new(TimeShare::new(env.clone()));
     let handler: Handler<Body> = Arc::new(move |client, mut request: Request<Incoming>| {
         if is_call(request.headers()) {
@@ -168,13 +82,12 @@ pub(crate) async fn serve(
                 .map(|answer| answer.unwrap_or_else(|never| match never {}))
                 .boxed();
         }
-        let (share, contract, shared) = (share.clone(), contract.clone(), shared.clone());
-        let texts = texts.clone();
+        let (share, files, shared) = (share.clone(), files.clone(), shared.clone());
         let respond = move || {
             let map = shared.shards.directory.view();
             let program = map.as_ref().and_then(|map| map.view().default_program());
-            let answer = answer(request.uri().path(), &contract, &texts, program);
-            web::respond(gzip::compress(answer, request.headers())).map(Body::new)
+            let answer = files.answer(request.uri().path(), request.headers(), program);
+            web::respond(answer).map(Body::new)
         };
         async move { share.run(client, respond).await }.boxed()
     });
@@ -192,117 +105,4 @@ pub(crate) async fn serve(
 fn is_call(headers: &HeaderMap) -> bool {
     let content_type = headers.get(CONTENT_TYPE);
     content_type.is_some_and(|it| it.as_bytes().starts_with(b"application/grpc-web"))
-}
-
-fn answer(path: &str, contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> Answer {
-    let answer = match FILES.iter().find(|file| file.path == path) {
-        Some(file) if path == WORKER => {
-            let paths = serde_json::Value::from_iter(texts.iter().map(|it| &*it.path));
-            let version = version(contract, texts, program);
-            let text = format!(
-                "{}\nfiles.push(...{paths});\n// {version:016x}\n",
-                file.text
-            );
-            Answer {
-                body: text.into(),
-                ..file.answer()
-            }
-        }
-        Some(file) => Answer {
-            body: text_of(file, program).into_owned().into(),
-            ..file.answer()
-        },
-        None if path == CONTRACT => Answer::ok("application/octet-stream", contract.to_vec()),
-        None => match texts.iter().find(|it| it.path == path) {
-            Some(file) => Answer::ok("application/json", file.json.clone().into()),
-            None => Answer::empty(StatusCode::NOT_FOUND),
-        },
-    };
-    // The page's own worker keeps the files, all of one version.
-    web::guarded(answer, "worker")
-}
-
-/// `program` is the default one.
-fn text_of(file: &File, program: Option<&Program>) -> Cow<'static, str> {
-    let program = program.filter(|program| !web::has_korean_pages(program));
-    let own = program.and_then(|program| look::text(file.path, file.text, program));
-    own.map_or(Cow::Borrowed(file.text), Cow::Owned)
-}
-
-fn version(contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (contract, texts).hash(&mut hasher);
-    for file in FILES {
-        text_of(file, program).hash(&mut hasher);
-    }
-    hasher.finish()
-}
-
-/// The descriptors of the terminals' messages, without their comments.
-fn contract() -> Vec<u8> {
-    let all = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET);
-    let mut set = all.expect("the descriptors of the contract are valid");
-    let is_needed = |name: &str| name.starts_with("quorate/v1/") || name.starts_with("google/");
-    set.file.retain(|file| is_needed(file.name()));
-    for file in &mut set.file {
-        file.source_code_info = None;
-    }
-    set.encode_to_vec()
-}
-
-#[cfg(test)]
-mod tests {
-    use quorate_proto::id_scheme::IdScheme;
-
-    use super::*;
-
-    #[test]
-    fn the_worker_keeps_every_file() {
-        let text =
-            |contract| String::from_utf8(answer(WORKER, contract, &[], None).body).expect("UTF-8");
-        let worker = text(&[]);
-        assert_ne!(worker, text(&[1]), "another contract is another version");
-        for path in FILES.iter().map(|file| file.path).chain([CONTRACT]) {
-            let is_kept = worker.contains(&format!("\"{path}\""));
-            assert_eq!(is_kept, path != WORKER, "{path}");
-        }
-    }
-
-    #[test]
-    fn a_changed_text_is_another_version_and_the_worker_keeps_its_file() {
-        let worker = |title: &str| {
-            let file = format!(r#"{{"language": "fr", "till": {{"title": "{title}"}}}}"#);
-            let file = crate::LanguageFile::parse(&file).expect("a language file");
-            let texts = languages::files(&Languages::with(vec![file]).expect("one file"));
-            String::from_utf8(answer(WORKER, &[], &texts, None).body).expect("UTF-8")
-        };
-        assert_eq!(worker("Caisse"), worker("Caisse"));
-        assert_ne!(worker("Caisse"), worker("Guichet"));
-        for path in [
-            "/languages.json",
-            "/languages/en.json",
-            "/languages/fr.json",
-        ] {
-            assert!(worker("Caisse").contains(&format!("\"{path}\"")), "{path}");
-        }
-    }
-
-    #[test]
-    fn a_till_reads_the_ids_of_every_scheme() {
-        let shapes = String::from_utf8(answer("/id.js", &[], &[], None).body).expect("UTF-8");
-        for scheme in IdScheme::ALL {
-            assert!(shapes.contains(scheme.name()), "{scheme}");
-        }
-    }
-
-    #[test]
-    fn the_contract_describes_the_services_of_terminals() {
-        let set = FileDescriptorSet::decode(&*contract()).expect("a valid set");
-        let services = set.file.iter().flat_map(|file| &file.service);
-        let names: Vec<_> = services.map(|service| service.name()).collect();
-        for name in ["Ration", "Sessions", "Slips", "Stock"] {
-            assert!(names.contains(&name), "{names:?}");
-        }
-        assert!(!names.contains(&"Admin"));
-    }
 }

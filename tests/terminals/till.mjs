@@ -65,7 +65,7 @@ async function clear() {
   while (await inTill(({ task, entry, sold }) => Boolean(task || entry.text || sold))) await press("Escape");
 }
 
-/** The till gives a call up after this time. */
+/** The till gives an attempt up after this time. */
 const CALL_MS = 15_000;
 const TRIES = 3;
 
@@ -120,7 +120,7 @@ async function clickInRow(sale, name) {
   return true;
 }
 
-/** The till does this by itself within a minute. */
+/** As the button "Update" does. The till also sends by itself, within a minute. */
 const sendNow = () => inTill((_, { sync }) => sync.roundNow());
 
 const commands = {

@@ -145,18 +145,19 @@ test("with the keyboard open, a basket is sold and a part is given back", async 
 
 test("the station sells through an outage, and the cluster has each sale once", async () => {
   await authorise("van");
-  // The ledger grants this one, and its answer is lost.
+  // The ledger grants this one, and every answer is lost.
   const loseAnswer = async (route) => {
     await route.fetch();
     await route.abort();
   };
-  await page.context().route("**/Record", loseAnswer, { times: 1 });
+  await page.context().route("**/Record", loseAnswer);
   await show(page, cards.today("bus").card);
   await page.locator(".answer.good .sell").tap();
   await says("The sale may be recorded");
   await page.context().setOffline(true);
   await page.locator(".answer.paper .sell").tap();
   await says("Hand over up to 60 L");
+  await page.context().unrouteAll({ behavior: "ignoreErrors" });
   await handOver("41.5");
   await says("41.5 L sold");
   await page.locator(".grants li", { hasText: "Van" }).getByRole("button").tap();

@@ -7,8 +7,8 @@ import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
 const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
-const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text"];
-const [machine, counter, tasks, books, entry, offers, ids, texts] = await Promise.all(
+const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text", "pace"];
+const [machine, counter, tasks, books, entry, offers, ids, texts, pace] = await Promise.all(
   names.map((name) => import(join(repository, `gateway/web/till/${name}.js`))),
 );
 const vectors = (name) => JSON.parse(readFileSync(join(repository, `proto/vectors/${name}.json`), "utf8"));
@@ -400,4 +400,30 @@ test("goods that were entered by mistake are taken back, and a wrong entry stays
 
 test("a revoked till sells nothing, also without a connection", () => {
   assert.deepEqual(new Till({ isRevoked: true }).serve(adult, UNANSWERED).press("F12", "Shift+F12").confirmed, []);
+});
+
+test("a long day is listed again for an open or undone sale, rarely for other tills' sales, and never for the till's own", () => {
+  const day = Array.from({ length: 700 }, (_, number) => sale({ requestId: `${number}` }));
+  const products = [{ product: "large", onHand: 600n, sold: 1400n, voided: 0n }];
+  const listing = { atMs: NOW_MS, ...pace.totalsOf(new Till({ sales: day, stock: { products } }).state) };
+  const isDue = (minutes, own, after = books.afterSale(products, sale())) => {
+    const { state } = new Till({ sales: [...day, ...own], stock: { products: after }, listing });
+    return pace.isListDue({ ...state, nowMs: NOW_MS + minutes * 60_000 });
+  };
+  assert.equal(isDue(600, [sale()]), false);
+  assert.deepEqual([isDue(60, []), isDue(240, [])], [false, true]);
+  assert.equal(isDue(1, [], [{ ...products[0], voided: 2n }]), true);
+  assert.equal(isDue(1, [sale({ isUnsure: true })]), true);
+  assert.equal(isDue(1, [sale({ isUnsure: true, soldAtMs: NOW_MS - 3600_000 })]), false);
+  const visit = sale({ orLess: true, lines: [{ product: "large", quantity: "3" }] });
+  assert.deepEqual([isDue(1, [visit]), isDue(6, [visit])], [false, true]);
+});
+
+test("tills load their page again one after the other, in the four hours after midnight", () => {
+  const startedOn = new Date(2020, 5, 8).toDateString();
+  const due = (hour) => [0.1, 0.4, 0.6, 0.99].filter((turn) => pace.isReloadDue(startedOn, new Date(2020, 5, 8, hour), turn));
+  assert.deepEqual(
+    [23, 24, 25, 26, 27, 28].map((hour) => due(hour).length),
+    [0, 0, 1, 2, 3, 4],
+  );
 });

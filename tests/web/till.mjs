@@ -101,3 +101,16 @@ export function customer(number) {
   const sum = [2, 3, 4, 5, 6, 7, 8, 9, 2, 3, 4, 5].reduce((sum, weight, place) => sum + weight * Number(digits[place]), 0);
   return `${digits}${(11 - (sum % 11)) % 10}`;
 }
+
+/** A gateway's error with this gRPC code, for `route.fulfill`. */
+export function rejection(code, reason, delayMs) {
+  const field = (number, bytes) => Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), Buffer.from(bytes)]);
+  const info = Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, field(1, reason))]);
+  const headers = {
+    "content-type": "application/grpc-web+proto",
+    "grpc-status": String(code),
+    "grpc-status-details-bin": Buffer.concat([Buffer.from([8, code]), field(3, info)]).toString("base64"),
+    ...(delayMs && { "grpc-retry-pushback-ms": String(delayMs) }),
+  };
+  return { headers };
+}

@@ -1,13 +1,15 @@
 // The till of a running demo in a real browser: size, accessibility, and sales with a connection.
 
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { createServer, get } from "node:http";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { barriers, launch, quorate, until, wordsOf } from "./browser.mjs";
-import { confirm, customer, enrol, openWithCode, scan, sell, show, submit, tills, type, undo } from "./till.mjs";
+import { confirm, customer, enrol, openWithCode, rejection, scan, sell, show, submit, tills, type, undo } from "./till.mjs";
 
 const site = "11000004";
 /** What a till loads the first time, bytes. */
@@ -34,6 +36,16 @@ async function restore(page) {
   await page.unroute("**/quorate.v1.*/*");
   await page.evaluate(() => dispatchEvent(new Event("online")));
 }
+
+const roundNow = (page) => page.evaluate(async () => (await import("/sync.js")).roundNow());
+
+/** A handle of the addresses that the page calls from now on. */
+const callsOf = (page) =>
+  page.evaluateHandle(() => {
+    const [calls, send] = [[], fetch];
+    globalThis.fetch = (url, options) => calls.push(url) && send(url, options);
+    return calls;
+  });
 
 const showsLeft = (page, units) => page.locator(".stock b").getByText(String(units), { exact: true }).waitFor();
 const left = async (page) => Number(await page.locator(".stock b").innerText());
@@ -218,6 +230,107 @@ test("wherever the focus is, keys are for the customer at the counter", async ()
   await page.context().close();
 });
 
+test("a check is repeated after a rejection, a lost call and an expired session", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  quorate("sell", customer(100), "--qty", "2");
+  const fates = [
+    (route) => route.fulfill(rejection(8, "OVERLOADED", 200)),
+    (route) => route.abort(),
+    (route) => route.fulfill(rejection(16, "SESSION_EXPIRED")),
+  ];
+  await page.route("**/Check", (route) => fates.shift()?.(route) ?? route.continue());
+  await show(page, customer(100));
+  await page.locator(".answer.bad .purchases").waitFor();
+  await page.context().close();
+});
+
+test("a till says that the ledger is busy, and sends nothing until the delay has passed", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  // The delay lasts until the test moves this clock.
+  await page.evaluate(() => {
+    const stoppedAt = performance.now();
+    performance.now = () => stoppedAt + (globalThis.passedMs ?? 0);
+  });
+  await page.route("**/Check", (route) => route.fulfill(rejection(8, "OVERLOADED", 3000)), { times: 1 });
+  await show(page, customer(101));
+  await page.locator(".state", { hasText: "busy" }).waitFor();
+  const calls = await callsOf(page);
+  await sell(page, customer(102), "paper");
+  await page.evaluate(() => dispatchEvent(new Event("online")));
+  await page.waitForTimeout(500);
+  assert.deepEqual(await calls.jsonValue(), []);
+  assert.match(await page.locator(".state").innerText(), /busy · 1 slip/);
+  await page.evaluate(() => (globalThis.passedMs = 3500));
+  await roundNow(page);
+  await page.locator(".state.good").waitFor();
+  assert.equal(quorate("history", customer(102)).purchases.length, 1);
+  await page.context().close();
+});
+
+test("a sale is repeated with its id, and stays unknown if the repetition is refused", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  const sellWith = async (number, ...fates) => {
+    await page.route("**/Record", (route) => fates.shift()?.(route) ?? route.continue());
+    await show(page, customer(number));
+    await page.locator(".answer.good .sell").click();
+  };
+  await sellWith(103, (route) => route.fetch().then(() => route.abort()));
+  await page.locator(".answer.good .receipt").waitFor();
+  assert.equal(quorate("history", customer(103)).purchases.length, 1);
+  await sellWith(
+    104,
+    (route) => route.fulfill(rejection(13, "INTERNAL")),
+    (route) => route.fulfill(rejection(8, "TOO_MANY_LOOKUPS", 1000)),
+  );
+  await page.getByText("The sale may be recorded").waitFor();
+  await page.context().close();
+});
+
+test("a till counts its own sale without reading the stock", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  await page.route("**/GetStock", (route) => route.abort());
+  await roundNow(page);
+  const first = await left(page);
+  await sell(page, customer(105));
+  await showsLeft(page, first - 2);
+  await page.reload();
+  await showsLeft(page, first - 2);
+  await page.context().close();
+});
+
+test("an update fetches only the page and the files that differ", async (t) => {
+  const fetched = [];
+  const proxy = createServer(({ url, headers }, response) => {
+    fetched.push(url);
+    // Without the browser's own cache, which may drop a file at any time.
+    get(tills + url, { headers }, (answer) =>
+      answer.pipe(response.writeHead(answer.statusCode, { ...answer.headers, "cache-control": "no-store" })),
+    );
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  t.after(() => proxy.close().closeAllConnections());
+  const page = await open({ bypassCSP: true });
+  await page.goto(`http://127.0.0.1:${proxy.address().port}`);
+  await page.waitForFunction(() => navigator.serviceWorker.controller);
+  fetched.length = 0;
+  await page.evaluate(async () => {
+    const [old] = await caches.keys();
+    await (await caches.open(old)).put("/sound.js", new Response("// Of an earlier release."));
+    await navigator.serviceWorker.register("/worker.js?next");
+    while (await caches.has(old)) await new Promise((resolve) => setTimeout(resolve, 50));
+  });
+  // The browser asks for these whenever it likes.
+  assert.deepEqual(fetched.filter((url) => !/worker|icon|manifest/.test(url)).sort(), ["/", "/sound.js"]);
+  await page.context().setOffline(true);
+  await page.reload();
+  await page.locator(".enrol").waitFor();
+  await page.context().close();
+});
+
 test("a sale whose answer was lost is recorded once", async () => {
   const page = await open({ serviceWorkers: "block" });
   await enrol(page, site);
@@ -233,6 +346,7 @@ test("a sale whose answer was lost is recorded once", async () => {
   await page.locator(".state.good").waitFor();
   const { purchases } = quorate("history", customer(3));
   assert.deepEqual(purchases.map((purchase) => purchase.quantity), [2]);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
   await page.context().close();
 });
 
@@ -329,7 +443,9 @@ test("a sale that fails after the clerk has turned to the next customer is not l
     await offer.waitFor();
     return route;
   };
-  await (await sellInHaste(41)).abort();
+  const lost = await sellInHaste(41);
+  await page.route("**/Record", (route) => route.abort());
+  await lost.abort();
   await page.locator("aside li.own", { hasText: "전표" }).waitFor();
   await page.keyboard.press("Escape");
 

@@ -21,6 +21,11 @@ impl Tag {
         Tag(format!("W/\"{epoch:08x}-{:016x}\"", hasher.finish()))
     }
 
+    /// The tag of a file with this digest. It is the same in every process and release.
+    pub(crate) fn of_digest(digest: &str) -> Tag {
+        Tag(format!("W/\"{digest}\""))
+    }
+
     /// Whether the client has an answer with this tag.
     pub(crate) fn is_known(&self, headers: &HeaderMap) -> bool {
         let bare = |tag: &str| tag.trim().trim_start_matches("W/").to_owned();

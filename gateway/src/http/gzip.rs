@@ -1,6 +1,6 @@
 //! Compression of answers for clients that accept it. A list of sites shrinks to a seventh.
 
-use std::io::Write as _;
+use std::{io::Write as _, sync::OnceLock};
 
 use flate2::{Compression, write::GzEncoder};
 use http::{
@@ -13,19 +13,38 @@ use crate::limits;
 
 /// `answer`, compressed if that is worth it and the client accepts it.
 pub(crate) fn compress(answer: Answer, request: &HeaderMap) -> Answer {
+    // The fastest level: the others save little and take several times as long.
+    encode(answer, request, |body| gzip(body, Compression::fast()))
+}
+
+/// As [`compress`], for a body that never changes. `kept` has its compressed form after the first use.
+pub(crate) fn compress_once(
+    answer: Answer,
+    request: &HeaderMap,
+    kept: &OnceLock<Vec<u8>>,
+) -> Answer {
+    encode(answer, request, |body| {
+        kept.get_or_init(|| gzip(body, Compression::default()))
+            .clone()
+    })
+}
+
+fn encode(answer: Answer, request: &HeaderMap, gzip: impl FnOnce(&[u8]) -> Vec<u8>) -> Answer {
     // Short answers too: a `304 Not Modified` replaces the headers of a long one in a cache.
     let answer = answer.varies_by("Accept-Encoding");
     if answer.body.len() < limits::PUBLIC_COMPRESSED_BYTES_MIN || !accepts_gzip(request) {
         return answer;
     }
-    // The fastest level: the others save little and take several times as long.
-    let buffer = Vec::with_capacity(answer.body.len() / 4);
-    let mut encoder = GzEncoder::new(buffer, Compression::fast());
-    let written = encoder.write_all(&answer.body);
-    let body = written.and_then(|()| encoder.finish());
-    let body = body.expect("writing to memory does not fail");
+    let body = gzip(&answer.body);
     let answer = Answer { body, ..answer };
     answer.with(CONTENT_ENCODING, HeaderValue::from_static("gzip"))
+}
+
+fn gzip(body: &[u8], level: Compression) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), level);
+    let written = encoder.write_all(body);
+    let body = written.and_then(|()| encoder.finish());
+    body.expect("writing to memory does not fail")
 }
 
 fn accepts_gzip(request: &HeaderMap) -> bool {

@@ -29,15 +29,20 @@ pub(crate) use file;
 
 impl File {
     pub(crate) fn answer(&self) -> Answer {
-        let content_type = match self.path.rsplit_once('.') {
-            Some((_, "css")) => "text/css; charset=utf-8",
-            Some((_, "js")) => "text/javascript; charset=utf-8",
-            Some((_, "json")) => "application/json",
-            Some((_, "svg")) => "image/svg+xml",
-            Some((_, "webmanifest")) => "application/manifest+json",
-            _ => "text/html; charset=utf-8",
-        };
-        Answer::ok(content_type, self.text.into())
+        Answer::ok(content_type(self.path), self.text.into())
+    }
+}
+
+/// The type of the file at this path.
+pub(crate) fn content_type(path: &str) -> &'static str {
+    match path.rsplit_once('.') {
+        Some((_, "bin")) => "application/octet-stream",
+        Some((_, "css")) => "text/css; charset=utf-8",
+        Some((_, "js")) => "text/javascript; charset=utf-8",
+        Some((_, "json")) => "application/json",
+        Some((_, "svg")) => "image/svg+xml",
+        Some((_, "webmanifest")) => "application/manifest+json",
+        _ => "text/html; charset=utf-8",
     }
 }
 

@@ -6,6 +6,7 @@ import * as journal from "./journal.js";
 import { focusCounter, listen } from "./keyboard.js";
 import { render } from "./libraries.js";
 import { learned } from "./machine.js";
+import { isReloadDue } from "./pace.js";
 import { check, keepPump, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
 import { cue, prepareSound } from "./sound.js";
 import { change, count, readStatement } from "./stock.js";
@@ -18,6 +19,7 @@ import { file, words } from "./words.js";
 const FACTS = /** @type {const} */ (["isRevoked", "choice", "rules", "limits", "clock", "stock", "counts", "device"]);
 
 const startedOn = new Date().toDateString();
+const turn = Math.random();
 let isRenewing = false;
 
 /** Opens the till with what it knows, without waiting for a gateway. */
@@ -30,7 +32,7 @@ async function open() {
   if (site && usual && Object.keys(facts.limits).length === 0) {
     facts.limits = { [site.programs[0].id]: { ruleVersion: "", limit: usual } };
   }
-  dispatch(learned, { ...facts, device: null, siteSales: [] });
+  dispatch(learned, { ...facts, device: null, siteSales: [], listing: null });
   await readJournal();
   dispatch(learned, { device: facts.device ?? undefined });
   if (facts.device) await look();
@@ -38,9 +40,10 @@ async function open() {
 
 /** Each night the page starts anew: with the newest version, and with nothing in memory. */
 function renew() {
-  const { entry, task, notes, beingSent } = till.value;
+  const { entry, task, notes, beingSent, isBusy } = till.value;
   const isInUse = entry.text !== "" || task !== null || notes.length + beingSent.length > 0;
-  if (isInUse || new Date().toDateString() === startedOn) return;
+  // A new page would forget the retry-after delay, and log in.
+  if (isInUse || isBusy || !isReloadDue(startedOn, new Date(), turn)) return;
   isRenewing = true;
   location.reload();
 }
@@ -51,7 +54,7 @@ async function run() {
   dispatch(() => ({ decimalMark }));
   listen();
   prepareSound();
-  addEventListener("online", syncNow);
+  for (const change of ["online", "offline"]) addEventListener(change, syncNow);
   // A closed till sends nothing, and its browser may delete what waits.
   addEventListener("beforeunload", (event) => !isRenewing && hasUnsent(till.value.books) && event.preventDefault());
   render(html`<${App} enrolled=${open} />`, document.body);

@@ -3,7 +3,7 @@
 import { msOf, startOfDayMs, UNKNOWN_CLOCK } from "./clock.js";
 import { DECIMALS_MAX, stepsIn, stepsOf, textOf, wholeUp } from "./quantity.js";
 
-/** @import { Books, Change, Customer, Goods, Line, Product, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
+/** @import { Books, Change, Customer, Goods, Line, Product, ProductStock, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
 
 /** `SaleKind` of the contract. */
 const PAPER = 2;
@@ -20,6 +20,7 @@ export const UNREAD = {
   stock: undefined,
   sales: [],
   siteSales: [],
+  listing: null,
   slips: [],
   resending: [],
   changes: [],
@@ -267,6 +268,22 @@ function linesInLedger(sale) {
   if (isWaiting(sale)) return (sale.isRaised && sale.granted) || [];
   return (sale.settleId && sale.granted) || linesOf(sale);
 }
+
+/**
+ * The ledger's stock after it has recorded a sale.
+ * @param {ProductStock[]} products
+ * @param {Sale} sale
+ * @returns {ProductStock[]}
+ */
+export const afterSale = (products, sale) =>
+  products.map((it) => {
+    const { decimal } = it;
+    const steps = stepsIn(linesOf(sale), { id: it.product, decimals: decimal ? DECIMALS_MAX : 0 });
+    if (!decimal) return { ...it, onHand: BigInt(it.onHand) - BigInt(steps), sold: BigInt(it.sold ?? 0) + BigInt(steps) };
+    /** @type {(text: string, by: number) => string} */
+    const moved = (text, by) => textOf(stepsOf(text, DECIMALS_MAX) + by, DECIMALS_MAX);
+    return { ...it, decimal: { ...decimal, onHand: moved(decimal.onHand, -steps), sold: moved(decimal.sold, steps) } };
+  });
 
 /**
  * The stock of a product in its steps, as it will be once the ledger has everything that waits here.

@@ -1,10 +1,11 @@
 // Calls to the ledger, and what each of them shows: whether the till is connected and registered, and the time.
 
 import { compared } from "./clock.js";
-import { aheadOfGatewayMs, call, isUnimplemented, refusal } from "./gateway.js";
+import { aheadOfGatewayMs, call, isOverload, isUnimplemented, ONCE, refusal, watchBusy } from "./gateway.js";
 import { connectionChanged } from "./machine.js";
 import { dispatch, remember, till } from "./store.js";
 
+/** @import { CallOptions } from "./gateway.js" */
 /** @import { Timestamp } from "./types.js" */
 
 /** Refusals that only a new registration ends. */
@@ -12,36 +13,42 @@ const NOT_REGISTERED = ["DEVICE_REVOKED", "UNKNOWN_DEVICE"];
 
 /** Whether an answer has told the time since the page was opened. */
 export let isClockKnown = false;
+/** How many calls were answered. */
+let answers = 0;
+
+// A gateway that rejects a call is there, so the till waits for each customer's answer before it offers a slip.
+watchBusy((isBusy) => {
+  if (isBusy !== till.value.isBusy) dispatch(connectionChanged, { isBusy, isOnline: isBusy || till.value.isOnline });
+});
 
 /**
- * Waits for a call, and notes what its end says about the connection.
- * @template Result
- * @param {Promise<Result>} calling
+ * Makes a call, and notes what its end says about the connection. During an outage, the rounds do the repeating.
+ * @param {string} service
+ * @param {string} method
+ * @param {object} request
+ * @param {CallOptions} [options]
  */
-export async function watched(calling) {
+export async function ask(service, method, request, options) {
+  const answersBefore = answers;
   /** @type {(isOnline: boolean, isRevoked: boolean) => void} */
   const note = (isOnline, isRevoked) => {
     if (isOnline !== till.value.isOnline) dispatch(connectionChanged, { isOnline });
     if (isRevoked !== till.value.books.isRevoked) remember("isRevoked", isRevoked);
   };
   try {
-    const result = await calling;
+    const result = await call(service, method, request, { ...(!till.value.isOnline && ONCE), ...options });
+    answers += 1;
     note(true, false);
     return result;
   } catch (error) {
     const reason = refusal(error);
-    note(reason !== null || isUnimplemented(error), till.value.books.isRevoked || NOT_REGISTERED.includes(reason ?? ""));
+    // A lost call is no outage if another one was answered meanwhile.
+    const isAlone = answers > answersBefore && till.value.isOnline;
+    const isOnline = reason !== null || isUnimplemented(error) || isOverload(error) || isAlone;
+    note(isOnline, till.value.books.isRevoked || NOT_REGISTERED.includes(reason ?? ""));
     throw error;
   }
 }
-
-/**
- * @param {string} service
- * @param {string} method
- * @param {object} request
- * @param {number} [timeoutMs]
- */
-export const ask = (service, method, request, timeoutMs) => watched(call(service, method, request, timeoutMs));
 
 /**
  * Compares this machine's clock with the time of an answer, and says whether the till has learned something.

@@ -2,7 +2,7 @@
 
 import { html, signal } from "./libraries.js";
 import { hasUnsent } from "./books.js";
-import { enrol, ownKeys, refusal } from "./gateway.js";
+import { enrol, isOverload, ownKeys, refusal } from "./gateway.js";
 import { narrow } from "./id.js";
 import { till } from "./store.js";
 import { words } from "./words.js";
@@ -54,7 +54,7 @@ async function submit(event, enrolled) {
   } catch (error) {
     const reason = refusal(error);
     const refusals = { ...words.refusals, INVALID_FIELD: words.enrolFailed };
-    const noAnswer = checks.key.value === false ? words.key[1] : words.noAnswer;
+    const noAnswer = checks.key.value === false ? words.key[1] : isOverload(error) ? words.busy : words.noAnswer;
     problem.value = reason === null ? noAnswer : (refusals[reason] ?? words.enrolFailed);
     return;
   }

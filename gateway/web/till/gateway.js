@@ -12,8 +12,19 @@ import {
 import * as journal from "./journal.js";
 import { loginBytes, sign } from "./slip.js";
 
-/** Reasons for which a sale goes on a slip: the gateway is there, but the ledger has not answered. */
-const undecided = new Set(["OVERLOADED", "SHARD_UNAVAILABLE", "DEADLINE_PASSED", "OUTCOME_UNKNOWN"]);
+/** Reasons for which a call is repeated, and a sale goes on a slip: the gateway is there, but the ledger has not answered. */
+const NOT_RECORDED = ["OVERLOADED", "SHARD_UNAVAILABLE", "DEADLINE_PASSED"];
+const PERHAPS_RECORDED = ["OUTCOME_UNKNOWN", "INTERNAL"];
+
+/** The mean pause after the first attempt. It doubles with each further one. */
+const BACKOFF_MIN_MS = 200;
+const BACKOFF_MAX_MS = 4000;
+/** Attempts of a call for which no customer waits. The next round makes it again. */
+const ATTEMPTS_MAX = 3;
+/** With less time left, an attempt would time out, and that would look like an outage. */
+const ATTEMPT_MIN_MS = 1000;
+/** Gateways ask for at most 20 s. A wrong value must not stop the till for the day. */
+const DELAY_MAX_MS = 60_000;
 
 const contract = fetch("/contract.bin")
   .then((answer) => answer.arrayBuffer())
@@ -22,14 +33,24 @@ const transport = createGrpcWebTransport({ baseUrl: location.origin });
 
 const service = async (name) => createClient((await contract).getService(`quorate.v1.${name}`), transport);
 
-/** Why the ledger refused a call, such as "INVALID_CITIZEN_ID"; null: there was no answer. */
-export function refusal(error) {
+/** The reason that a gateway has given for an error, if any. */
+function reasonOf(error) {
   const { details } = ConnectError.from(error);
   const info = details.find((detail) => detail.type === "google.rpc.ErrorInfo");
   // The reason is its first field.
-  const reason = info && new TextDecoder().decode(info.value.subarray(2, 2 + info.value[1]));
-  return reason === undefined || undecided.has(reason) ? null : reason;
+  return info && new TextDecoder().decode(info.value.subarray(2, 2 + info.value[1]));
 }
+
+/** Why the ledger refused a call, such as "INVALID_CITIZEN_ID"; null: there was no answer. */
+export function refusal(error) {
+  const reason = reasonOf(error);
+  return [undefined, ...NOT_RECORDED, ...PERHAPS_RECORDED].includes(reason) ? null : reason;
+}
+
+export const isOverload = (error) => reasonOf(error) === "OVERLOADED";
+
+/** Whether some attempt of a failed call may have been recorded, whatever the last one says. */
+export const mayBeRecorded = (error) => error.mayBeRecorded === true;
 
 /** Whether the gateway is of a release that lacks the method. */
 export const isUnimplemented = (error) => ConnectError.from(error).code === Code.Unimplemented;
@@ -57,13 +78,14 @@ export async function enrol(code) {
   const present = await ownKeys();
   const next = (await journal.fact("device")) ? await makeKeys("next keys", present.marking) : present;
   const publicKey = new Uint8Array(await crypto.subtle.exportKey("raw", next.publicKey));
-  const { siteCode, deviceId } = await (await service("Sessions")).enrollWithCode({ code, publicKey });
+  const { siteCode, deviceId } = await call("Sessions", "enrollWithCode", { code, publicKey }, { timeoutMs: 30_000 });
   await journal.register({ siteCode, deviceId }, next);
   keys = Promise.resolve(next);
   session = null;
 }
 
 let session = null;
+let loggingIn = null;
 
 /** How often the till asks whether the cluster's history has changed. */
 const HISTORY_INTERVAL_MS = 120_000;
@@ -80,23 +102,22 @@ export async function watchHistory() {
   if (performance.now() - historyAskedAt < HISTORY_INTERVAL_MS) return historyId;
   historyAskedAt = performance.now();
   try {
-    const announced = await (await service("Sessions")).getChallenge(await journal.fact("device"), { timeoutMs: 5000 });
-    if (announced.historyId && announced.historyId !== historyId) session = await logIn();
+    const announced = await call("Sessions", "getChallenge", await journal.fact("device"), ONCE);
+    if (announced.historyId && announced.historyId !== historyId) await logIn();
   } catch {}
   return historyId;
 }
 
-async function logIn() {
-  const [device, keys, sessions] = await Promise.all([
-    journal.fact("device"),
-    ownKeys(),
-    service("Sessions"),
-  ]);
-  const { challenge } = await sessions.getChallenge(device, { timeoutMs: 5000 });
+/** All calls that need a session share one login. They repeat it, so it makes one attempt. */
+const logIn = () => (loggingIn ??= openSession().finally(() => (loggingIn = null)));
+
+async function openSession() {
+  const [device, keys] = await Promise.all([journal.fact("device"), ownKeys()]);
+  const { challenge } = await call("Sessions", "getChallenge", device, ONCE);
   const signature = await sign(keys.privateKey, loginBytes(challenge));
   // A suspended site can still hand in slips. Its other calls are refused.
   const request = { ...device, challenge, signature, forSlips: true };
-  const opened = await sessions.openSession(request, { timeoutMs: 5000 });
+  const opened = await call("Sessions", "openSession", request, ONCE);
   const { sealingKey, cardKeys, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
   const all = programs.map((program) => {
@@ -120,18 +141,7 @@ async function logIn() {
   const now = Date.now();
   // After three quarters of its time.
   const renewAt = now + (Number(expiresAt.seconds) * 1000 - now) * 0.75;
-  return { headers: { authorization: `Bearer ${opened.token}` }, renewAt };
-}
-
-/** Runs `use` with the headers of a session. */
-async function withSession(use) {
-  if (!session || Date.now() > session.renewAt) session = await logIn();
-  try {
-    return await use(session.headers);
-  } catch (error) {
-    if (ConnectError.from(error).code === Code.Unauthenticated) session = null;
-    throw error;
-  }
+  session = { headers: { authorization: `Bearer ${opened.token}` }, renewAt };
 }
 
 /** How far this machine's clock is ahead of the gateway's, by the last answer, milliseconds. NaN: not known. */
@@ -141,26 +151,91 @@ function onHeader(header) {
   aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
 }
 
-/** Calls a method of a service. */
-export async function call(name, method, request, timeoutMs = 5000) {
-  const client = await service(name);
-  return withSession((headers) => client[method](request, { headers, timeoutMs, onHeader }));
+/** The last overload, and until when it forbids all calls, by `performance.now()`. */
+let overload = { error: null, until: -Infinity };
+let reportBusy = () => {};
+
+/** @param {(isBusy: boolean) => void} listener is called after each attempt */
+export function watchBusy(listener) {
+  reportBusy = () => listener(performance.now() < overload.until);
 }
 
-/** Today's sales of the site, in the time zone of this program. */
-export async function listSiteSales(program) {
-  const client = await service("Stock");
-  return withSession(async (headers) => {
-    const all = [];
-    for await (const { sales } of client.listSiteSales({ program }, { headers, timeoutMs: 10000 })) all.push(...sales);
-    return all;
-  });
+/**
+ * @typedef {object} CallOptions
+ * @property {number} [timeoutMs] For one attempt.
+ * @property {number} [withinMs] For all attempts and pauses. By default the same.
+ * @property {(attempts: number) => boolean} [isWanted] Whether to make another attempt, after so many.
+ * @property {(response: any) => unknown} [read] Reads a stream, as part of the attempt.
+ */
+
+/** @type {CallOptions} */
+export const ONCE = { isWanted: (attempts) => attempts === 0 };
+
+/**
+ * Calls a method of a service, and repeats it until it is answered, refused, unwanted or out of time. Every call of the till goes
+ * through here, and is idempotent.
+ * @param {string} name
+ * @param {string} method
+ * @param {object} request or a function that returns it for each attempt
+ * @param {CallOptions} [options]
+ * @returns {Promise<any>}
+ */
+export async function call(name, method, request, options = {}) {
+  const { timeoutMs = 5000, withinMs = timeoutMs, isWanted = (attempts) => attempts < ATTEMPTS_MAX, read = (it) => it } = options;
+  const [client, needsSession] = [await service(name), name !== "Sessions"];
+  let deadline = performance.now() + withinMs;
+  let [failure, attempts, retryAt, isUnknown, wasSessionRefused] = [null, 0, 0, false, false];
+  for (;;) {
+    const now = performance.now();
+    const startAt = Math.max(now, retryAt, overload.until);
+    if (now < overload.until) failure = overload.error;
+    if (failure && (!isWanted(attempts) || startAt > deadline - ATTEMPT_MIN_MS)) break;
+    if (startAt > now) {
+      await new Promise((resolve) => setTimeout(resolve, Math.ceil(startAt - now)));
+      // Another call may have got a longer delay meanwhile.
+      continue;
+    }
+    const used = needsSession ? session : null;
+    try {
+      if (needsSession && !used) {
+        await logIn();
+        // A login has its own timeouts, and on a slow line it would leave the call no time.
+        deadline += performance.now() - now;
+        continue;
+      }
+      // The old session serves until the new one is open.
+      if (used && Date.now() > used.renewAt) logIn().catch(() => {});
+      const sending = { headers: used?.headers, timeoutMs: Math.ceil(Math.min(timeoutMs, deadline - now)), onHeader };
+      return await read(client[method](typeof request === "function" ? request() : request, sending));
+    } catch (error) {
+      // Such as a full disk.
+      if (!(error instanceof ConnectError)) throw error;
+      failure = error;
+      if (used && error.code === Code.Unauthenticated) {
+        if (session === used) session = null;
+        if (wasSessionRefused) break;
+        wasSessionRefused = true;
+        continue;
+      }
+      if (refusal(error) !== null || isUnimplemented(error)) break;
+      if (used && !NOT_RECORDED.includes(reasonOf(error))) isUnknown = true;
+      retryAt = performance.now() + pauseMs(error, attempts++);
+      // A login has noted its own delay.
+      const isOwn = used || !needsSession;
+      if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };
+      if (!isOwn && isOverload(error)) retryAt = overload.until;
+    } finally {
+      reportBusy();
+    }
+  }
+  // A copy, because calls share the errors of a login and of an overload.
+  const { rawMessage, code, metadata, details } = failure;
+  throw Object.assign(new ConnectError(rawMessage, code, metadata), { details, mayBeRecorded: isUnknown });
 }
 
-/** Hands slips in, and calls `answered` for each answer. */
-export async function handIn(slips, answered) {
-  const client = await service("Slips");
-  await withSession(async (headers) => {
-    for await (const answer of client.handInSlips({ slips }, { headers, timeoutMs: 30000 })) await answered(answer);
-  });
+/** The pause after an error: at least its retry-after delay, with a random part, so that tills do not return together. */
+function pauseMs(error, earlierAttempts) {
+  const delayMs = Math.min(Number(error.metadata.get("grpc-retry-pushback-ms")) || 0, DELAY_MAX_MS);
+  const backoffMs = Math.min(BACKOFF_MIN_MS * 2 ** earlierAttempts, BACKOFF_MAX_MS);
+  return Math.max(delayMs * (1 + Math.random() / 10), backoffMs * (0.5 + Math.random()));
 }

@@ -37,6 +37,7 @@ export const INITIAL = {
   nowMs: 0,
   decimalMark: ".",
   isOnline: true,
+  isBusy: false,
   refused: null,
   reader: IDLE,
   misread: null,
@@ -191,9 +192,15 @@ export const learned = (state, books) => ({ books: { ...state.books, ...books } 
 
 /**
  * @param {State} _state
- * @param {{ isOnline: boolean, refused?: string | null }} connection
+ * @param {Partial<Pick<State, "isOnline" | "isBusy" | "refused">>} connection
  */
 export const connectionChanged = (_state, connection) => connection;
+
+/**
+ * Whether the ledger can be expected to answer a call now.
+ * @param {State} state
+ */
+export const isAnswering = ({ isOnline, isBusy }) => isOnline && !isBusy;
 
 /**
  * @param {State} state

@@ -2,10 +2,10 @@
 
 import { fitsOnSlip, isSold, isWaiting, linesOf, withLines } from "./books.js";
 import { hasWrongTime, isExplained, msOf } from "./clock.js";
-import { ask, watched } from "./connection.js";
+import { ask } from "./connection.js";
 import { undone } from "./counter.js";
 import { problemText } from "./format.js";
-import { handIn, isUnimplemented, ownKeys, refusal } from "./gateway.js";
+import { isUnimplemented, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
 import { sign, signedBytes, timestamp } from "./slip.js";
@@ -101,15 +101,19 @@ export async function keepOnSlip(sale) {
  */
 export async function handInAll(slips, answered) {
   for (let at = 0; at < slips.length; at += SLIPS_PER_CALL_MAX) {
-    const batch = slips.slice(at, at + SLIPS_PER_CALL_MAX);
-    /** @param {{ requestId: string, outcome: number, rejection: number }} answer */
-    const note = async (answer) => {
-      const isOpen =
-        answer.outcome === NOT_DECIDED || (answer.outcome === REJECTED && !FINAL_REJECTIONS.includes(answer.rejection));
-      const slip = batch.find((slip) => slip.requestId === answer.requestId);
-      if (slip) await answered(slip, answer, !isOpen);
+    // A repetition sends only the slips that have no answer yet.
+    let batch = slips.slice(at, at + SLIPS_PER_CALL_MAX);
+    /** @param {AsyncIterable<{ requestId: string, outcome: number, rejection: number }>} answers */
+    const read = async (answers) => {
+      for await (const answer of answers) {
+        const isOpen =
+          answer.outcome === NOT_DECIDED || (answer.outcome === REJECTED && !FINAL_REJECTIONS.includes(answer.rejection));
+        const slip = batch.find((slip) => slip.requestId === answer.requestId);
+        batch = batch.filter((other) => other !== slip);
+        if (slip) await answered(slip, answer, !isOpen);
+      }
     };
-    await watched(handIn(batch, note));
+    await ask("Slips", "handInSlips", () => ({ slips: batch }), { timeoutMs: 30_000, read });
   }
 }
 

@@ -4,9 +4,9 @@ import { isSettleable, isSold, isWaiting, onSale, withLines } from "./books.js";
 import { CARD, isGenuine, readCard } from "./card.js";
 import { ask, compareClocks } from "./connection.js";
 import { answerFound, answerLost, checked, notSold, sending, sold } from "./counter.js";
-import { ownKeys, refusal } from "./gateway.js";
+import { mayBeRecorded, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
-import { connectionChanged, noted } from "./machine.js";
+import { connectionChanged, isAnswering, noted } from "./machine.js";
 import { withCounted, withVerdict } from "./memory.js";
 import { ruleNow } from "./offer.js";
 import { keepOnSlip } from "./outbox.js";
@@ -14,7 +14,7 @@ import { balanceAfter } from "./receipt.js";
 import { settled } from "./settling.js";
 import { mark, seal, tag } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
-import { readJournal, refreshRules, refreshSoon, syncNow } from "./sync.js";
+import { countSale, readJournal, refreshRules, syncNow } from "./sync.js";
 import { words } from "./words.js";
 
 /** @import { Answer, Citizen, Line, Question, Sale, Site, Verdict } from "./types.js" */
@@ -27,8 +27,10 @@ const CARDS_REQUIRED = 2;
 const SLOW_MS = 1500;
 /** After this time, a slip is offered. */
 const GIVEN_UP_MS = 4000;
-/** Until this time, an answer still changes the screen. */
-const CALL_TIMEOUT_MS = 15_000;
+/** How long one attempt may take. */
+const ATTEMPT_MS = 15_000;
+/** Until this time, an answer still changes the screen. It is longer than any retry-after delay. */
+const CALL_MS = 30_000;
 /** After this time, a grant without a connection goes on a slip in full, as the ledger counts one that is never settled. */
 const SLIP_DUE_MS = 3600_000;
 
@@ -44,7 +46,7 @@ const NOT_KEPT = { kind: "failed", reason: "JOURNAL" };
 const answerOf = (verdict) => ({ kind: verdict.decision === GRANTED ? "yes" : "no", verdict });
 
 /**
- * The till sends each sale once, but a browser or a proxy may repeat the request.
+ * The answer to a repeated request says whether its sale has ended since.
  * @param {{ verdict: Verdict, undoneAt?: object, settledAt?: object }} recorded
  * @returns {Answer}
  */
@@ -79,17 +81,28 @@ async function cardFault({ citizen, program }) {
 }
 
 /**
- * Asks the ledger. If that takes long, the till counts as offline and calls `givenUp`, but the call goes on.
+ * Asks the ledger. If that takes long, the till calls `givenUp`, and counts as offline unless the ledger is busy. The call goes
+ * on, and is repeated for as long as `isAwaited`.
  * @param {string} method
  * @param {object} request
  * @param {() => void} givenUp
+ * @param {() => boolean} isAwaited
  */
-function askPatiently(method, request, givenUp) {
-  const timer = setTimeout(() => {
-    dispatch(connectionChanged, { isOnline: false });
+function askPatiently(method, request, givenUp, isAwaited) {
+  const giveUp = () => {
+    if (!till.value.isBusy) dispatch(connectionChanged, { isOnline: false });
     givenUp();
-  }, GIVEN_UP_MS);
-  return ask("Ration", method, request, CALL_TIMEOUT_MS).finally(() => clearTimeout(timer));
+  };
+  const timer = setTimeout(giveUp, GIVEN_UP_MS);
+  /** @param {number} attempts */
+  const isWanted = (attempts) => {
+    // The browser knows that it has no network, so the clerk need not wait.
+    if (attempts > 0 && !navigator.onLine && !till.value.isBusy) giveUp();
+    return isAwaited();
+  };
+  return ask("Ration", method, request, { timeoutMs: ATTEMPT_MS, withinMs: CALL_MS, isWanted }).finally(() =>
+    clearTimeout(timer),
+  );
 }
 
 /** @param {{ serial: number, question: Question }} effect */
@@ -111,8 +124,14 @@ export async function check({ serial, question }) {
   if (!wasOnline) show(UNANSWERED);
   // The clerk cannot go on with a card whose signature the till has refused.
   const slow = setTimeout(show, SLOW_MS, fault ? { kind: "checking" } : { kind: "asking" });
+  const isAwaited = () => {
+    const { customer, isBusy, unchecked } = till.value;
+    // A busy ledger will answer soon, perhaps in time to stop a sale on a slip.
+    return customer?.serial === serial || (isBusy && unchecked.some((it) => it.serial === serial));
+  };
   try {
-    const { verdict } = await askPatiently("check", { ...question, quantity: question.lines ? 0 : 1 }, () => show(UNANSWERED));
+    const request = { ...question, quantity: question.lines ? 0 : 1 };
+    const { verdict } = await askPatiently("check", request, () => show(UNANSWERED), isAwaited);
     const isClockNew = compareClocks(verdict.decidedAt);
     show(answerOf(verdict));
     learnRule(question.program, verdict);
@@ -166,12 +185,17 @@ export async function sell({ serial, question, sale: decided }) {
     if (!isLost) dispatch(answerLost, { serial, sale: unsure });
     isLost = true;
   };
-  const answer = await askPatiently("record", { ...question, requestId, quantity }, lose).then(answerToSale, failureOf);
+  // Once the clerk has decided, a slip or a void has taken the place of this request.
+  const isUndecided = () => {
+    const { customer } = till.value;
+    return !isLost || (customer?.unsure?.requestId === requestId && customer.answer.kind === "unanswered");
+  };
+  const { stock } = till.value.books;
+  const recording = askPatiently("record", { ...question, requestId, quantity }, lose, isUndecided);
+  const answer = await recording.then(answerToSale, (error) => (mayBeRecorded(error) ? UNANSWERED : failureOf(error)));
   if (answer === UNANSWERED) return lose();
   if (isLost) {
-    const { customer } = till.value;
-    const isUndecided = customer?.unsure?.requestId === requestId && customer.answer.kind === "unanswered";
-    if (!isUndecided) return dispatch(checked, { serial, answer });
+    if (!isUndecided()) return dispatch(checked, { serial, answer });
     dispatch(answerFound, serial);
   }
   const lines = "verdict" in answer ? (answer.verdict.lines ?? []) : [];
@@ -182,8 +206,8 @@ export async function sell({ serial, question, sale: decided }) {
   if ("verdict" in answer && sale.tag) memorise(sale.tag, answer.verdict);
   if (answer.kind !== "yes") return dispatch(notSold, { serial, sale, answer });
   dispatch(sold, { serial, sale: granted, changes: kept.changes });
+  countSale(granted, stock);
   if (kept.changes.length > 0) syncNow();
-  refreshSoon();
 }
 
 /** @param {{ serial: number, sale: Sale }} effect */
@@ -251,7 +275,7 @@ export async function keepPump({ requestId, pump }) {
 
 /** Writes the slips of grants that the clerk has not settled in time. While no slip can be sent, the exact one can still be written. */
 export async function writeDueSlips() {
-  if (!till.value.isOnline) return;
+  if (!isAnswering(till.value)) return;
   for (const { requestId } of till.value.books.sales.filter((sale) => sale.isSlipDue && now() - sale.soldAtMs > SLIP_DUE_MS)) {
     await navigator.locks.request("grants", async () => {
       const sale = await journal.sale(requestId);

@@ -2,7 +2,7 @@
 // when there is a connection.
 
 import { onSale, shelf, todayMs } from "./books.js";
-import { call, refusal } from "./gateway.js";
+import { call, isOverload, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
 import { statementRead } from "./statement.js";
@@ -41,7 +41,7 @@ export async function readStatement({ period }) {
     const { lines } = await call("Stock", "getStatement", period);
     dispatch(statementRead, { period, lines });
   } catch (error) {
-    dispatch(statementRead, { period, refusal: refusal(error) });
+    dispatch(statementRead, { period, refusal: isOverload(error) ? "OVERLOADED" : refusal(error) });
   }
 }
 

@@ -1,36 +1,36 @@
 // Keeps the till and the ledger in step: sends what waits, and reads the stock, the rules and the sales of the site.
 
-import { hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
-import { ask, compareClocks, watched } from "./connection.js";
-import { listSiteSales, refusal } from "./gateway.js";
+import { afterSale, hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
+import { ask, compareClocks } from "./connection.js";
+import { refusal } from "./gateway.js";
 import * as journal from "./journal.js";
-import { connectionChanged, learned } from "./machine.js";
+import { connectionChanged, isAnswering, learned } from "./machine.js";
 import { sendAll } from "./outbox.js";
+import { isListDue, lookPauseMs, totalsOf } from "./pace.js";
 import { followHistory, resendAll } from "./resend.js";
 import { dispatch, now, remember, till } from "./store.js";
 
-/** @import { SiteSale } from "./types.js" */
-
-/** @typedef {{ sold: bigint | string, voided: bigint | string }} Totals */
+/** @import { Books, Sale, SiteSale } from "./types.js" */
 
 /** The stock has a sale after this time. */
 const STOCK_DELAY_MS = 1500;
 /** The shortest and the longest mean pause between two rounds. */
 const PAUSE_MIN_MS = 5000;
 const PAUSE_MAX_MS = 40_000;
-/** How often a till with nothing to send looks for what other tills have done. */
-const LOOK_MS = 25_000;
-/** How often it asks for the rules, so that it knows a new one before an outage. */
-const RULES_MS = 900_000;
-/** How often it sends settled slips again that the cluster has not confirmed. */
+/** The first read of the stock after this time also reads the rules, so that the till knows a new one before an outage. */
+const RULES_MS = 840_000;
+/** How often the till sends settled slips again that the cluster has not confirmed. */
 const RESEND_MS = 60_000;
 
 /** By `performance.now()`. */
 let resentAt = -Infinity;
 let lookedAt = -Infinity;
 let rulesReadAt = -Infinity;
-/** The totals of the stock when the site's sales were listed. They are listed again only when these change. */
-let listedTotals = "";
+let soldAt = -Infinity;
+/** @type {Parameters<typeof lookPauseMs>[1]} */
+let lastRead = "waiting";
+/** @type {ReturnType<typeof setTimeout> | undefined} */
+let refreshTimer;
 
 /** Reads what changes in the journal while the page is open. */
 export async function readJournal() {
@@ -54,32 +54,51 @@ export async function refreshRules() {
       rules[id] = (await ask("Ration", "getRules", { program: id })).periods;
     }
   } catch {
-    if (!till.value.isOnline) return;
+    if (!isAnswering(till.value)) return;
   }
   rulesReadAt = performance.now();
   remember("rules", rules);
 }
 
-/** Reads the stock if there is a connection, and then the journal. Returns the stock's totals, or null without an answer. */
+/** Reads the stock if there is a connection, and then the journal. Returns whether the ledger has answered. */
 async function refresh() {
-  let totals = null;
+  const askedAt = performance.now();
+  const onHand = () => till.value.books.stock?.products.map((it) => (it.decimal ?? it).onHand).join();
   try {
     const { products, notice, readAt } = await ask("Stock", "getStock", {});
     if (compareClocks(readAt)) syncNow();
+    const expected = onHand();
     remember("stock", { products, notice });
-    dispatch(connectionChanged, { isOnline: true, refused: null });
-    const figures = /** @type {(Totals & { decimal?: Totals })[]} */ (products).map((it) => it.decimal ?? it);
-    totals = figures.map((it) => `${it.sold} ${it.voided}`).join();
+    lastRead = onHand() === expected ? "idle" : "changing";
+    if (askedAt - soldAt < STOCK_DELAY_MS) refreshSoon();
+    dispatch(connectionChanged, { refused: null });
     const isSiteNew = !till.value.books.site;
     if (isSiteNew || performance.now() - rulesReadAt > RULES_MS) await refreshRules();
+    return true;
   } catch (error) {
-    dispatch(connectionChanged, { isOnline: refusal(error) !== null, refused: refusal(error) });
+    lastRead = "waiting";
+    dispatch(connectionChanged, { refused: refusal(error) });
+    return false;
+  } finally {
+    await readJournal();
   }
-  await readJournal();
-  return totals;
 }
 
-export const refreshSoon = () => setTimeout(refresh, STOCK_DELAY_MS);
+function refreshSoon() {
+  clearTimeout(refreshTimer);
+  refreshTimer = setTimeout(refresh, STOCK_DELAY_MS);
+}
+
+/**
+ * Takes a recorded sale from the known stock, which saves a call.
+ * @param {Sale} sale
+ * @param {Books["stock"]} before the stock when the sale was sent; one that was read since may already have it
+ */
+export function countSale(sale, before) {
+  soldAt = performance.now();
+  if (!before || before !== till.value.books.stock) refreshSoon();
+  else remember("stock", { ...before, products: afterSale(before.products, sale) });
+}
 
 /** Reads a stock that has every sale which the ledger has answered for. Nothing is sent meanwhile. */
 export const refreshExactly = () =>
@@ -92,24 +111,36 @@ export const refreshExactly = () =>
     await refresh();
   });
 
-/** Also reads the sales of the site. They tell which sales without an answer were recorded, and which others have undone. */
-export async function look() {
-  const totals = await refresh();
-  if (totals === null) return;
+/** Reads the stock, and the sales of the site if they are due. */
+export async function look(isListWanted = false) {
   lookedAt = performance.now();
-  if (totals === listedTotals || !till.value.books.site) return;
+  if ((await refresh()) && till.value.books.site && (isListWanted || isListDue(till.value))) await list();
+}
+
+/** Reads the sales of the site. They tell which sales without an answer were recorded, and which others have undone. */
+async function list() {
+  /** @param {AsyncIterable<{ sales: SiteSale[] }>} messages */
+  const read = async (messages) => {
+    const all = [];
+    for await (const { sales } of messages) all.push(...sales);
+    return all;
+  };
+  const program = onSale(till.value.books).program.id;
   /** @type {SiteSale[] | null} */
-  const rows = await watched(listSiteSales(onSale(till.value.books).program.id)).catch(() => null);
-  if (!rows) return;
+  const rows = await ask("Stock", "listSiteSales", { program }, { timeoutMs: 10_000, read }).catch(() => null);
+  if (!rows) {
+    lastRead = "waiting";
+    return;
+  }
   const siteSales = joined(till.value.books, rows);
   const recorded = new Map(siteSales.map((sale) => [sale.requestId, sale]));
   for (const sale of till.value.books.sales) {
     const listed = recorded.get(sale.requestId);
     if (reconciled(sale, listed) !== sale) await journal.changeSale(sale.requestId, (kept = sale) => reconciled(kept, listed));
   }
-  listedTotals = totals;
   await readJournal();
   dispatch(learned, { siteSales });
+  dispatch(learned, { listing: { atMs: now(), ...totalsOf(till.value) } });
 }
 
 let isWanted = false;
@@ -123,8 +154,8 @@ export function syncNow() {
 
 /** Sends and reads everything at once, as before the closing report. Ends when the ledger has answered, or has not. */
 export async function roundNow() {
-  [lookedAt, resentAt] = [-Infinity, -Infinity];
-  await round(true).catch(() => {});
+  resentAt = -Infinity;
+  await round(true, true).catch(() => {});
 }
 
 /**
@@ -149,14 +180,14 @@ export async function keepInStep(afterRound) {
 }
 
 /** @param {boolean} wasWanted */
-async function round(wasWanted) {
+async function round(wasWanted, isListWanted = false) {
   if (!till.value.books.device) return;
   // First, so that slips are settled under the history that the journal has.
   if (await followHistory()) await readJournal();
   try {
-    await sendAndRead(wasWanted);
+    await sendAndRead(wasWanted, isListWanted);
   } finally {
-    if (till.value.isOnline && till.value.books.resending.length > 0) await resend();
+    if (isAnswering(till.value) && till.value.books.resending.length > 0) await resend();
   }
 }
 
@@ -168,16 +199,25 @@ async function resend() {
   await refresh();
 }
 
-/** @param {boolean} wasWanted */
-async function sendAndRead(wasWanted) {
+/**
+ * @param {boolean} wasWanted
+ * @param {boolean} isListWanted
+ */
+async function sendAndRead(wasWanted, isListWanted) {
   const { books, isOnline } = till.value;
-  const isLookDue = !books.site || (!document.hidden && performance.now() - lookedAt > LOOK_MS);
-  const read = isLookDue ? look : refresh;
+  const isLookDue =
+    isListWanted || !books.site || (!document.hidden && performance.now() - lookedAt > lookPauseMs(till.value, lastRead));
+  const read = () => (isLookDue ? look(isListWanted) : refresh());
+  const { version } = journal;
   if (hasUnsent(books)) {
-    // A refusal can last, so the till must learn why.
-    await sendAll().finally(() => (till.value.isOnline ? read() : readJournal()));
-    refreshSoon();
-  } else if (wasWanted || isLookDue || !isOnline) {
-    await read();
+    await sendAll().catch(async (error) => {
+      // A refusal can last, so the till must learn why.
+      await (isAnswering(till.value) ? read() : readJournal());
+      throw error;
+    });
   }
+  // What goes on waiting, as for an operator, has not changed the stock.
+  const hasSent = journal.version !== version;
+  if (hasSent || wasWanted || isLookDue || !isOnline) await read();
+  if (hasSent) refreshSoon();
 }

@@ -81,6 +81,7 @@
  * @typedef {Recorded & Goods & { kind: number, decimalQuantity?: string, grantedQuantity?: string, lines?: Line[] }} SiteSale
  *   The till joins the rows of a basket in `lines`.
  * @typedef {{ product: string, onHand: bigint | number, held: number, salesStopped: boolean,
+ *   sold?: bigint | number, voided?: bigint | number,
  *   decimal?: { onHand: string, held: string, sold: string, voided: string } }} ProductStock
  */
 
@@ -194,7 +195,7 @@
  */
 
 /**
- * What the till knows apart from the customer at the counter. All but `siteSales` is in the journal.
+ * What the till knows apart from the customer at the counter. All but `siteSales` and `listing` is in the journal.
  * @typedef {object} Books
  * @property {{ siteCode: string, deviceId: string } | null | undefined} device Null: not read yet. Undefined: not enrolled.
  * @property {boolean} isRevoked
@@ -206,6 +207,7 @@
  * @property {{ products: ProductStock[], notice: string } | undefined} stock
  * @property {Sale[]} sales Newest first.
  * @property {SiteSale[]} siteSales Today's sales of all tills.
+ * @property {{ atMs: number, unlisted: string, undone: string } | null} listing When they were read, and `totalsOf` then.
  * @property {Slip[]} slips Those that wait, oldest first.
  * @property {Slip[]} resending Settled slips that the cluster may have lost.
  * @property {Change[]} changes Those that wait, oldest first.
@@ -310,6 +312,7 @@
  * @property {number} nowMs
  * @property {string} decimalMark What the page writes before decimals.
  * @property {boolean} isOnline
+ * @property {boolean} isBusy The gateway has rejected the last call because it is overloaded.
  * @property {string | null} refused Why the ledger refuses this till.
  * @property {Entry} entry
  * @property {Reader} reader

@@ -128,7 +128,7 @@ function screenOf(state) {
  * @param {Sale} sale
  * @returns {Screen}
  */
-function soldScreen({ task }, sale) {
+function soldScreen({ task, isBusy }, sale) {
   const colour = sale.isPaper && !sale.isRaised ? "paper" : "good";
   const main = leave(task?.kind === "receipt" ? words.close : words.next);
   const who = [customerName(sale.name), format.soldName(sale)].filter(Boolean).join(" · ");
@@ -138,7 +138,7 @@ function soldScreen({ task }, sale) {
     colour,
     headline: sale.lines ? words.ration.sold(soldQuantity(sale)) : words.sold(sale.quantity),
     details: [
-      colour === "paper" && task?.kind !== "receipt" && words.soldOnPaper,
+      colour === "paper" && task?.kind !== "receipt" && (isBusy ? words.soldWhileBusy : words.soldOnPaper),
       sale.tickets && words.ticketsUsed(sale.tickets),
     ],
     rest: html`<${Receipt} sale=${sale} />`,
@@ -176,7 +176,7 @@ function visitScreen(state, customer) {
   if (answer.kind === "asking") {
     const goOn = html`<button class="main go-on confirms" key="go-on" onClick=${() => dispatch(sell, { overrules: true })}>
       ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
-    return { colour: "asking", headline: words.asking, details: [words.askingHint], main: goOn };
+    return { colour: "asking", headline: state.isBusy ? words.busy : words.asking, details: [words.askingHint], main: goOn };
   }
   if (!("verdict" in answer)) return { headline: words.checking, main: html`<p class="main idle" aria-hidden="true">…</p>` };
   const { nextEligibleTime: next, detail } = answer.verdict;

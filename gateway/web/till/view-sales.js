@@ -3,9 +3,11 @@
 import { isAuthorised, isSettleable, isSold, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
 import { handedOver, hasBasket } from "./counter.js";
 import { customerName, day, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
+import { isListBehind } from "./pace.js";
 import { summed } from "./quantity.js";
 import { settleAsked } from "./settling.js";
 import { dispatch, till } from "./store.js";
+import { roundNow } from "./sync.js";
 import { receiptAsked, undoAsked } from "./tasks.js";
 import { words } from "./words.js";
 
@@ -29,7 +31,9 @@ export function Sales() {
   const hasLines = hasBasket(till.value) || counted.some((sale) => sale.lines);
   const sum = hasLines ? quantities(summed(counted.flatMap(linesOf))) : words.units(sumOfUnits(counted));
   const totals = [words.sales(counted.length), sum].filter(Boolean).join(" · ");
-  return html`<h2>${words.today} <b>${totals}</b></h2><ul>${rows}</ul>`;
+  const update = html`<p class="update"><small>${isListBehind(till.value) && words.listBehind}</small>
+    <button onClick=${roundNow}>${words.updateList}</button></p>`;
+  return html`<h2>${words.today} <b>${totals}</b></h2>${update}<ul>${rows}</ul>`;
 }
 
 /**

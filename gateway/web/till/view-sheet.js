@@ -4,6 +4,7 @@ import { linesOf, lookUp, productOf } from "./books.js";
 import { closingOf } from "./closing.js";
 import { amount, customerName, date, day, html, measured, named, productName, reference, time } from "./format.js";
 import { PRINT_KEY, pressed } from "./machine.js";
+import { isListBehind } from "./pace.js";
 import { afterSale } from "./receipt.js";
 import { dispatch, till } from "./store.js";
 import { inUnit } from "./view-ration.js";
@@ -78,7 +79,7 @@ export function Closing() {
   return html`<article class="sheet closing">
     <${Head} title=${closing.title} atMs=${state.nowMs} />
     <p><strong>${slips + unsent + open + problems === 0 ? closing.done : closing.notDone}</strong></p>
-    ${!state.isOnline && html`<p>${closing.offline}</p>`}
+    ${state.isOnline ? (state.isBusy || isListBehind(state)) && html`<p>${words.listBehind}</p>` : html`<p>${closing.offline}</p>`}
     <dl>${row(closing.site, words.sales(sales.site))}${row(closing.thisTill, words.sales(sales.own))}
       ${row(closing.undone, sales.undone)}${row(closing.waiting, slips)}${row(closing.unsent, unsent)}
       ${row(closing.open, open)}${row(closing.problems, problems)}</dl>

@@ -66,7 +66,7 @@ function form(state, task) {
     ${sale && html`<p><b>${words.undoWhom(described(sale))}</b></p>`}
     ${(!sale || needsId(state, sale)) && field}
     ${kind === "goodsIn" && html`<p><small>${words.howToCorrect}</small></p>`}
-    ${kind === "count" && !state.isOnline && html`<p class="warning">${words.countOffline}</p>`}
+    ${kind === "count" && (!state.isOnline || state.isBusy) && html`<p class="warning">${words.countOffline}</p>`}
     ${kind === "count" && difference(state, text)}
     ${isEarly && !problem && html`<p class="warning">${words.problems.openGrant}</p>`}
     ${problem && html`<p role="alert">${wordFor(words.problems, problem) ?? words.refusals.INVALID_FIELD}</p>`}

@@ -17,12 +17,12 @@ import { explain, language, offered, ownName, switchLanguage, words } from "./wo
 
 /** @param {{ enrolled: () => void }} props */
 export function App({ enrolled }) {
-  const { books, isOnline, refused } = till.value;
+  const { books, isOnline, isBusy, refused } = till.value;
   if (books.device === null) return null;
   if (!books.device || (!books.site && books.isRevoked))
     return html`<main class="enrol"><${Enrol} enrolled=${enrolled} /></main>`;
-  if (!books.site)
-    return html`<main class="enrol"><p>${isOnline && refused === null ? words.checking : explain(refused)}</p></main>`;
+  const waiting = isBusy ? words.busy : words.checking;
+  if (!books.site) return html`<main class="enrol"><p>${isOnline && refused === null ? waiting : explain(refused)}</p></main>`;
   return html`<${Header} />
     <main class=${takesLines(onSale(books).program) ? "with-basket" : undefined}>
       <${Notes} /><${Entry} /><${Grants} /><${Answer} />
@@ -32,8 +32,8 @@ export function App({ enrolled }) {
 }
 
 function Header() {
-  const { books, isOnline } = till.value;
-  const connection = isOnline ? words.connected : words.disconnected;
+  const { books, isOnline, isBusy } = till.value;
+  const connection = isBusy ? words.busy : isOnline ? words.connected : words.disconnected;
   const unreported = books.sales.filter(isUnreported).length;
   const { icon } = onSale(books).program;
   const image = icon
@@ -45,7 +45,7 @@ function Header() {
     unreported > 0 && words.ration.unsent(unreported),
     books.changes.length > 0 && words.changes(books.changes.length),
   ];
-  const colour = isOnline && !hasUnsent(books) ? "good" : "paper";
+  const colour = isOnline && !isBusy && !hasUnsent(books) ? "good" : "paper";
   return html`<header>${image}<strong>${books.site?.name}</strong>
     <small>${books.device?.deviceId}</small>
     <span class="state ${books.isRevoked ? "bad" : colour}">${state.filter(Boolean).join(" · ")}</span></header>`;

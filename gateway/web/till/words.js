@@ -35,7 +35,10 @@ export const plurals = new Intl.PluralRules(file);
 export const words = compile(await fetchJson(`/languages/${file}.json`), plurals);
 
 /** Why a call has failed; null: there was no answer. */
-export const explain = (reason) => (reason === null ? words.noAnswer : (words.refusals[reason] ?? words.refused(reason)));
+export function explain(reason) {
+  if (reason === "OVERLOADED") return words.busy;
+  return reason === null ? words.noAnswer : (words.refusals[reason] ?? words.refused(reason));
+}
 
 /** @param {string} tag */
 export function switchLanguage(tag) {

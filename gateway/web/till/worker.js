@@ -1,85 +1,42 @@
-// Keeps the files of the till, so that it opens without a connection. At the end, the gateway adds the files of its languages
-// and the version of all files. If that changes, the browser installs this worker again, and all files are replaced at once.
+// Keeps the files of the till, so that it opens without a connection. At the end, the gateway adds the digests of all files. If
+// one changes, the browser installs this worker again, and fetches the files that differ.
 
-const files = [
-  "/",
-  "/till.css",
-  "/icon.svg",
-  "/till.webmanifest",
-  "/program.json",
-  "/app.js",
-  "/basket.js",
-  "/books.js",
-  "/camera.js",
-  "/card.js",
-  "/clock.js",
-  "/closing.js",
-  "/connection.js",
-  "/counter.js",
-  "/enrol.js",
-  "/entry.js",
-  "/files.js",
-  "/format.js",
-  "/gateway.js",
-  "/id.js",
-  "/journal.js",
-  "/kept.js",
-  "/keyboard.js",
-  "/language.js",
-  "/late.js",
-  "/licence.js",
-  "/machine.js",
-  "/memory.js",
-  "/offer.js",
-  "/outbox.js",
-  "/quantity.js",
-  "/qr-reader.js",
-  "/ration.js",
-  "/receipt.js",
-  "/resend.js",
-  "/saved.js",
-  "/scanner.js",
-  "/scheme.js",
-  "/selling.js",
-  "/settling.js",
-  "/slip.js",
-  "/sound.js",
-  "/statement.js",
-  "/stock.js",
-  "/store.js",
-  "/sync.js",
-  "/tasks.js",
-  "/text.js",
-  "/types.js",
-  "/view-answer.js",
-  "/view-basket.js",
-  "/view-entry.js",
-  "/view-problems.js",
-  "/view-ration.js",
-  "/view-sales.js",
-  "/view-settle.js",
-  "/view-sheet.js",
-  "/view-statement.js",
-  "/view-stock.js",
-  "/view.js",
-  "/words.js",
-  "/libraries.js",
-  "/qr.js",
-  "/contract.bin",
-];
+/** By path: the first 8 bytes of the file's SHA-256, in hexadecimal. */
+const digests = {};
 
-/** A cache gets all its files at once or none, so the old version serves until the new one is complete. */
+async function digestOf(response) {
+  const digest = await crypto.subtle.digest("SHA-256", await response.clone().arrayBuffer());
+  return new DataView(digest).getBigUint64(0).toString(16).padStart(16, "0");
+}
+
+/** The file, if the last version or the browser's own cache has it unchanged. */
+async function unchanged(path) {
+  for (const find of [() => caches.match(path), () => fetch(path, { cache: "only-if-cached", mode: "same-origin" })]) {
+    try {
+      const file = await find();
+      if (file?.ok && (await digestOf(file)) === digests[path]) return file;
+    } catch {}
+  }
+  return null;
+}
+
+/** `caches.match` prefers the oldest cache, so the old version serves until the new one is complete. */
 async function update() {
   const name = `files-${crypto.randomUUID()}`;
   const cache = await caches.open(name);
+  const keep = async (path) => {
+    // The headers of the page have its security policy, which can change without its text.
+    const file = path !== "/" && (await unchanged(path));
+    await (file ? cache.put(path, file) : cache.add(new Request(path, { cache: "no-cache" })));
+  };
   try {
-    await cache.addAll(files.map((path) => new Request(path, { cache: "no-cache" })));
+    await Promise.all(Object.keys(digests).map(keep));
   } catch (error) {
     await caches.delete(name);
     throw error;
   }
-  const older = (await caches.keys()).filter((other) => other !== name);
-  await Promise.all(older.map((other) => caches.delete(other)));
+  // Newest first, so that what an interrupted update has left is never the oldest cache.
+  for (const other of (await caches.keys()).reverse()) if (other !== name) await caches.delete(other);
 }
 
 addEventListener("install", (event) => event.waitUntil(update().then(() => skipWaiting())));
@@ -87,6 +44,6 @@ addEventListener("activate", (event) => event.waitUntil(clients.claim()));
 
 addEventListener("fetch", (event) => {
   const { pathname } = new URL(event.request.url);
-  if (event.request.method !== "GET" || !files.includes(pathname)) return;
+  if (event.request.method !== "GET" || !Object.hasOwn(digests, pathname)) return;
   event.respondWith(caches.match(pathname).then((file) => file ?? fetch(event.request)));
 });

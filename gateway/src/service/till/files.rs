@@ -1,14 +1,16 @@
 //! The files of the till's page.
 
 use std::{
-    borrow::Cow,
-    hash::{DefaultHasher, Hash as _, Hasher as _},
+    collections::BTreeMap,
+    sync::{Arc, OnceLock},
 };
 
 use http::{HeaderMap, StatusCode};
+use parking_lot::Mutex;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
 use quorate_proto::{FILE_DESCRIPTOR_SET, program::Program};
+use sha2::{Digest as _, Sha256};
 
 use super::{
     languages::{self, TextFile},
@@ -17,6 +19,7 @@ use super::{
 use crate::{
     http::{
         answer::Answer,
+        etag::Tag,
         gzip,
         web::{self, File, file},
     },
@@ -54,6 +57,7 @@ const FILES: &[File] = &[
     file!("/memory.js", "till/memory.js"),
     file!("/offer.js", "till/offer.js"),
     file!("/outbox.js", "till/outbox.js"),
+    file!("/pace.js", "till/pace.js"),
     file!("/quantity.js", "till/quantity.js"),
     file!("/qr-reader.js", "till/qr-reader.js"),
     file!("/ration.js", "till/ration.js"),
@@ -85,13 +89,12 @@ const FILES: &[File] = &[
     file!("/view-stock.js", "till/view-stock.js"),
     file!("/view.js", "till/view.js"),
     file!("/words.js", "till/words.js"),
-    file!("/worker.js", "till/worker.js"),
     file!("/libraries.js", "vendor/libraries.js"),
     file!("/qr.js", "vendor/qr.js"),
 ];
 
-/// It has the paths of the languages and the version of all files at its end. When that changes, browsers install it again, and replace the files.
-const WORKER: &str = "/worker.js";
+/// It gets the digests of all other files at its end. When one changes, browsers install it again.
+const WORKER: File = file!("/worker.js", "till/worker.js");
 
 /// The contract, from which the page learns the messages.
 const CONTRACT: &str = "/contract.bin";
@@ -100,6 +103,21 @@ const CONTRACT: &str = "/contract.bin";
 pub(super) struct Files {
     contract: Vec<u8>,
     texts: Vec<TextFile>,
+    /// Made again when the default program changes.
+    edition: Mutex<Option<Arc<Edition>>>,
+}
+
+/// The files under one default program.
+struct Edition {
+    program: Option<Program>,
+    by_path: BTreeMap<String, Content>,
+}
+
+struct Content {
+    body: Vec<u8>,
+    /// As `worker.js` computes it.
+    digest: String,
+    compressed: OnceLock<Vec<u8>>,
 }
 
 impl Files {
@@ -107,6 +125,7 @@ impl Files {
         Files {
             contract: contract(),
             texts: languages::files(languages),
+            edition: Mutex::default(),
         }
     }
 
@@ -117,52 +136,57 @@ impl Files {
         request: &HeaderMap,
         program: Option<&Program>,
     ) -> Answer {
-        gzip::compress(answer(path, &self.contract, &self.texts, program), request)
-    }
-}
-
-fn answer(path: &str, contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> Answer {
-    let answer = match FILES.iter().find(|file| file.path == path) {
-        Some(file) if path == WORKER => {
-            let paths = serde_json::Value::from_iter(texts.iter().map(|it| &*it.path));
-            let version = version(contract, texts, program);
-            let text = format!(
-                "{}\nfiles.push(...{paths});\n// {version:016x}\n",
-                file.text
-            );
-            Answer {
-                body: text.into(),
-                ..file.answer()
+        let edition = self.edition(program);
+        let answer = match edition.by_path.get(path) {
+            Some(file) => {
+                let whole = || Answer::ok(web::content_type(path), file.body.clone());
+                let answer = Tag::of_digest(&file.digest).answer(request, whole);
+                gzip::compress_once(answer, request, &file.compressed)
             }
-        }
-        Some(file) => Answer {
-            body: text_of(file, program).into_owned().into(),
-            ..file.answer()
-        },
-        None if path == CONTRACT => Answer::ok("application/octet-stream", contract.to_vec()),
-        None => match texts.iter().find(|it| it.path == path) {
-            Some(file) => Answer::ok("application/json", file.json.clone().into()),
             None => Answer::empty(StatusCode::NOT_FOUND),
-        },
-    };
-    // The page's own worker keeps the files, all of one version.
-    web::guarded(answer, "worker")
-}
-
-/// `program` is the default one.
-fn text_of(file: &File, program: Option<&Program>) -> Cow<'static, str> {
-    let program = program.filter(|program| !web::has_korean_pages(program));
-    let own = program.and_then(|program| look::text(file.path, file.text, program));
-    own.map_or(Cow::Borrowed(file.text), Cow::Owned)
-}
-
-fn version(contract: &[u8], texts: &[TextFile], program: Option<&Program>) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    (contract, texts).hash(&mut hasher);
-    for file in FILES {
-        text_of(file, program).hash(&mut hasher);
+        };
+        // The page's own worker keeps the files, all of one version.
+        web::guarded(answer, "worker")
     }
-    hasher.finish()
+
+    fn edition(&self, program: Option<&Program>) -> Arc<Edition> {
+        let program = program.filter(|program| !web::has_korean_pages(program));
+        let mut kept = self.edition.lock();
+        kept.take_if(|edition| edition.program.as_ref() != program);
+        kept.get_or_insert_with(|| Arc::new(self.assemble(program)))
+            .clone()
+    }
+
+    fn assemble(&self, program: Option<&Program>) -> Edition {
+        let mut by_path = BTreeMap::from([(CONTRACT.to_owned(), Content::new(&self.contract))]);
+        for file in FILES {
+            let own = program.and_then(|program| look::text(file.path, file.text, program));
+            let text = own.as_deref().unwrap_or(file.text);
+            by_path.insert(file.path.to_owned(), Content::new(text.as_bytes()));
+        }
+        for file in &self.texts {
+            by_path.insert(file.path.clone(), Content::new(file.json.as_bytes()));
+        }
+        let digests = by_path.iter().map(|(path, file)| (path, &*file.digest));
+        let digests: serde_json::Value = digests.collect();
+        let worker = format!("{}\nObject.assign(digests, {digests});\n", WORKER.text);
+        by_path.insert(WORKER.path.to_owned(), Content::new(worker.as_bytes()));
+        Edition {
+            program: program.cloned(),
+            by_path,
+        }
+    }
+}
+
+impl Content {
+    fn new(body: &[u8]) -> Content {
+        let start = *Sha256::digest(body).first_chunk().expect("32 bytes");
+        Content {
+            body: body.to_vec(),
+            digest: format!("{:016x}", u64::from_be_bytes(start)),
+            compressed: OnceLock::new(),
+        }
+    }
 }
 
 /// The descriptors of the terminals' messages, without their comments.
@@ -182,16 +206,43 @@ mod tests {
     use quorate_proto::id_scheme::IdScheme;
 
     use super::*;
+    use crate::http::headers;
+
+    fn files(contract: &[u8], texts: Vec<TextFile>) -> Files {
+        Files {
+            contract: contract.to_vec(),
+            texts,
+            edition: Mutex::default(),
+        }
+    }
+
+    fn text(files: &Files, path: &str) -> String {
+        String::from_utf8(files.answer(path, &HeaderMap::new(), None).body).expect("UTF-8")
+    }
 
     #[test]
     fn the_worker_keeps_every_file() {
-        let text =
-            |contract| String::from_utf8(answer(WORKER, contract, &[], None).body).expect("UTF-8");
-        let worker = text(&[]);
-        assert_ne!(worker, text(&[1]), "another contract is another version");
-        for path in FILES.iter().map(|file| file.path).chain([CONTRACT]) {
-            let is_kept = worker.contains(&format!("\"{path}\""));
-            assert_eq!(is_kept, path != WORKER, "{path}");
+        let [worker, other] = [0, 1].map(|it| text(&files(&[it], vec![]), WORKER.path));
+        assert_ne!(worker, other, "another contract is another version");
+        for path in FILES
+            .iter()
+            .map(|file| file.path)
+            .chain([CONTRACT, WORKER.path])
+        {
+            let is_kept = worker.contains(&format!("\"{path}\":"));
+            assert_eq!(is_kept, path != WORKER.path, "{path}");
+        }
+    }
+
+    #[test]
+    fn another_release_sends_only_the_files_that_differ() {
+        let [old, new] = [0, 1].map(|it| files(&[it], vec![]));
+        for (path, status) in [("/app.js", 304), (CONTRACT, 200), (WORKER.path, 200)] {
+            let first = old.answer(path, &HeaderMap::new(), None);
+            let tag = first.headers["etag"].to_str().expect("ASCII");
+            let again = new.answer(path, &headers(&[("if-none-match", tag)]), None);
+            assert_eq!(again.status, status, "{path}");
+            assert_eq!(again.headers["cache-control"], "no-cache");
         }
     }
 
@@ -201,7 +252,7 @@ mod tests {
             let file = format!(r#"{{"language": "fr", "till": {{"title": "{title}"}}}}"#);
             let file = crate::LanguageFile::parse(&file).expect("a language file");
             let texts = languages::files(&Languages::with(vec![file]).expect("one file"));
-            String::from_utf8(answer(WORKER, &[], &texts, None).body).expect("UTF-8")
+            text(&files(&[], texts), WORKER.path)
         };
         assert_eq!(worker("Caisse"), worker("Caisse"));
         assert_ne!(worker("Caisse"), worker("Guichet"));
@@ -216,7 +267,7 @@ mod tests {
 
     #[test]
     fn a_till_reads_the_ids_of_every_scheme() {
-        let shapes = String::from_utf8(answer("/id.js", &[], &[], None).body).expect("UTF-8");
+        let shapes = text(&files(&[], vec![]), "/id.js");
         for scheme in IdScheme::ALL {
             assert!(shapes.contains(scheme.name()), "{scheme}");
         }

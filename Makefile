@@ -29,7 +29,7 @@ BUILD_BINARY = $(if $(PROGRAM),,$(if $(filter yes,$(PGO)),optimised,build))
 RESULTS := docs/internals/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning morning-curves chaos chaos-mutants chaos-clean build deps clean-demo
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
@@ -230,6 +230,11 @@ morning: deps ## play 11 March 2020 with 60,000 terminals; MORNING_FLAGS='--scal
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
 	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning \
 		$${control:+--control $$control} $(MORNING_FLAGS)
+
+morning-curves: deps ## as root: draw sales against load for each limit; CURVES_FLAGS='--limits nodes --runs 1' is shorter, CONTROL=0 omits the control
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
+	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning curves \
+		$${control:+--control $$control} $(CURVES_FLAGS)
 
 chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m'
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos

@@ -1,13 +1,10 @@
 //! Compares the cluster with what the terminals have seen: nobody is over quota, and the stock adds up.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_client::Terminal;
-use quorate_harness::{cluster::check_verification, shelves};
+use quorate_harness::{chart::thousands, cluster::check_verification, shelves};
 use quorate_proto::{
     admin::{VerifyResponse, run_verification_response::Event},
     ids::ProductId,
@@ -15,25 +12,14 @@ use quorate_proto::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    generator::Visit,
     past::OPENING_STOCK,
-    schedule::Customer,
+    report::cell,
     stage::{Stage, step},
 };
 
 const CALL_TIME_MAX: Duration = Duration::from_secs(60);
 /// Terminals that are asked for the stock of their site.
 const TERMINALS_ASKED: u32 = 500;
-
-/// What the terminals have sold at one cluster.
-#[derive(Default)]
-pub(crate) struct Books {
-    grants: u64,
-    /// By site and product, steps.
-    handed_over: BTreeMap<(u32, ProductId), u64>,
-    second_rations_asked: u64,
-    second_rations_granted: u64,
-}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Audit {
@@ -42,25 +28,33 @@ pub(crate) struct Audit {
     pub(crate) over_quota: u64,
     /// Those of the earlier weeks included.
     pub(crate) sales: u64,
+    pub(crate) slips: u64,
+    pub(crate) slips_over_quota: u64,
     /// Sites whose stock was also compared with the notes of their terminals.
     pub(crate) sites_asked: usize,
     /// What does not add up.
     pub(crate) differences: Vec<String>,
 }
 
-impl Books {
-    pub(crate) fn add(&mut self, stage: &Stage, customer: &Customer, visit: &Visit) {
-        let (site, _) = stage.country.place(customer.terminal);
-        let product = stage.holders.sale(customer.holder.into(), 1).goods.product;
-        *self.handed_over.entry((site, product)).or_default() += u64::from(visit.handed_over);
-        self.grants += u64::from(visit.grants);
-        self.second_rations_asked += u64::from(visit.got_second.is_some());
-        self.second_rations_granted += u64::from(visit.got_second == Some(true));
+impl fmt::Display for Audit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [sales, slips, flagged] =
+            [self.sales, self.slips, self.slips_over_quota].map(thousands);
+        write!(
+            f,
+            "{sales} sales, {} over quota; {slips} slips, {flagged} flagged as over quota; {} differences",
+            self.over_quota,
+            self.differences.len()
+        )?;
+        self.differences
+            .first()
+            .map_or(Ok(()), |it| write!(f, ", such as {}", cell(it)))
     }
 }
 
-pub(crate) async fn audit(stage: &Stage, books: &Books) -> anyhow::Result<Audit> {
-    let cluster = &stage.cluster;
+/// All slips must have been handed in.
+pub(crate) async fn audit(stage: &Stage) -> anyhow::Result<Audit> {
+    let (cluster, books) = (&stage.cluster, &stage.books);
     cluster.await_whole().await?;
     shelves::drained(cluster).await?;
     let verification = step(&cluster.env, "verifying every replica", verify(stage)).await?;
@@ -72,12 +66,22 @@ pub(crate) async fn audit(stage: &Stage, books: &Books) -> anyhow::Result<Audit>
             differences.push(format!("{what}: {counted} instead of {expected}"));
         }
     };
-    compare("sales", totals.grants, stage.past.grants + books.grants);
+    // After an unknown outcome, the ledger has either the sale or its slip.
+    compare(
+        "sales and slips",
+        totals.grants + totals.slips,
+        stage.past.grants + books.grants + books.slips,
+    );
     // A customer who had not met the record of their past would have a second one.
     compare(
         "holders",
         totals.citizens,
-        stage.country.size.holders.into(),
+        stage
+            .country
+            .size
+            .holders
+            .max(stage.turnout.next_holder)
+            .into(),
     );
     let (terminals, mut sites) = (stage.country.size.terminals(), BTreeSet::new());
     for terminal in (0..terminals).step_by(terminals.div_ceil(TERMINALS_ASKED) as usize) {
@@ -94,6 +98,8 @@ pub(crate) async fn audit(stage: &Stage, books: &Books) -> anyhow::Result<Audit>
         second_rations_asked: books.second_rations_asked,
         over_quota: books.second_rations_granted + totals.records_over_limit,
         sales: totals.grants,
+        slips: totals.slips,
+        slips_over_quota: totals.slips_over_quota,
         sites_asked: sites.len(),
         differences,
     })
@@ -124,6 +130,11 @@ async fn taken_from_stock(stage: &Stage, terminal: u32) -> anyhow::Result<Vec<(P
             .products
             .iter()
             .find(|it| it.product == product.as_str());
+        // Only the past gives a site an opening stock.
+        if stage.country.size.weeks == 0 {
+            taken.push((product, stock.map_or(0, |it| it.sold)));
+            continue;
+        }
         let stock = stock.with_context(|| format!("site {} has no {product}", terminal.site()))?;
         let decimals = program.measure(Some(product)).decimals;
         let on_hand = match &stock.decimal {

@@ -2,12 +2,13 @@
 
 use std::{fmt, time::Duration};
 
-use quorate_storm::seen::{self, Seen, Times, VisitEnd, Window};
+use quorate_storm::seen::Window;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    generator::Visit,
-    schedule::Customer,
+    messages::{Counts, End, Visit},
+    mix::{self, Software},
+    service::{GENERATOR_DELAY_MAX, Service, Spread},
     size::Size,
     usage::{Meter, Usage},
 };
@@ -16,9 +17,12 @@ use crate::{
 const POINTS: u64 = 76;
 
 pub(crate) struct Observed {
-    /// In the order of the customers.
     pub(crate) visits: Vec<Visit>,
-    pub(crate) retries: u64,
+    /// Until the morning ended.
+    pub(crate) counts: Counts,
+    pub(crate) connections: u64,
+    pub(crate) second_rations: u64,
+    pub(crate) faults: Vec<String>,
     /// The time of each public request; `None`: it has failed.
     pub(crate) public: Vec<Option<Duration>>,
     pub(crate) meter: Meter,
@@ -27,12 +31,22 @@ pub(crate) struct Observed {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Figures {
+    pub(crate) all: Service,
     /// From the end of their opening on.
     pub(crate) pharmacies: Service,
+    pub(crate) pharmacies_on_fast_lines: Service,
     pub(crate) post_offices: Service,
+    /// In the order of [`Software::ALL`].
+    pub(crate) post_offices_by_software: [Service; 3],
+    pub(crate) slips_written: usize,
+    /// Before the morning ended.
+    pub(crate) slips_handed_in: u64,
+    /// Holders who got goods twice, at least once on a slip.
+    pub(crate) second_rations: u64,
+    pub(crate) connections_per_terminal: f64,
     /// From a terminal's first attempt until its first sale.
     pub(crate) first_sale: Spread,
-    /// Terminals whose first customer was not served.
+    /// Terminals whose first customer bought on a slip.
     pub(crate) terminals_without_sale: usize,
     pub(crate) unknown_outcomes: usize,
     pub(crate) retries: u64,
@@ -48,22 +62,6 @@ pub(crate) struct Figures {
     pub(crate) points: Vec<Point>,
 }
 
-/// How customers or readers were served.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Service {
-    pub(crate) came: usize,
-    pub(crate) served: usize,
-    /// Of those who were served.
-    pub(crate) time: Spread,
-}
-
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub(crate) struct Spread {
-    pub(crate) median: Duration,
-    pub(crate) p99: Duration,
-    pub(crate) longest: Duration,
-}
-
 /// A few seconds of the morning.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Point {
@@ -74,81 +72,67 @@ pub(crate) struct Point {
 }
 
 impl Figures {
-    pub(crate) fn of(size: &Size, customers: &[Customer], observed: &Observed) -> Self {
-        let all = || customers.iter().zip(&observed.visits);
-        let seen = |is_chosen: &dyn Fn(&Customer) -> bool| Seen {
-            visits: all().filter(|(it, _)| is_chosen(it)).map(timed).collect(),
-            calls: Vec::new(),
-        };
-        let is_early = |it: &Customer| it.terminal < size.early_terminals;
-        let (early, late) = (seen(&is_early), seen(&|it| !is_early(it)));
+    pub(crate) fn of(size: &Size, observed: &Observed) -> Self {
+        let visits = &observed.visits;
+        let count =
+            |is_chosen: &dyn Fn(&Visit) -> bool| visits.iter().filter(|it| is_chosen(it)).count();
+        let is_early = |it: &Visit| size.is_pharmacy(it.terminal);
+        let is_open_pharmacy = |it: &Visit| is_early(it) && it.due >= size.opening;
         let since = |from: Duration| Window {
             from,
             to: size.end(),
         };
-        let whole = since(Duration::ZERO);
-        let first = Service::of(&seen(&|it| it.is_first), whole);
         let step = Duration::from_secs(size.end().as_secs().div_ceil(POINTS));
-        let point = |part: Window| Point {
-            second: (part.from + step / 2).as_secs_f64(),
-            served_per_second: early.sold_per_second(part) + late.sold_per_second(part),
-            pharmacies_served_per_second: early.sold_per_second(part),
-            pharmacies_p99: early.sale_times(part).at(0.99),
+        let point = |part: Window| {
+            let is_sale = |it: &Visit| it.is_checked() && part.has(it.left);
+            Point {
+                second: (part.from + step / 2).as_secs_f64(),
+                served_per_second: count(&is_sale) as f64 / step.as_secs_f64(),
+                pharmacies_served_per_second: count(&|it| is_early(it) && is_sale(it)) as f64
+                    / step.as_secs_f64(),
+                pharmacies_p99: Service::of(visits, &|it| is_early(it) && part.has(it.due))
+                    .time
+                    .p99,
+            }
         };
-        let faults = || observed.visits.iter().filter_map(|it| it.fault.as_ref());
-        let public = Times::of(observed.public.iter().flatten().copied());
+        let public = || observed.public.iter().flatten().copied();
         Self {
-            pharmacies: Service::of(&early, since(size.opening)),
-            post_offices: Service::of(&late, whole),
-            first_sale: first.time,
-            terminals_without_sale: first.came - first.served,
-            unknown_outcomes: observed.visits.iter().filter(|it| it.was_unknown).count(),
-            retries: observed.retries,
-            faults: faults().count(),
-            first_fault: faults().next().cloned(),
+            all: Service::of(visits, &|_| true),
+            pharmacies: Service::of(visits, &is_open_pharmacy),
+            pharmacies_on_fast_lines: Service::of(visits, &|it| {
+                is_open_pharmacy(it) && !mix::has_slow_line(it.terminal)
+            }),
+            post_offices: Service::of(visits, &|it| !is_early(it)),
+            post_offices_by_software: Software::ALL.map(|software| {
+                Service::of(visits, &|it| {
+                    !is_early(it) && Software::of(it.terminal) == software
+                })
+            }),
+            slips_written: count(&|it| !it.end.is_decided()),
+            slips_handed_in: observed.counts.slips_handed_in,
+            second_rations: observed.second_rations,
+            connections_per_terminal: observed.connections as f64 / f64::from(size.terminals()),
+            first_sale: Service::of(visits, &|it| it.is_first).time,
+            terminals_without_sale: count(&|it| it.is_first && !it.end.is_decided()),
+            unknown_outcomes: count(&|it| it.end == End::Unknown),
+            retries: observed.counts.retries,
+            faults: observed.faults.len(),
+            first_fault: observed.faults.first().cloned(),
             public: Service {
                 came: observed.public.len(),
-                served: public.count(),
-                time: Spread::of(&public),
+                served: public().count(),
+                time: Spread::of(public()),
             },
             archive_lag_seconds: observed.archive_lag_seconds,
-            generator_delay: Spread::of(&seen(&|_| true).delays(whole)),
+            generator_delay: Spread::of(visits.iter().map(|it| it.delay)),
             usage: observed.meter.usage(since(size.nine_o_clock())),
-            points: whole.parts(step).map(point).collect(),
-        }
-    }
-}
-
-impl Service {
-    fn of(seen: &Seen, window: Window) -> Self {
-        let times = seen.sale_times(window);
-        Self {
-            came: seen.visits.iter().filter(|it| window.has(it.due)).count(),
-            served: times.count(),
-            time: Spread::of(&times),
+            points: since(Duration::ZERO).parts(step).map(point).collect(),
         }
     }
 
-    /// Rounded down to two decimals, so that a missed bar never looks met.
-    pub(crate) fn percent(&self) -> f64 {
-        (self.served * 10_000 / self.came.max(1)) as f64 / 100.0
-    }
-}
-
-impl Spread {
-    fn of(times: &Times) -> Self {
-        Self {
-            median: times.at(0.5),
-            p99: times.at(0.99),
-            longest: times.at(1.0),
-        }
-    }
-}
-
-impl fmt::Display for Spread {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [median, p99, longest] = [self.median, self.p99, self.longest].map(|it| it.as_millis());
-        write!(f, "{median} / {p99} / {longest}")
+    /// Whether the generators were on time. Otherwise the figures support no claim.
+    pub(crate) fn is_valid(&self) -> bool {
+        self.generator_delay.p99 <= GENERATOR_DELAY_MAX
     }
 }
 
@@ -156,25 +140,17 @@ impl fmt::Display for Figures {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "pharmacies: {:.2} % served, p99 {} ms; post offices: {:.2} %; slowest first sale: {:.1} s; terminals without one: {}",
+            "checked within 5 s: {:.2} %; pharmacies: {:.2} %, p99 {} ms; post offices: {:.2} %; slowest first sale: {:.1} s; \
+             terminals without one: {}; second rations: {}; generators late by {} ms, {}",
+            self.all.percent(),
             self.pharmacies.percent(),
             self.pharmacies.time.p99.as_millis(),
             self.post_offices.percent(),
             self.first_sale.longest.as_secs_f64(),
             self.terminals_without_sale,
+            self.second_rations,
+            self.generator_delay.p99.as_millis(),
+            if self.is_valid() { "valid" } else { "INVALID" },
         )
-    }
-}
-
-fn timed((customer, visit): (&Customer, &Visit)) -> seen::Visit {
-    seen::Visit {
-        due: customer.due,
-        started: visit.started.max(customer.due),
-        left: visit.left.max(customer.due),
-        end: if visit.is_served {
-            VisitEnd::Sold
-        } else {
-            VisitEnd::OnPaper
-        },
     }
 }

@@ -8,18 +8,18 @@ use quorate_link::Env;
 use quorate_proto::ids::ProductId;
 use quorate_workload::prng::Prng;
 
-use crate::{country::Country, generator::sleep_until};
+use crate::{clock::Clock, country::Country};
 
 /// As a proxy in front would keep.
 const CONNECTIONS: u32 = 32;
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(5);
 
-/// Reads from `start`, a monotonic time, until the morning ends. Returns the time of each request; `None`: it has failed.
+/// Reads until the morning ends. Returns the time of each request; `None`: it has failed.
 pub(crate) async fn read(
     address: &str,
     country: &Country,
     product: ProductId,
-    start: Duration,
+    clock: &Clock,
     env: &Env,
 ) -> Vec<Option<Duration>> {
     let size = &country.size;
@@ -28,12 +28,12 @@ pub(crate) async fn read(
         let mut reader = PublicReader::new(address.to_owned(), env.clone());
         let (mut times, mut prng) = (Vec::new(), Prng::new(first.into()));
         for number in (first..requests).step_by(connections(size.public_per_second) as usize) {
-            let due = start + Duration::from_secs(number.into()) / size.public_per_second;
-            sleep_until(env, due).await;
-            let left = (due + REQUEST_TIME_MAX).saturating_sub(env.monotonic());
+            let due = Duration::from_secs(number.into()) / size.public_per_second;
+            clock.until(due).await;
+            let left = (due + REQUEST_TIME_MAX).saturating_sub(clock.now());
             let answer = reader.get(&path(country, product, &mut prng), left).await;
             let is_answered = answer.is_ok_and(|it| it.status.is_success());
-            times.push(is_answered.then(|| env.monotonic().saturating_sub(due)));
+            times.push(is_answered.then(|| clock.now().saturating_sub(due)));
         }
         times
     };

@@ -45,6 +45,19 @@ impl Ration {
     /// A request for the whole ration of a week.
     pub(crate) fn sale(self, holders: &Holders, holder: u32, card: Option<&str>) -> Sale {
         let units = holders.program().rules()[0].sale_quantity_max;
+        self.sale_of(units, holders, holder, card)
+    }
+
+    /// What a clerk hands over without the ledger: as much as every holder may have.
+    pub(crate) fn paper_sale(self, holders: &Holders, holder: u32, card: Option<&str>) -> Sale {
+        if self.is_settled() {
+            self.sale_of(holders.units_max().max(1), holders, holder, card)
+        } else {
+            self.sale(holders, holder, card)
+        }
+    }
+
+    fn sale_of(self, units: u32, holders: &Holders, holder: u32, card: Option<&str>) -> Sale {
         let mut sale = holders.sale(holder.into(), units);
         sale.order.or_less = self.is_settled();
         if let Some(card) = card {

@@ -1,33 +1,28 @@
 //! The bars, the page of results and its plot.
 
-use std::{
-    cmp::Reverse,
-    collections::BTreeMap,
-    fmt::Write as _,
-    fs, io,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, path::Path, time::Duration};
 
-use anyhow::Context as _;
 use quorate_harness::{
     chart::{self, Line, Panel, Scale, thousands},
     machine::Machine,
-    results,
     targets::Targets,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     audit::Audit,
-    figures::{Figures, Point, Service},
+    figures::{Figures, Point},
+    files::ReportFiles,
+    limit::Shares,
     ration::Ration,
+    service::{GENERATOR_DELAY_MAX, Service},
     size::Size,
     usage::{self, Cores, Usage},
 };
 
 const PHARMACIES_SERVED_PERCENT_MIN: f64 = 99.9;
-const PHARMACIES_P99_MAX: Duration = Duration::from_secs(1);
+/// A check and a sale take 1.4 s on a slow line.
+const PHARMACIES_P99_MAX: Duration = Duration::from_secs(2);
 const FIRST_SALE_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// Of the page, the plot and the raw data.
@@ -35,7 +30,7 @@ const NAME: &str = "morning";
 
 /// The last run of each ration and scale.
 pub(crate) struct Report {
-    directory: PathBuf,
+    files: ReportFiles,
     /// By [`name`].
     runs: BTreeMap<String, Run>,
 }
@@ -45,6 +40,8 @@ pub(crate) struct Report {
 pub(crate) struct Run {
     pub(crate) machine: Machine,
     pub(crate) size: Size,
+    /// `None`: the servers were not confined.
+    pub(crate) shares: Option<Shares>,
     pub(crate) past_sales: u64,
     /// Of one node, before the morning.
     pub(crate) state_bytes: u64,
@@ -61,13 +58,33 @@ type Bar = (String, String, bool);
 /// The heading of a row, and its cell for one morning.
 type Row = (&'static str, fn(&Figures) -> String);
 
-const ROWS: [Row; 11] = [
-    ("pharmacies' customers served", |it| served(&it.pharmacies)),
+const ROWS: [Row; 19] = [
+    ("**customers checked within 5 s**", |it| served(&it.all)),
+    ("at pharmacies", |it| served(&it.pharmacies)),
     ("their time, ms", |it| it.pharmacies.time.to_string()),
-    ("post offices' customers served", |it| {
-        served(&it.post_offices)
+    ("without slow lines", |it| {
+        served(&it.pharmacies_on_fast_lines)
     }),
+    ("their time, ms", |it| {
+        it.pharmacies_on_fast_lines.time.to_string()
+    }),
+    ("at post offices", |it| served(&it.post_offices)),
     ("their time, ms", |it| it.post_offices.time.to_string()),
+    ("with our library / tills / JSON, %", |it| {
+        it.post_offices_by_software
+            .map(|it| format!("{:.1}", it.percent()))
+            .join(" / ")
+    }),
+    ("slips written", |it| count(it.slips_written)),
+    ("slips handed in during the morning", |it| {
+        thousands(it.slips_handed_in)
+    }),
+    ("second rations through slips", |it| {
+        thousands(it.second_rations)
+    }),
+    ("connections for each terminal", |it| {
+        format!("{:.2}", it.connections_per_terminal)
+    }),
     (
         "from a terminal's first attempt to its first sale, ms",
         |it| it.first_sale.to_string(),
@@ -75,7 +92,7 @@ const ROWS: [Row; 11] = [
     ("outcomes that were unknown at the counter", |it| {
         count(it.unknown_outcomes)
     }),
-    ("attempts that the client library repeated", |it| {
+    ("attempts that terminals repeated", |it| {
         thousands(it.retries)
     }),
     ("public requests answered", |it| served(&it.public)),
@@ -91,26 +108,20 @@ const ROWS: [Row; 11] = [
 impl Report {
     /// With the runs that are in this directory already.
     pub(crate) fn load(directory: &Path) -> anyhow::Result<Self> {
-        let path = directory.join(NAME).with_extension("json");
-        let runs = match fs::read(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => BTreeMap::new(),
-            read => serde_json::from_slice(&read?)
-                .with_context(|| format!("delete {}, which cannot be read", path.display()))?,
-        };
-        fs::create_dir_all(directory)?;
-        let directory = directory.to_owned();
-        Ok(Self { directory, runs })
+        let files = ReportFiles::new(directory, NAME)?;
+        Ok(Self {
+            runs: files.read()?,
+            files,
+        })
     }
 
     /// Replaces the run of this ration and scale, and writes all files.
     pub(crate) fn save(&mut self, ration: Ration, run: &Run) -> anyhow::Result<()> {
         // Another process may have played the other ration meanwhile.
-        *self = Self::load(&self.directory)?;
+        self.runs = self.files.read()?;
         self.runs.insert(name(ration, &run.size), run.clone());
-        let path = |extension: &str| self.directory.join(NAME).with_extension(extension);
-        fs::write(path("json"), serde_json::to_string_pretty(&self.runs)?)?;
-        fs::write(path("svg"), self.to_svg())?;
-        Ok(results::write_page(&path("md"), &self.to_markdown())?)
+        self.files
+            .write(&self.runs, &self.to_markdown(), &self.to_svg())
     }
 
     /// The control has no bars but those of the audit.
@@ -129,10 +140,11 @@ impl Report {
     pub(crate) fn to_markdown(&self) -> String {
         let (mut text, mut targets) = ("# The morning\n\n".to_owned(), Targets::default());
         for (name, run) in self.runs() {
+            let shares = run.shares.map_or(String::new(), |it| format!("; {it}"));
             let (size, past) = (run.size, thousands(run.past_sales));
             let _ = writeln!(
                 text,
-                "- **{name}**: {size}. The holders have bought {past} times in {} weeks; a node's tables have {} bytes for each \
+                "- **{name}**: {size}{shares}. The holders have bought {past} times in {} weeks; a node's tables have {} bytes for each \
                  holder. All on {}.",
                 size.weeks,
                 run.state_bytes / u64::from(size.holders),
@@ -153,7 +165,12 @@ impl Report {
             let missed = bars(control).into_iter().filter(|(.., is_met)| !is_met);
             let missed =
                 Vec::from_iter(missed.map(|(what, measured, _)| format!("{what} ({measured})")));
-            let _ = if missed.is_empty() {
+            let _ = if !control.is_valid() {
+                writeln!(
+                    text,
+                    "\nThe control of {name} is invalid: its generators were late."
+                )
+            } else if missed.is_empty() {
                 writeln!(
                     text,
                     "\nThe control of {name} meets these targets too, so at this size and load they say nothing about admission."
@@ -227,7 +244,7 @@ impl Report {
         let p99 = lines("pharmacies", |it| it.pharmacies_p99.as_secs_f64() * 1000.0);
         let name = plotted.map_or("", |(name, _)| name);
         chart::to_svg(&[
-            panel(&format!("Customers served a second: {name}"), served),
+            panel(&format!("Customers checked a second: {name}"), served),
             panel("p99 of a customer at a pharmacy, ms", p99),
         ])
     }
@@ -257,14 +274,15 @@ impl Run {
         };
         let (over, asked) = (audit.over_quota, thousands(audit.second_rations_asked));
         bars.push((
-            "nobody is over quota".to_owned(),
+            "the ledger grants no second ration".to_owned(),
             format!("{over}; {asked} asked for a second ration"),
             over == 0,
         ));
         let measured = match &audit.differences[..] {
             [] => format!(
-                "{} sales; {} sites asked",
+                "{} sales and {} slips; {} sites asked",
                 thousands(audit.sales),
+                thousands(audit.slips),
                 audit.sites_asked
             ),
             [first, ..] => format!(
@@ -285,7 +303,17 @@ fn bars(figures: &Figures) -> Vec<Bar> {
     let fault = figures.first_fault.as_ref();
     vec![
         (
-            format!("pharmacies serve {PHARMACIES_SERVED_PERCENT_MIN} % of their customers"),
+            format!(
+                "the run is valid: the generators' p99 delay is within {} ms",
+                GENERATOR_DELAY_MAX.as_millis()
+            ),
+            format!("{} ms", figures.generator_delay.p99.as_millis()),
+            figures.is_valid(),
+        ),
+        (
+            format!(
+                "{PHARMACIES_SERVED_PERCENT_MIN} % of the pharmacies' customers are checked within 5 s"
+            ),
             format!("{percent:.2} %"),
             percent >= PHARMACIES_SERVED_PERCENT_MIN,
         ),
@@ -343,7 +371,7 @@ fn count(number: usize) -> String {
 }
 
 /// The beginning of a message, for a table. The raw data has all of it.
-fn cell(message: &str) -> String {
+pub(crate) fn cell(message: &str) -> String {
     let shown = message.chars().filter(|it| !matches!(it, '|' | '`' | '\n'));
     format!("`{}`", String::from_iter(shown.take(200)))
 }

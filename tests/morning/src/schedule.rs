@@ -1,71 +1,117 @@
 //! When each customer comes, and to which terminal. Pure.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
+use quorate_storm::seen::Window;
 use quorate_workload::prng::Prng;
 use serde::{Deserialize, Serialize};
 
 use crate::size::Size;
 
+/// One holder in so many comes again, for a second ration.
+const GREEDY_ONE_IN: u32 = 50;
+
 /// One visit. Customers come whether or not earlier ones have been served.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Customer {
-    /// From the start of the morning.
+    /// From the start of the run.
     pub(crate) due: Duration,
     pub(crate) terminal: u32,
-    /// Whether the terminal connects and logs in for this customer.
-    pub(crate) is_first: bool,
+    pub(crate) arrival: Arrival,
     pub(crate) holder: u32,
     /// The text of the holder's card, if the program has cards.
     pub(crate) card: Option<String>,
 }
 
-/// The customers of a morning, by generator and terminal. They are the holders from `first_holder` on, and have no cards yet.
-///
-/// Terminals open at even intervals. From then on, the customers of each come at random (a Poisson process).
-pub(crate) fn customers(size: &Size, first_holder: u32) -> Vec<Customer> {
-    let (mut customers, mut prng) = (Vec::new(), Prng::new(1));
-    for terminal in 0..size.terminals() {
-        let mut due = match terminal.checked_sub(size.early_terminals) {
-            None => size.opening * terminal / size.early_terminals,
-            Some(late) => size.nine_o_clock() + size.arrival * late / size.late_terminals,
-        };
-        let mut is_first = true;
-        while due < size.end() {
-            customers.push(Customer {
-                due,
-                terminal,
-                is_first,
-                holder: first_holder + customers.len() as u32,
-                card: None,
-            });
-            is_first = false;
-            let intervals = (1.0 - prng.fraction()).ln().abs();
-            due += size.customer_interval.mul_f64(intervals);
+/// How a customer gets to a counter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Arrival {
+    /// The terminal connects and logs in for this customer.
+    First,
+    /// Waits until the terminal is free.
+    Queues,
+    /// Goes to another terminal of the same generator if this one is busy.
+    Roams,
+}
+
+/// Gives each customer a holder who has not bought this week, or a greedy one who has just come.
+#[derive(Default)]
+pub(crate) struct Turnout {
+    /// The holders before this one have come.
+    pub(crate) next_holder: u32,
+    returning: Option<u32>,
+}
+
+/// Whether this holder comes twice.
+pub(crate) const fn is_greedy(holder: u32) -> bool {
+    holder.is_multiple_of(GREEDY_ONE_IN)
+}
+
+impl Turnout {
+    /// The customers of a morning, by time and without cards.
+    ///
+    /// Terminals open at even intervals. From then on, the customers of each come at random (a Poisson process).
+    pub(crate) fn morning(&mut self, size: &Size) -> Vec<Customer> {
+        let (mut arrivals, mut prng) = (Vec::new(), Prng::new(1));
+        for terminal in 0..size.terminals() {
+            let mut due = match terminal.checked_sub(size.early_terminals) {
+                None => size.opening * terminal / size.early_terminals,
+                Some(late) => size.nine_o_clock() + size.arrival * late / size.late_terminals,
+            };
+            let mut arrival = Arrival::First;
+            while due < size.end() {
+                arrivals.push((due, terminal, arrival));
+                arrival = Arrival::Queues;
+                let intervals = (1.0 - prng.fraction()).ln().abs();
+                due += size.customer_interval.mul_f64(intervals);
+            }
         }
+        // The last holder of an earlier morning has a card that this one does not know.
+        self.next_holder = self.next_holder.next_multiple_of(GREEDY_ONE_IN);
+        self.returning = None;
+        self.customers(arrivals)
     }
-    customers.sort_by_key(|customer| generator(size, customer));
-    customers
-}
 
-/// The customers of each generator.
-pub(crate) fn by_generator<'c>(
-    size: &Size,
-    customers: &'c [Customer],
-) -> impl Iterator<Item = &'c [Customer]> + use<'c> {
-    let size = *size;
-    customers.chunk_by(move |one, next| generator(&size, one) == generator(&size, next))
-}
+    /// Customers at random times of a window, by time. Each range of terminals gets so many a second.
+    pub(crate) fn steady(
+        &mut self,
+        window: Window,
+        rates: [(Range<u32>, f64); 2],
+    ) -> Vec<Customer> {
+        let (mut arrivals, mut prng) = (Vec::new(), Prng::new(self.next_holder.into()));
+        let length = window.to - window.from;
+        for (terminals, per_second) in rates {
+            let until = |at: Duration| (per_second * at.as_secs_f64()) as u64;
+            for _ in until(window.from)..until(window.to) {
+                let due =
+                    window.from + Duration::from_micros(prng.below(length.as_micros() as u64));
+                let terminal = terminals.start + prng.index(terminals.len()) as u32;
+                arrivals.push((due, terminal, Arrival::Roams));
+            }
+        }
+        self.customers(arrivals)
+    }
 
-/// Pharmacies have their own generators, so that the handshakes of post offices do not delay them there. Generators of one kind
-/// take turns: a single one would get too little of a busy processor for all handshakes.
-fn generator(size: &Size, customer: &Customer) -> (bool, u32) {
-    let is_late = customer.terminal >= size.early_terminals;
-    let terminals = if is_late {
-        size.late_terminals
-    } else {
-        size.early_terminals
-    };
-    let generators = terminals.div_ceil(size.terminals_per_generator);
-    (is_late, customer.terminal % generators)
+    fn customers(&mut self, mut arrivals: Vec<(Duration, u32, Arrival)>) -> Vec<Customer> {
+        arrivals.sort_by_key(|(due, ..)| *due);
+        let customer = |(due, terminal, arrival)| Customer {
+            due,
+            terminal,
+            arrival,
+            holder: self.holder(),
+            card: None,
+        };
+        arrivals.into_iter().map(customer).collect()
+    }
+
+    fn holder(&mut self) -> u32 {
+        if let Some(holder) = self.returning.take() {
+            return holder;
+        }
+        self.next_holder += 1;
+        if is_greedy(self.next_holder) {
+            self.returning = Some(self.next_holder - GREEDY_ONE_IN);
+        }
+        self.next_holder - 1
+    }
 }

@@ -153,6 +153,10 @@ impl Size {
         self.early_terminals + self.late_terminals
     }
 
+    pub(crate) const fn is_pharmacy(&self, terminal: u32) -> bool {
+        terminal < self.early_terminals
+    }
+
     /// When the first terminal of a post office connects.
     pub(crate) fn nine_o_clock(&self) -> Duration {
         self.opening + self.calm

@@ -1,7 +1,10 @@
 //! A cluster at a quarter to nine: founded, with its sites, devices, holders and archiver.
 
 use std::{
+    collections::{BTreeSet, HashMap},
+    env, io,
     path::{Path, PathBuf},
+    process, slice,
     time::Duration,
 };
 
@@ -11,7 +14,7 @@ use quorate_client::AdminClient;
 use quorate_harness::{
     archive::Archiver,
     chart::thousands,
-    cluster::{Cluster, ClusterOptions},
+    cluster::{Cluster, ClusterOptions, Process},
     scheme::Scheme,
 };
 use quorate_link::Env;
@@ -19,11 +22,15 @@ use quorate_proto::{admin::IssueCardsRequest, counts::ShardTotals};
 use quorate_workload::Holders;
 
 use crate::{
+    books::Books,
     country::Country,
+    limit::SlowDisk,
+    messages::Visit,
     past,
     ration::Ration,
-    schedule::{self, Customer},
+    schedule::{Customer, Turnout},
     size::Size,
+    usage::Kind,
 };
 
 /// For one call of the preparation.
@@ -50,8 +57,9 @@ pub(crate) struct Stage {
     pub(crate) holders: Holders,
     /// Of the earlier weeks.
     pub(crate) past: ShardTotals,
-    /// The holders before this one have come.
-    next_holder: u32,
+    pub(crate) turnout: Turnout,
+    pub(crate) books: Books,
+    pub(crate) slow_disk: Option<SlowDisk>,
 }
 
 impl Stage {
@@ -60,6 +68,7 @@ impl Stage {
         directory: Option<PathBuf>,
         ration: Ration,
         size: Size,
+        has_slow_disk: bool,
     ) -> anyhow::Result<Self> {
         let (env, holders) = (Env::system(), ration.holders()?);
         ensure!(
@@ -69,26 +78,35 @@ impl Stage {
         );
         let options = ClusterOptions {
             directory,
+            serves_tills: true,
             shards: size.shards,
             variables: vec![("QUORATE_THREADS".to_owned(), size.threads.to_string())],
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,
             ..ClusterOptions::new(&program.to_string_lossy()).production(size.gateways)
         };
         let founded = async {
-            let mut cluster = Cluster::start(options).await?;
+            let mut cluster = Cluster::lay_out(options).await?;
+            let slow_disk = has_slow_disk
+                .then(|| SlowDisk::install(&mut cluster))
+                .transpose()?;
+            cluster.found().await?;
             Scheme::install(&mut cluster, Some(holders.program())).await?;
-            Ok(cluster)
+            Ok((cluster, slow_disk))
         };
-        let mut cluster = step(&env, "founding the cluster", founded).await?;
+        let (mut cluster, slow_disk) = step(&env, "founding the cluster", founded).await?;
         let country = Country {
             size,
             seed: env.random_u64(),
         };
         step(&env, "importing the sites", import(&cluster, &country)).await?;
         step(&env, "enrolling the devices", enrol(&cluster, &country)).await?;
-        let what = format!("writing {} weeks of each holder", size.weeks);
-        let planted = past::plant(&mut cluster, &country, ration, &holders);
-        let past = step(&env, &what, planted).await?;
+        let past = if size.weeks == 0 {
+            ShardTotals::default()
+        } else {
+            let what = format!("writing {} weeks of each holder", size.weeks);
+            let planted = past::plant(&mut cluster, &country, ration, &holders);
+            step(&env, &what, planted).await?
+        };
         let archiver = Archiver::launch(&cluster)?;
         let archived = archiver.until(&cluster, || archiver.is_ready());
         step(&env, "waiting for the archiver's base backup", archived).await?;
@@ -99,19 +117,20 @@ impl Stage {
             ration,
             holders,
             past,
-            next_holder: 0,
+            turnout: Turnout::default(),
+            books: Books::default(),
+            slow_disk,
         })
     }
 
-    /// The customers of the next morning, with their cards. None of them has bought this week.
+    /// The customers of the next morning, with their cards.
     pub(crate) async fn invite(&mut self) -> anyhow::Result<Vec<Customer>> {
         let size = &self.country.size;
-        let mut customers = schedule::customers(size, self.next_holder);
-        self.next_holder += customers.len() as u32;
+        let mut customers = self.turnout.morning(size);
         ensure!(
-            self.next_holder <= size.holders,
+            self.turnout.next_holder <= size.holders,
             "{} customers need as many holders: raise --holders or --customer-seconds",
-            self.next_holder
+            self.turnout.next_holder
         );
         if self.holders.program().cards().is_some() {
             let what = format!("issuing {} cards", thousands(customers.len() as u64));
@@ -123,28 +142,66 @@ impl Stage {
 
     async fn issue_cards(&self, customers: &mut [Customer]) -> anyhow::Result<()> {
         let operator = self.cluster.operator()?;
-        let issue = async |customers: &mut [Customer]| {
-            let id = |it: &Customer| self.holders.id(it.holder.into()).to_message();
+        // A second card would block the first.
+        let holders = Vec::from_iter(BTreeSet::from_iter(customers.iter().map(|it| it.holder)));
+        let issue = async |holders: &[u32]| {
+            let id = |holder: &u32| self.holders.id((*holder).into()).to_message();
             let request = IssueCardsRequest {
                 program: self.holders.program().id().to_string(),
-                holders: customers.iter().map(id).collect(),
+                holders: holders.iter().map(id).collect(),
             };
             let issued = operator.call(request, AdminClient::issue_cards, CALL_TIME_MAX);
-            for (customer, card) in customers.iter_mut().zip(issued.await?.cards) {
-                ensure!(card.error.is_empty(), "no card: {}", card.error);
-                customer.card = Some(card.text);
+            anyhow::Ok(issued.await?.cards)
+        };
+        let issued = stream::iter(holders.chunks(CARDS_PER_CALL))
+            .map(issue)
+            .buffered(CALLS_PER_OPERATOR / 2);
+        let cards: HashMap<_, _> = holders.iter().zip(issued.try_concat().await?).collect();
+        for customer in customers {
+            let card = cards.get(&customer.holder).context("a card is missing")?;
+            ensure!(card.error.is_empty(), "no card: {}", card.error);
+            customer.card = Some(card.text.clone());
+        }
+        Ok(())
+    }
+
+    /// Adds visits to the books.
+    pub(crate) fn book(&mut self, visits: &[Visit]) {
+        for visit in visits {
+            let (site, _) = self.country.place(visit.terminal);
+            let product = self.holders.sale(visit.holder.into(), 1).goods.product;
+            self.books.add(site, product, visit);
+        }
+    }
+
+    /// The processes that run, with these generators. Fails if a server has ended by itself.
+    pub(crate) fn processes(
+        &mut self,
+        generators: impl Iterator<Item = u32>,
+    ) -> anyhow::Result<Vec<(Kind, u32)>> {
+        let mut running = vec![(Kind::PublicReaders, process::id())];
+        running.extend(generators.map(|pid| (Kind::Generators, pid)));
+        let mut add = |kind: Kind, processes: &mut [Process]| {
+            for process in processes {
+                let ended = process.try_end()?;
+                ensure!(ended.is_none(), "{} has ended: {ended:?}", process.name);
+                running.extend(process.pid().map(|pid| (kind, pid)));
             }
             Ok(())
         };
-        stream::iter(customers.chunks_mut(CARDS_PER_CALL))
-            .map(issue)
-            .buffer_unordered(CALLS_PER_OPERATOR / 2)
-            .try_collect()
-            .await
+        let (gateways, public) = self
+            .cluster
+            .gateways
+            .split_at_mut(self.country.size.gateways.into());
+        add(Kind::Nodes, &mut self.cluster.nodes)?;
+        add(Kind::Gateways, gateways)?;
+        add(Kind::PublicGateway, public)?;
+        add(Kind::Archiver, slice::from_mut(&mut self.archiver.process))?;
+        Ok(running)
     }
 
     /// Waits until the cluster is whole, and until a load balancer would send clients to every gateway.
-    async fn await_ready(&self) -> anyhow::Result<()> {
+    pub(crate) async fn await_ready(&self) -> anyhow::Result<()> {
         let cluster = &self.cluster;
         cluster.await_whole().await?;
         let is_ready = |address: &String| {
@@ -180,6 +237,14 @@ impl Stage {
                 eprintln!("{}: {line}", process.name);
             }
         }
+    }
+}
+
+/// The given binary, or else the one that was built together with this.
+pub(crate) fn binary(given: Option<&Path>) -> io::Result<PathBuf> {
+    match given {
+        Some(path) => Ok(path.to_owned()),
+        None => Ok(env::current_exe()?.with_file_name("quorate")),
     }
 }
 

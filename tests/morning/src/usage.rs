@@ -112,6 +112,10 @@ impl Meter {
 }
 
 impl Cores {
+    pub(crate) const fn of(&self, kind: Kind) -> f64 {
+        self.by_kind[kind as usize]
+    }
+
     fn between(first: &Sample, last: &Sample) -> Self {
         let of = |time: Duration| time.div_duration_f64(last.at - first.at);
         let by_kind = std::array::from_fn(|kind| of(last.used[kind] - first.used[kind]));

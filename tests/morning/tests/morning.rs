@@ -43,7 +43,22 @@ fn play(ration: &str) {
     let runs: Value = serde_json::from_str(&read("morning.json")).unwrap();
     let number = |path: &str| runs[ration].pointer(path).unwrap().as_u64().unwrap();
     assert_eq!(number("/past_sales"), 5 * 1500);
-    assert!(number("/audit/sales") >= 5 * 1500 + 30, "{said}");
+    // Each customer has a sale or a slip, unless they came for a second ration.
+    let (came, recorded) = (
+        number("/morning/all/came"),
+        number("/audit/sales") + number("/audit/slips") - 5 * 1500,
+    );
+    assert!(
+        came >= 30 && (came - came / 50..=came).contains(&recorded),
+        "{said}"
+    );
+    for software in 0..3 {
+        assert!(
+            number(&format!(
+                "/morning/post_offices_by_software/{software}/came"
+            )) > 0
+        );
+    }
     assert!(number("/audit/sites_asked") > 0, "{said}");
     assert_eq!(
         runs[ration]["audit"]["differences"],

@@ -34,19 +34,14 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The deliberate bug of the control.
 const NO_ADMISSION: &str = "no-admission";
 
-/// How many times their share post offices send.
-const FLOOD: f64 = 20.0;
-/// The same in the control. No terminal is asked to wait there, so the generator would have to send every call of a full flood.
-const CONTROL_FLOOD: f64 = 10.0;
-
 /// Send a cluster more customers than it can serve
 ///
 /// The cluster runs on one core, the customers on the others. The results replace those of the same scenarios in the
-/// report. All scenarios together take about a quarter of an hour.
+/// report.
 #[derive(Parser, Clone, Debug)]
 #[command(version)]
 struct Options {
-    /// Only these scenarios, such as flood,recovery [default: all]
+    /// Only these scenarios, such as one-site,recovery [default: all]
     #[arg(long, value_enum, value_delimiter = ',')]
     scenario: Vec<Scenario>,
 
@@ -125,17 +120,9 @@ async fn play(options: &Options) -> anyhow::Result<()> {
         .plan
         .context("the capacity is not known; name it with --capacity")?;
     if run.plays(Scenario::Pushback) {
-        let stage = Stage::start(&program, &run.customers, 1, None).await?;
+        let stage = Stage::start(&program, &run.customers, None).await?;
         run.announce(Scenario::Pushback);
         run.add(Scenario::Pushback, scenarios::pushback(&stage, plan).await?)?;
-    }
-    if run.plays(Scenario::Logins) {
-        let mut stage =
-            Stage::start(&program, &run.customers, scenarios::LOGIN_GATEWAYS, None).await?;
-        run.announce(Scenario::Logins);
-        let outcome = scenarios::logins(&mut stage, plan).await?;
-        run.add(Scenario::Logins, outcome)?;
-        stage.verify().await?;
     }
     if let Some(program) = &options.control {
         run.control(program, plan).await?;
@@ -175,8 +162,6 @@ impl Run<'_> {
     /// Plays the scenarios that share a cluster.
     async fn most(&mut self, program: &Path, time: Duration) -> anyhow::Result<()> {
         let shared = [
-            Scenario::Overload,
-            Scenario::Flood,
             Scenario::OneSite,
             Scenario::Balances,
             Scenario::Recovery,
@@ -186,7 +171,7 @@ impl Run<'_> {
         if chosen.is_empty() && self.plan.is_some() {
             return Ok(());
         }
-        let mut stage = Stage::start(program, &self.customers, 1, None).await?;
+        let mut stage = Stage::start(program, &self.customers, None).await?;
         let plan = match self.plan {
             Some(plan) => plan,
             None => {
@@ -201,8 +186,6 @@ impl Run<'_> {
         for scenario in chosen {
             self.announce(scenario);
             let outcome = match scenario {
-                Scenario::Overload => scenarios::overload(&mut stage, plan).await,
-                Scenario::Flood => scenarios::flood(&mut stage, plan, FLOOD).await,
                 Scenario::OneSite => scenarios::one_site(&mut stage, plan).await,
                 Scenario::Balances => scenarios::balances(&mut stage, plan).await,
                 Scenario::Recovery => scenarios::recovery(&mut stage, plan).await,
@@ -220,15 +203,15 @@ impl Run<'_> {
     /// Without admission, the targets must be missed. Otherwise the scenarios prove nothing.
     async fn control(&mut self, program: &Path, plan: Plan) -> anyhow::Result<()> {
         self.announce(Scenario::Control);
-        let mut stage = Stage::start(program, &self.customers, 1, Some(NO_ADMISSION)).await?;
-        let flood = scenarios::flood(&mut stage, plan, CONTROL_FLOOD).await?;
+        let mut stage = Stage::start(program, &self.customers, Some(NO_ADMISSION)).await?;
         let retries = scenarios::triggers(&mut stage, plan).await?;
-        let bars = flood.bars.iter().chain(&retries.bars);
         let outcome = Outcome {
-            bars: bars.map(report::Bar::must_be_missed).collect(),
-            rows: flood.rows.into_iter().chain(retries.rows).collect(),
-            chart: retries.chart,
-            ..Outcome::default()
+            bars: retries
+                .bars
+                .iter()
+                .map(report::Bar::must_be_missed)
+                .collect(),
+            ..retries
         };
         self.add(Scenario::Control, outcome)
     }

@@ -134,7 +134,7 @@ impl Row {
         !is_saturated(self.generator_percent / 100.0, late)
     }
 
-    /// The same for targets of 30 s or more, for which the generator may be later.
+    /// The same for targets that allow seconds, for which the generator may be later.
     pub(crate) fn is_valid_in_seconds(&self) -> bool {
         const LATE_MS_MAX: f64 = 100.0;
         !is_saturated(self.generator_percent / 100.0, Duration::ZERO)
@@ -362,7 +362,7 @@ fn table_row(rounds: &[Row]) -> String {
 }
 
 /// Whether the generator kept up in most rounds.
-pub(crate) fn are_valid(rounds: &[Row]) -> bool {
+fn are_valid(rounds: &[Row]) -> bool {
     2 * rounds.iter().filter(|row| row.is_valid()).count() > rounds.len()
 }
 
@@ -402,14 +402,14 @@ mod tests {
             rows: vec![round(900.0, 1), round(100.0, 0), round(300.0, 2)],
             ..Outcome::default()
         };
-        let scenarios = BTreeMap::from([(Scenario::Overload, outcome)]);
+        let scenarios = BTreeMap::from([(Scenario::Recovery, outcome)]);
         let page = Report { scenarios }.to_markdown();
         assert_eq!(page.matches("| 2 x |").count(), 1, "{page}");
         assert!(
             page.contains("| pharmacies | 0 | 300 | 0.0 | 3 |"),
             "{page}"
         );
-        assert!(page.contains("## Login storm\n\nNot measured."), "{page}");
+        assert!(page.contains("## Capacity\n\nNot measured."), "{page}");
     }
 
     #[test]
@@ -422,7 +422,7 @@ mod tests {
             ..Outcome::default()
         };
         Report::load(dir)?.add(Scenario::Capacity, outcome(1.0), dir)?;
-        Report::load(dir)?.add(Scenario::Flood, outcome(2.0), dir)?;
+        Report::load(dir)?.add(Scenario::OneSite, outcome(2.0), dir)?;
         let report = Report::load(dir)?;
         let capacities = report.scenarios.values().map(|outcome| outcome.capacity);
         assert_eq!(capacities.collect::<Vec<_>>(), [1.0, 2.0]);

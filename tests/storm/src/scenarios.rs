@@ -2,10 +2,7 @@
 
 mod balances;
 mod capacity;
-mod flood;
-mod logins;
 mod one_site;
-mod overload;
 mod pushback;
 mod recovery;
 mod retries;
@@ -17,10 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use balances::balances;
 pub(crate) use capacity::capacity;
-pub(crate) use flood::flood;
-pub(crate) use logins::{GATEWAYS as LOGIN_GATEWAYS, logins};
 pub(crate) use one_site::one_site;
-pub(crate) use overload::overload;
 pub(crate) use pushback::pushback;
 pub(crate) use recovery::recovery;
 pub(crate) use retries::{retries, triggers};
@@ -31,10 +25,6 @@ pub(crate) use retries::{retries, triggers};
 pub(crate) enum Scenario {
     /// Finds the highest rate with a p99 of 100 ms
     Capacity,
-    /// 1, 2, 5 and 10 times the capacity
-    Overload,
-    /// Post offices send 20 times their share while pharmacies sell as always
-    Flood,
     /// One site with 50 terminals beside 50 sites with one
     OneSite,
     /// Holders ask for their balance at 10 times the capacity while pharmacies sell
@@ -45,9 +35,7 @@ pub(crate) enum Scenario {
     Retries,
     /// One site offers 1.5 times the peak and ignores delays, while another logs in
     Pushback,
-    /// 12,000 connected terminals become 60,000 within a minute
-    Logins,
-    /// The flood and the retries without admission control, which must fail
+    /// The retries without admission control, which must fail
     Control,
 }
 
@@ -64,14 +52,11 @@ impl Scenario {
     pub(crate) const fn title(self) -> &'static str {
         match self {
             Self::Capacity => "Capacity",
-            Self::Overload => "Overload",
-            Self::Flood => "A flood from one type of site",
             Self::OneSite => "One site with many terminals",
             Self::Balances => "A flood of requests for balances",
             Self::Recovery => "Recovery after a storm",
             Self::Retries => "Clients that retry at once",
             Self::Pushback => "A site that ignores delays",
-            Self::Logins => "Login storm",
             Self::Control => "Control: without admission",
         }
     }
@@ -79,14 +64,11 @@ impl Scenario {
     pub(crate) const fn chart_file(self) -> &'static str {
         match self {
             Self::Capacity => "storm-capacity.svg",
-            Self::Overload => "storm-overload.svg",
-            Self::Flood => "storm-flood.svg",
             Self::OneSite => "storm-one-site.svg",
             Self::Balances => "storm-balances.svg",
             Self::Recovery => "storm-recovery.svg",
             Self::Retries => "storm-retries.svg",
             Self::Pushback => "storm-pushback.svg",
-            Self::Logins => "storm-logins.svg",
             Self::Control => "storm-control.svg",
         }
     }

@@ -29,19 +29,19 @@ use crate::{
     speed::SpeedMeter,
 };
 
-/// Connections that the terminals of one crowd share. Handshakes are measured by the login storm alone.
+/// Connections that the terminals of one crowd share. Handshakes are measured by the morning.
 const CONNECTIONS: usize = 64;
 /// Customers wait for this long at the counter.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
-/// Sites of each type.
+/// Pharmacies.
 const SITES: usize = 1000;
-/// Terminals of each type. There are many, because a terminal that was sent back is one caller less.
+/// Their terminals. There are many, because a terminal that was sent back is one caller less.
 const TILLS: usize = 5000;
 /// The core of the cluster.
 const CLUSTER_CORE: usize = 0;
 /// At the start of a step, the service adapts to the load.
 pub(crate) const SETTLING: Duration = Duration::from_secs(2);
-/// Within that time, the load rises for this long. The generator cannot send 10 times the capacity, and has to only until the
+/// Within that time, the load rises for this long. The generator cannot send many times the capacity, and has to only until the
 /// gateway has asked the terminals to wait.
 const RISE: Duration = Duration::from_millis(1500);
 /// Between two steps.
@@ -67,9 +67,9 @@ pub(crate) struct Stage {
     pub(crate) env: Env,
     generator_cores: usize,
     speed: SpeedMeter,
-    /// Of both types of site, in this order: pharmacies, post offices.
+    /// Made when a scenario first needs it.
+    pharmacies: Option<Crowd>,
     crowds: Vec<Crowd>,
-    others: Vec<Crowd>,
 }
 
 /// One crowd in a step, and the customers a second that it sends.
@@ -122,7 +122,6 @@ impl Stage {
     pub(crate) async fn start(
         program: &Path,
         customers: &Customers,
-        gateways: u16,
         bug: Option<&str>,
     ) -> anyhow::Result<Self> {
         let cores = cores()?;
@@ -131,7 +130,7 @@ impl Stage {
         let options = ClusterOptions {
             // As in `quorate demo`: the gateways share the core with the nodes.
             nodes_have_low_priority: true,
-            ..ClusterOptions::new(&program.to_string_lossy()).gateways(gateways)
+            ..ClusterOptions::new(&program.to_string_lossy())
         };
         let mut cluster = Cluster::lay_out(options).await?;
         if let Some(bug) = bug {
@@ -160,24 +159,20 @@ impl Stage {
             env,
             generator_cores: cores - 1,
             speed: SpeedMeter::start(CLUSTER_CORE),
+            pharmacies: None,
             crowds: Vec::new(),
-            others: Vec::new(),
         })
     }
 
-    /// Pharmacies and post offices, whose customers wait.
-    pub(crate) async fn both(&mut self) -> anyhow::Result<(Crowd, Crowd)> {
-        if self.crowds.is_empty() {
-            for (name, site_type) in [
-                ("pharmacies", SiteType::PHARMACY),
-                ("post-offices", SiteType::POST_OFFICE),
-            ] {
-                let tills = self.tills(name, site_type, SITES, TILLS).await?;
-                let crowd = self.crowd(name, tills, Manner::Waits(PATIENCE));
-                self.crowds.push(crowd);
-            }
+    /// Pharmacies, whose customers wait.
+    pub(crate) async fn pharmacies(&mut self) -> anyhow::Result<Crowd> {
+        if let Some(crowd) = &self.pharmacies {
+            return Ok(crowd.clone());
         }
-        Ok((self.crowds[0].clone(), self.crowds[1].clone()))
+        let name = "pharmacies";
+        let tills = self.tills(name, SiteType::PHARMACY, SITES, TILLS).await?;
+        let crowd = self.crowd(name, tills, Manner::Waits(PATIENCE));
+        Ok(self.pharmacies.insert(crowd).clone())
     }
 
     /// New sites with terminals that are logged in.
@@ -205,7 +200,7 @@ impl Stage {
     pub(crate) fn crowd(&mut self, name: &str, tills: Vec<Till>, manner: Manner) -> Crowd {
         let (people, env) = (self.people.clone(), self.env.clone());
         let crowd = Crowd::new(name, tills, manner, people, env);
-        self.others.push(crowd.clone());
+        self.crowds.push(crowd.clone());
         crowd
     }
 
@@ -296,7 +291,7 @@ impl Stage {
 
     /// Resolves unknown outcomes, checks the history, and compares the grants that customers saw with those of the cluster.
     pub(crate) async fn verify(&self) -> anyhow::Result<u64> {
-        for crowd in &self.others {
+        for crowd in &self.crowds {
             crowd.settle().await?;
         }
         let recorder = self.people.recorder();

@@ -246,7 +246,7 @@ fn gateway(
     } else {
         (usual.role, usual.public) = (Some(RoleName::Terminals), None);
     }
-    let tills = ports.address_if(options.serves_tills)?;
+    let tills = ports.address_if(options.serves_tills && usual.listen.is_some())?;
     Ok(GatewayFile {
         metrics_listen: ports.address_if(options.serves_metrics)?,
         tills: tills.map(|listen| TillsFile {

@@ -45,7 +45,7 @@ struct App<'e> {
 }
 
 pub(crate) async fn balances(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
-    let (pharmacies, _) = stage.both().await?;
+    let pharmacies = stage.pharmacies().await?;
     let sales = [(&pharmacies, SALES * plan.capacity)];
     let alone = stage.step("alone", &sales, plan.time).await?.remove(0);
 

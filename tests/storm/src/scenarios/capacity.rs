@@ -29,7 +29,7 @@ const INVALID_MAX: u32 = 3;
 
 /// Returns the result with the capacity.
 pub(crate) async fn capacity(stage: &mut Stage, time: Duration) -> anyhow::Result<(Plan, Outcome)> {
-    let (pharmacies, _) = stage.both().await?;
+    let pharmacies = stage.pharmacies().await?;
     let mut outcome = Outcome::default();
     let mut search = Search::new();
     let mut invalid = 0;

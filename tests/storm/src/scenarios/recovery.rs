@@ -16,7 +16,7 @@ const STORM: f64 = 5.0;
 const STORM_TIMES: u32 = 6;
 
 pub(crate) async fn recovery(stage: &mut Stage, plan: Plan) -> anyhow::Result<Outcome> {
-    let (pharmacies, _) = stage.both().await?;
+    let pharmacies = stage.pharmacies().await?;
     let normal = [(&pharmacies, NORMAL * plan.capacity)];
     let storm = [(&pharmacies, STORM * plan.capacity)];
     let phases = [

@@ -85,7 +85,7 @@ async fn after_a_storm(
     origin: Duration,
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    let (pharmacies, _) = stage.both().await?;
+    let pharmacies = stage.pharmacies().await?;
     let normal = (crowd, NORMAL * plan.capacity);
     let more = (&pharmacies, (STORM - NORMAL) * plan.capacity);
     let before = stage.phase(&[normal], SETTLING + plan.time).await?;

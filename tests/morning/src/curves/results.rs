@@ -1,0 +1,140 @@
+//! The measurements of all limits and binaries. Those of several invocations merge, as long as they can be compared.
+
+use std::{collections::BTreeMap, fmt, path::Path};
+
+use anyhow::Context as _;
+use clap::ValueEnum;
+use quorate_harness::{
+    machine::{self, Machine},
+    median,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    page,
+    recovery::{Fault, Recovery},
+    step::{Step, Timing},
+};
+use crate::{
+    audit::Audit,
+    files::ReportFiles,
+    limit::{Limit, Shares},
+};
+
+pub(super) struct Results {
+    files: ReportFiles,
+    pub(super) curves: BTreeMap<Limit, Curve>,
+}
+
+/// The measurements under one limit.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Curve {
+    pub(super) machine: Machine,
+    pub(super) setup: Setup,
+    /// Customers a second, of which the loads are multiples.
+    pub(super) capacity: u32,
+    pub(super) series: BTreeMap<Binary, Series>,
+}
+
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) struct Setup {
+    pub(super) shares: Shares,
+    pub(super) pharmacy_terminals: u32,
+    pub(super) post_office_terminals: u32,
+    pub(super) timing: Timing,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Binary {
+    Today,
+    Released,
+    Control,
+}
+
+/// The runs of one binary under one limit.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Series {
+    /// By the load, in percent of the capacity.
+    pub(super) steps: BTreeMap<u32, Vec<Step>>,
+    pub(super) recoveries: BTreeMap<Fault, Vec<Recovery>>,
+    /// That of the last invocation; `None`: it made none.
+    pub(super) audit: Option<Audit>,
+    /// An answer that no load explains.
+    pub(super) first_fault: Option<String>,
+}
+
+impl Results {
+    pub(super) fn load(directory: &Path) -> anyhow::Result<Self> {
+        let files = ReportFiles::new(directory, "curves")?;
+        Ok(Self {
+            curves: files.read()?,
+            files,
+        })
+    }
+
+    /// The capacity with which this set-up was measured before.
+    pub(super) fn capacity(&self, limit: Limit, setup: &Setup) -> Option<u32> {
+        self.curves
+            .get(&limit)
+            .filter(|it| it.setup == *setup)
+            .map(|it| it.capacity)
+    }
+
+    /// Drops the earlier results of a limit, unless they have the same set-up and capacity.
+    pub(super) fn begin(&mut self, limit: Limit, setup: Setup, capacity: u32) {
+        if self.capacity(limit, &setup) != Some(capacity) {
+            let curve = Curve {
+                machine: machine::describe(),
+                setup,
+                capacity,
+                series: BTreeMap::new(),
+            };
+            self.curves.insert(limit, curve);
+        }
+    }
+
+    /// Replaces the loads and faults that `measured` has, and writes all files.
+    pub(super) fn save(
+        &mut self,
+        limit: Limit,
+        binary: Binary,
+        measured: &Series,
+    ) -> anyhow::Result<()> {
+        let curve = self
+            .curves
+            .get_mut(&limit)
+            .context("the limit was not begun")?;
+        let series = curve.series.entry(binary).or_default();
+        series.steps.extend(measured.steps.clone());
+        series.recoveries.extend(measured.recoveries.clone());
+        (series.audit, series.first_fault) = (measured.audit.clone(), measured.first_fault.clone());
+        self.files
+            .write(&self.curves, &page::to_markdown(self), &page::to_svg(self))
+    }
+}
+
+impl Curve {
+    /// The capacity, or the best sales of any binary at any load if they are higher.
+    pub(super) fn best_rate(&self) -> f64 {
+        let loads = self.series.values().flat_map(|it| it.steps.values());
+        let sales = loads.filter_map(|runs| median_of(runs, |it| it.sales_per_second));
+        sales.fold(self.capacity.into(), f64::max)
+    }
+}
+
+/// The median of a figure over the valid runs; `None`: none has it.
+pub(super) fn median_of(runs: &[Step], figure: fn(&Step) -> f64) -> Option<f64> {
+    let values = runs.iter().filter(|it| it.is_valid()).map(figure);
+    Some(median(values.filter(|it| !it.is_nan()))).filter(|it| !it.is_nan())
+}
+
+impl fmt::Display for Binary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Today => "today",
+            Self::Released => "released",
+            Self::Control => "control",
+        })
+    }
+}

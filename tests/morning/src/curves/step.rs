@@ -1,0 +1,203 @@
+//! Measures one rate of customers. The search for the capacity is a series of short steps.
+
+use std::{
+    fmt,
+    thread::{self, JoinHandle},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+use quorate_harness::http;
+use serde::{Deserialize, Serialize};
+
+use super::load::{Demand, Load};
+use crate::{
+    messages::{End, Visit},
+    mix::{self, Software},
+    service::{GENERATOR_DELAY_MAX, Service, Spread},
+    stage::Stage,
+    usage::{Cores, Kind},
+};
+
+const SEARCH_TIMING: Timing = Timing {
+    warm_up_seconds: 2,
+    measure_seconds: 4,
+};
+/// Each step of the search offers this much of the previous one.
+const SEARCH_GROWTH_PERCENT: u32 = 130;
+/// The search ends when less than this part of the offered load is sold.
+const SUSTAINED_PART_MIN: f64 = 0.9;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Timing {
+    pub(super) warm_up_seconds: u32,
+    pub(super) measure_seconds: u32,
+}
+
+/// The figures of the measured seconds.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(super) struct Step {
+    pub(super) offered_per_second: f64,
+    /// Customers who were checked in time. They count when they leave, so a growing queue adds nothing.
+    pub(super) sales_per_second: f64,
+    pub(super) all: Service,
+    pub(super) pharmacies: Service,
+    pub(super) pharmacies_on_fast_lines: Service,
+    /// In the order of [`Software::ALL`].
+    pub(super) post_offices: [Service; 3],
+    /// Calls that gateways rejected as overloaded; `None`: one did not serve its metrics.
+    pub(super) rejections: Option<u64>,
+    pub(super) unknown_outcomes: usize,
+    /// Customers who found no free terminal.
+    pub(super) without_terminal: usize,
+    pub(super) slips_written: usize,
+    pub(super) slips_handed_in: u64,
+    pub(super) second_rations: u64,
+    /// The one that each terminal had, and those made during this step, its warm-up included.
+    pub(super) connections_per_terminal: f64,
+    /// The same for the terminals with our client library.
+    pub(super) connections_per_library_terminal: f64,
+    pub(super) cores: Cores,
+    pub(super) generator_delay_p99: Duration,
+}
+
+/// Raises the load until the cluster falls behind, and returns its best rate.
+pub(super) async fn search(load: &mut Load<'_>, first_rate: u32) -> anyhow::Result<u32> {
+    let (mut rate, mut best) = (first_rate, 0);
+    loop {
+        let step = measure(load, Demand::of(rate, 100), SEARCH_TIMING).await?;
+        println!("search: {step}");
+        ensure!(
+            step.is_valid(),
+            "the generators are late before the cluster is full: lower its share"
+        );
+        best = best.max(rate.min(step.sales_per_second as u32));
+        if step.sales_per_second < SUSTAINED_PART_MIN * step.offered_per_second {
+            ensure!(
+                rate > first_rate,
+                "the cluster does not sustain the first rate: lower --search-from"
+            );
+            return Ok(best);
+        }
+        rate = rate * SEARCH_GROWTH_PERCENT / 100;
+    }
+}
+
+pub(super) async fn measure(
+    load: &mut Load<'_>,
+    demand: Demand,
+    timing: Timing,
+) -> anyhow::Result<Step> {
+    let (connections, web_connections) =
+        (load.crowd.connections()?, load.crowd.counts.web_connections);
+    load.offer(demand, timing.warm_up_seconds).await?;
+    let (slips, second_rations) = (
+        load.crowd.counts.slips_handed_in,
+        load.stage.books.second_rations_on_slips,
+    );
+    let rejections_before = read_rejections(load.stage);
+    let window = load.offer(demand, timing.measure_seconds).await?;
+    let rejections_after = read_rejections(load.stage);
+    let slips_handed_in = load.crowd.counts.slips_handed_in - slips;
+    let second_rations = load.stage.books.second_rations_on_slips - second_rations;
+    let visits = load.visits_of(window, demand).await?;
+    let connections = load.crowd.connections()?.saturating_sub(connections);
+    let library_connections =
+        connections.saturating_sub(load.crowd.counts.web_connections - web_connections);
+
+    let size = load.stage.country.size;
+    let libraries = (0..size.terminals()).filter(|it| Software::of(*it) == Software::Library);
+    let per_second = |count: usize| count as f64 / f64::from(timing.measure_seconds);
+    let sales = load
+        .visits
+        .iter()
+        .filter(|it| it.is_checked() && window.has(it.left));
+    let is_pharmacy = |it: &Visit| size.is_pharmacy(it.terminal);
+    let ended = |end: End| visits.iter().filter(|it| it.end == end).count();
+    let [before, after] = [rejections_before, rejections_after].map(|it| it.join().ok().flatten());
+    Ok(Step {
+        offered_per_second: per_second(visits.len()),
+        sales_per_second: per_second(sales.count()),
+        all: Service::of(&visits, &|_| true),
+        pharmacies: Service::of(&visits, &is_pharmacy),
+        pharmacies_on_fast_lines: Service::of(&visits, &|it| {
+            is_pharmacy(it) && !mix::has_slow_line(it.terminal)
+        }),
+        post_offices: Software::ALL.map(|software| {
+            Service::of(&visits, &|it| {
+                !is_pharmacy(it) && Software::of(it.terminal) == software
+            })
+        }),
+        rejections: before
+            .zip(after)
+            .map(|(before, after)| after.saturating_sub(before)),
+        unknown_outcomes: ended(End::Unknown),
+        without_terminal: ended(End::NoTerminal),
+        slips_written: visits.iter().filter(|it| !it.end.is_decided()).count(),
+        slips_handed_in,
+        second_rations,
+        connections_per_terminal: 1.0 + connections as f64 / f64::from(size.terminals()),
+        connections_per_library_terminal: 1.0
+            + library_connections as f64 / libraries.count() as f64,
+        cores: load
+            .meter
+            .usage(window)
+            .context("the generators are too late to be measured")?
+            .mean,
+        generator_delay_p99: Spread::of(visits.iter().map(|it| it.delay)).p99,
+    })
+}
+
+/// Sums the gateways' counters on another thread, because a busy gateway must not delay the next customers.
+fn read_rejections(stage: &Stage) -> JoinHandle<Option<u64>> {
+    let addresses =
+        stage.cluster.gateway_metrics_addresses()[..stage.country.size.gateways.into()].to_vec();
+    let of_gateway = |address: &String| -> Option<u64> {
+        let (_, text) = http::get(address, "/metrics")
+            .ok()
+            .filter(|(status, _)| *status == 200)?;
+        let series = text
+            .lines()
+            .filter(|it| it.starts_with("quorate_gateway_rejections_total"));
+        series
+            .map(|it| it.rsplit(' ').next()?.parse::<u64>().ok())
+            .sum()
+    };
+    thread::spawn(move || addresses.iter().map(of_gateway).sum())
+}
+
+impl Step {
+    pub(super) fn is_valid(&self) -> bool {
+        self.generator_delay_p99 <= GENERATOR_DELAY_MAX
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [library, till, json] = self.post_offices.map(|it| it.percent());
+        let [nodes, gateways, generators] =
+            [Kind::Nodes, Kind::Gateways, Kind::Generators].map(|it| self.cores.of(it));
+        let [pharmacies, fast] = [self.pharmacies, self.pharmacies_on_fast_lines]
+            .map(|it| format!("{:.2} % p99 {} ms", it.percent(), it.time.p99.as_millis()));
+        write!(
+            f,
+            "offered {:.0}/s, sales {:.0}/s | pharmacies {pharmacies} (fast lines {fast}) | post offices: library {library:.0} %, \
+             till {till:.0} %, JSON {json:.0} % | rejections {}, unknown {}, no free terminal {} | slips {} written, {} handed in, \
+             second rations {} | connections {:.2} (library {:.2}) | cores: nodes {nodes:.2}, gateways {gateways:.2}, \
+             generators {generators:.2}, idle {:.2} | late {} ms, {}",
+            self.offered_per_second,
+            self.sales_per_second,
+            self.rejections.map_or("?".to_owned(), |it| it.to_string()),
+            self.unknown_outcomes,
+            self.without_terminal,
+            self.slips_written,
+            self.slips_handed_in,
+            self.second_rations,
+            self.connections_per_terminal,
+            self.connections_per_library_terminal,
+            self.cores.idle,
+            self.generator_delay_p99.as_millis(),
+            if self.is_valid() { "valid" } else { "INVALID" },
+        )
+    }
+}

@@ -1,0 +1,36 @@
+//! Counts connections. The kernel counts those of a whole network namespace, so the curves run in one of their own.
+
+use std::{env, fs, os::unix::process::CommandExt as _, process::Command};
+
+use anyhow::Context as _;
+
+/// Replaces this process by the same command in a new namespace, with one more flag. Returns only if that fails.
+pub(crate) fn isolate(flag: &str) -> anyhow::Result<()> {
+    let error = Command::new("unshare")
+        .args([
+            "--net",
+            "sh",
+            "-c",
+            r#"ip link set lo up && exec "$0" "$@""#,
+        ])
+        .arg(env::current_exe()?)
+        .args(env::args_os().skip(1))
+        .arg(flag)
+        .exec();
+    Err(error).with_context(|| format!("`unshare` cannot be started; {flag} does without it"))
+}
+
+/// TCP connections that were accepted in this namespace so far.
+pub(crate) fn accepted() -> anyhow::Result<u64> {
+    let text = fs::read_to_string("/proc/self/net/snmp")?;
+    let mut rows = text
+        .lines()
+        .filter(|it| it.starts_with("Tcp:"))
+        .map(str::split_whitespace);
+    let (names, values) = rows.next().zip(rows.next()).context("no counters of TCP")?;
+    let (_, value) = names
+        .zip(values)
+        .find(|(name, _)| *name == "PassiveOpens")
+        .context("no count of connections")?;
+    Ok(value.parse()?)
+}

@@ -37,8 +37,9 @@ impl Excuse {
     pub const EARLIER_FLAGS: Self =
         Self("slips may have any flag: the cluster was below version 6");
     /// The flag must still fit the state before the change, or that after it.
-    pub const UNTIMED_CHANGE: Self =
-        Self("slips may have one of several flags: the register changed around their sale");
+    pub const UNTIMED_CHANGE: Self = Self(
+        "slips may have one of several flags: the register changed around their sale, or the rule around their upload",
+    );
     /// The model still checks that the refusal has changed nothing.
     pub const BELIEVED_REFUSAL: Self = Self(
         "settlements, voids and undos are believed: they were refused as too late or too many",

@@ -1,7 +1,8 @@
 //! By how much a sale exceeds the ration, in all and line by line.
 //!
 //! A sale is measured by the limits that held when it was made, beside the other purchases up to its day. A purchase of a later day
-//! counts against it only as far as both also exceed the limits of that day. A product without an amount is wholly beyond the ration.
+//! counts against it only as far as both also exceed the limits of that day: those at its end, or the present ones if it has not ended.
+//! A product without an amount is wholly beyond the ration.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,7 @@ pub(super) struct Excess {
     lines: Vec<u128>,
 }
 
-/// The least and the most that an excess can be. They differ only if the holder's status at the time is not known.
+/// The least and the most that an excess can be. They differ only if the holder's status or the time of an upload is not known.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Bounds {
     pub(super) least: Excess,
@@ -40,6 +41,8 @@ pub(super) struct Measure<'m> {
     pub(super) lines: &'m [Line],
     /// Unix milliseconds.
     pub(super) sold_ms: i64,
+    /// The first and the last instant at which the ledger may have measured it.
+    pub(super) measured_ms: (i64, i64),
 }
 
 impl Measure<'_> {
@@ -59,13 +62,14 @@ impl Measure<'_> {
             let Some(later) = self.on(status, self.sold_ms, day) else {
                 break;
             };
-            let times = self.others.sales.iter().map(|it| it.0);
-            let at_ms = times.filter(|at_ms| self.terms.day(*at_ms) == day).max();
-            let at_ms = at_ms.unwrap_or(self.sold_ms);
-            let excused = self.register.at(at_ms).map(|status| {
-                let of_day = self.on(status, at_ms, day);
-                Bounds::exactly(later.with(of_day.as_ref().unwrap_or(&later), Ord::min))
-            });
+            let statuses = |at_ms| self.register.at(at_ms).map(move |status| (at_ms, status));
+            let excused = self
+                .instants_of(day)
+                .flat_map(statuses)
+                .map(|(at_ms, status)| {
+                    let of_day = self.on(status, at_ms, day);
+                    Bounds::exactly(later.with(of_day.as_ref().unwrap_or(&later), Ord::min))
+                });
             let excused = excused.reduce(Bounds::or).expect("some row has held");
             bounds = Bounds {
                 least: bounds.least.with(&excused.least, Ord::max),
@@ -73,6 +77,16 @@ impl Measure<'_> {
             };
         }
         bounds.map(|excess| excess.rounded(self.terms, self.lines))
+    }
+
+    /// An instant for each rule that may count as that of a later day.
+    fn instants_of(self, day: Date) -> impl Iterator<Item = i64> {
+        let (first_ms, last_ms) = self.measured_ms;
+        let changes = self.terms.rule_changes(self.measured_ms);
+        let end_ms = self.terms.last_ms_of(day);
+        changes
+            .chain([first_ms, last_ms])
+            .map(move |at_ms| at_ms.min(end_ms))
     }
 
     /// By the limits of a status at an instant, in their windows of `day`. `None`: the program was closed.

@@ -45,6 +45,8 @@ pub(super) struct Occasion<'t> {
     pub(super) site: Option<u64>,
     /// Unix milliseconds.
     pub(super) at_ms: i64,
+    /// The first and the last instant at which the ledger may have decided the call. For a slip, that is its upload.
+    pub(super) decided_ms: (i64, i64),
     /// The recorded decision. It is believed only where a history lacks the facts: when a slip was uploaded, who undid a sale when,
     /// when a change of the register took effect, and which other imports have begun.
     pub(super) answered: Option<&'t Decision>,
@@ -427,6 +429,7 @@ impl Account {
             others,
             lines,
             sold_ms: then.at_ms,
+            measured_ms: then.decided_ms,
         }
     }
 

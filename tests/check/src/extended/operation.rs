@@ -42,6 +42,8 @@ pub(super) struct Operation<'h> {
     last_ms: i64,
     /// The ledger's time was at least this when it began.
     earliest_ms: i64,
+    /// The ledger's time was at most this when it was answered.
+    latest_ms: i64,
     pub(super) timing: Timing,
 }
 
@@ -104,6 +106,12 @@ pub(super) fn operations<'h>(
             .filter(|(_, it)| it.end_us < operation.timing.start_us);
         let times = ended.filter_map(|(_, it)| it.reply.answer()?.decided_ms);
         operation.earliest_ms = times.max().unwrap_or(operation.earliest_ms);
+        let answered_us = operation.timing.answered_us.unwrap_or(u64::MAX);
+        let later = records.iter().filter(|(_, it)| it.start_us > answered_us);
+        let answers = later.filter_map(|(_, it)| it.reply.answer());
+        // A repeated answer has the time of the first one.
+        let times = answers.filter_map(|it| it.decided_ms.filter(|_| !it.repeated));
+        operation.latest_ms = times.min().unwrap_or(operation.latest_ms);
     }
     operations.sort_by_key(|operation| operation.timing.start_us);
     operations
@@ -290,6 +298,7 @@ impl<'h> Operation<'h> {
             at_ms,
             last_ms: at_ms,
             earliest_ms: at_ms - limits::UNKNOWN_TIME_ERROR_MS,
+            latest_ms: at_ms + limits::UNKNOWN_TIME_ERROR_MS,
             timing: Timing {
                 start_us: record.start_us,
                 answered_us: answer.map(|_| record.end_us),
@@ -327,6 +336,12 @@ impl<'h> Operation<'h> {
         }
     }
 
+    /// The first and the last instant at which the ledger may have decided it, Unix milliseconds. The answer to a slip has no time.
+    pub(super) fn decided_ms(&self) -> (i64, i64) {
+        let known = self.answer.and_then(|it| it.decided_ms);
+        known.map_or((self.earliest_ms, self.latest_ms), |at_ms| (at_ms, at_ms))
+    }
+
     /// The model's decision.
     pub(super) fn execute(&self, terms: &Terms<'_>, account: &mut Account) -> Decision {
         self.execute_as(&self.record.1.call, terms, account)
@@ -337,6 +352,7 @@ impl<'h> Operation<'h> {
             terms,
             site: self.record.1.site,
             at_ms: self.at_ms,
+            decided_ms: self.decided_ms(),
             answered: self.answer.map(|it| &it.decision),
         };
         account.execute(call, occasion)

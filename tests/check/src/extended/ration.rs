@@ -81,6 +81,21 @@ impl<'p> Terms<'p> {
         self.zone.to_datetime(at).date()
     }
 
+    /// The last instant of a local day, Unix milliseconds.
+    pub(super) fn last_ms_of(&self, day: Date) -> i64 {
+        let next = day.tomorrow().and_then(|it| it.to_zoned(self.zone.clone()));
+        next.map_or(i64::MAX, |it| it.timestamp().as_millisecond() - 1)
+    }
+
+    /// When rules have taken effect after the first of these instants, up to the second.
+    pub(super) fn rule_changes(
+        &self,
+        (after_ms, last_ms): (i64, i64),
+    ) -> impl Iterator<Item = i64> {
+        let starts = self.program.rules.iter().map(|rule| rule.from_ms);
+        starts.filter(move |from_ms| after_ms < *from_ms && *from_ms <= last_ms)
+    }
+
     /// `None`: the program is closed.
     pub(super) fn ration(
         &self,

@@ -18,8 +18,10 @@ pub(super) fn count(operations: &[Operation<'_>], terms: &Terms<'_>, skips: &mut
             continue;
         };
         match operation.record.1.call {
-            Call::Slip { .. } => {
-                let is_blurred = operations.iter().any(|it| blurs(it, operation));
+            Call::Slip { sold_ms, .. } => {
+                let mut changes = terms.rule_changes(operation.decided_ms());
+                let is_blurred = changes.any(|at_ms| terms.day(sold_ms) < terms.day(at_ms))
+                    || operations.iter().any(|it| blurs(it, operation));
                 skips.note(Excuse::EARLIER_FLAGS, terms.believes_flags);
                 skips.note(Excuse::UNTIMED_CHANGE, is_blurred && !terms.believes_flags);
             }

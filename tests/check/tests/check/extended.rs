@@ -767,6 +767,33 @@ fn a_slip_that_is_dated_ahead_of_the_ledger_is_judged_by_the_rule_of_its_upload(
 }
 
 #[test]
+fn a_ration_that_was_raised_after_todays_purchase_excuses_yesterdays_slip() {
+    let story = |raised_from_ms: i64| {
+        let (mut it, accepted) = (Story::new(), json!({"outcome": "ACCEPTED"}));
+        let rules = &mut it.history.program.rules;
+        rules[0].allow[0].per = from_value(json!({"rolling_days": 3})).unwrap();
+        rules.push(rules[0].clone());
+        rules[1].from_ms = raised_from_ms;
+        rules[1].allow[0].most = from_value(json!({"amount": "20"})).unwrap();
+        it.register(1, &json!({"class": "small", "members": 1}), Some(0));
+        it.slip(2, "8", &accepted);
+        it.now_ms += 500;
+        let slip = json!({"request": id(3), "order": rice("8"), "sold_ms": NOON_MS - 86_400_000});
+        it.call(&json!({"slip": slip}), &accepted);
+        let sale = |it| json!({"request": id(it), "lines": [["rice", "8", "8"]], "paper": true});
+        let mut history = it.end(&json!([sale(2), sale(3)]));
+        answer(&mut history.records[2]).decided_ms = None;
+        history
+    };
+    check(&story(NOON_MS + 500)).assert_clean();
+    // A later answer shows that the ledger had not reached the rule.
+    assert_fails(
+        &story(NOON_MS + 501),
+        &[Check::LogOrder, Check::Linearizable],
+    );
+}
+
+#[test]
 fn a_sale_without_an_answer_may_be_decided_under_a_rule_that_ended_near_it() {
     let story = |ended_ms_ago: i64| {
         let mut it = Story::new();

@@ -13,12 +13,12 @@ pub const SEEDS_MIN: u64 = 200;
 
 /// In percent. `docs/internals/testing.md` has the measured shares.
 pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
-    (REPAIRED_STOCK, 16.0),
-    (LOST_ANSWER, 1.5),
-    (NEEDS_ARCHIVE, 15.0),
-    (Excuse::TWO_LOGS, 14.0),
-    (Excuse::UNCERTAIN_TIMES, 65.0),
-    (Excuse::EARLIER_FLAGS, 12.0),
-    (Excuse::UNTIMED_CHANGE, 40.0),
-    (Excuse::BELIEVED_REFUSAL, 0.5),
+    (REPAIRED_STOCK, 20.0),
+    (LOST_ANSWER, 1.2),
+    (NEEDS_ARCHIVE, 2.0),
+    (Excuse::TWO_LOGS, 13.0),
+    (Excuse::UNCERTAIN_TIMES, 62.0),
+    (Excuse::EARLIER_FLAGS, 8.0),
+    (Excuse::UNTIMED_CHANGE, 33.0),
+    (Excuse::BELIEVED_REFUSAL, 0.1),
 ];

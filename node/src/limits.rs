@@ -224,9 +224,9 @@ pub(crate) const SESSION_REPLIES: usize = APPENDS_IN_FLIGHT_MAX + 2;
 
 // Commands and queries.
 
-/// While most commands and queries take longer than this, fewer are accepted. More than a gateway's own target, so that
-/// usually the gateways decide whom to reject.
-pub(crate) const DECISION_TIME_TARGET: Duration = Duration::from_millis(250);
+/// Commands and queries of all gateways that a node has in progress, about a kilobyte each. The full queues of fifteen shards without
+/// a majority leave room for the others.
+pub(crate) const COMMANDS_IN_PROGRESS_MAX: u32 = 65_536;
 
 /// Commands queued for one shard: a fifth of a second at 10,000 commands per second.
 pub(crate) const SHARD_QUEUE_COMMANDS: usize = 2048;
@@ -574,6 +574,15 @@ pub(crate) const SITE_FEED_HEARTBEAT: Duration = Duration::from_millis(800);
 
 /// Sites in one frame: about 150 KiB. Also limits how long reading them delays writes to the shard's state.
 pub(crate) const SITES_PER_FRAME: usize = 256;
+
+/// A frame also ends when reading it has taken this long. On a starved node, full frames would delay heartbeats until the shard has
+/// another leader, which then sends all sites again.
+pub(crate) const SITE_FRAME_TIME_MAX: Duration = Duration::from_millis(30);
+
+/// How long a site that was read for one gateway is kept for the others: several of their pauses.
+pub(crate) const SITE_CACHE_TIME: Duration = Duration::from_secs(10);
+/// Sites that one replica keeps in that way, about 400 bytes each: the changes of a second at nine, or a few frames for each gateway.
+pub(crate) const SITES_CACHED_MAX: usize = 4096;
 
 /// Frames of all shards that are queued for one gateway. At the limit, changes are sent less often.
 pub(crate) const SITE_FRAMES_QUEUED: usize = 16;

@@ -115,12 +115,12 @@ impl Metrics {
         );
         page.counter(
             "commands_rejected_total",
-            "Commands and queries that were not admitted, because the node was overloaded or could not meet their deadline",
+            "Commands and queries that were not admitted, because the node had too many in progress",
             self.commands_rejected.get(),
         );
         page.gauge(
             "admission_limit",
-            "Commands and queries that this node decides at once; it falls when they are slow",
+            "Commands and queries that this node can have in progress",
             now.admission_limit,
         );
     }

@@ -80,7 +80,7 @@ impl Monitor {
             is_disk_replaced: self.is_disk_new && view.as_deref().is_some_and(has_earlier_disk),
             clock_ahead_ms: clock.ahead_ms(),
             is_clock_wrong: !clock.may_lead(),
-            admission_limit: Some(node.admission.places()),
+            admission_limit: Some(limits::COMMANDS_IN_PROGRESS_MAX),
             outbox_pending,
             outbox_oldest,
             engine: self.engine_stats.borrow().clone(),

@@ -26,6 +26,7 @@ mod replica_state;
 mod replica_stats;
 mod retention;
 mod runtime;
+mod site_cache;
 mod sleep;
 mod snapshot;
 mod split;

@@ -15,6 +15,7 @@ use super::checkpoints::Checkpoints;
 use super::codec::{AppliedPoint, applied_to_proto};
 use super::replica_stats::{OutboxBounds, ReplicaStats};
 use super::retention::Retention;
+use super::site_cache::SiteCache;
 use super::snapshot::point_of;
 use super::types::LogId;
 use crate::storage::{Engine, LogQueue, StateView, StorageError, flush};
@@ -25,6 +26,7 @@ pub(crate) struct ReplicaState {
     pub(super) engine: Arc<dyn Engine>,
     pub(super) queue: LogQueue,
     rows: RwLock<Rows>,
+    pub(crate) site_cache: SiteCache,
     durable: watch::Sender<AppliedPoint>,
     retention: Mutex<Retention>,
     applied_index: watch::Sender<u64>,
@@ -67,6 +69,7 @@ impl ReplicaState {
             durable: watch::Sender::new(point.clone()),
             retention: Mutex::new(Retention::new(log_keep_time, point.clone(), now)),
             applied_index: watch::Sender::new(point.index()),
+            site_cache: SiteCache::default(),
             rows: RwLock::new(Rows {
                 point,
                 are_being_replaced: false,
@@ -209,10 +212,13 @@ impl ReplicaState {
         self.retention()
             .replace(point.clone(), self.env.monotonic());
         let index = point.index();
-        *self.rows_mut() = Rows {
+        let mut rows = self.rows_mut();
+        self.site_cache.forget_all();
+        *rows = Rows {
             point,
             are_being_replaced: false,
         };
+        drop(rows);
         self.applied_index.send_replace(index);
         self.checkpoints.clear();
         let outbox = read_outbox(&*self.engine, self.group)?;
@@ -233,6 +239,8 @@ impl ReplicaState {
         let writes = overlay.into_writes();
         let update = self.stats.update_for(&writes);
         let mut rows = self.rows_mut();
+        self.site_cache.expire(self.env.monotonic());
+        self.site_cache.forget_changed(&writes);
         self.engine.write_state(writes)?;
         rows.point = point.clone();
         drop(rows);

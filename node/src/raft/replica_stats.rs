@@ -13,6 +13,7 @@ use quorate_core::{Writes, codec, keys};
 use quorate_proto::ids::{ShardId, SiteKey};
 use tokio::sync::{Notify, watch};
 
+use super::site_cache::changed_sites;
 use crate::limits;
 
 /// The bounds of a shard's outbox.
@@ -130,12 +131,7 @@ impl ReplicaStats {
         let facts: Option<ShardFacts> = facts.and_then(|bytes| codec::decode(bytes).ok());
         let mut sites = BTreeSet::new();
         if !self.subscribers.lock().is_empty() {
-            let (first, end) = keys::shown();
-            sites.extend(
-                writes
-                    .range(first..end)
-                    .filter_map(|(key, _)| keys::site_of(key)),
-            );
+            sites.extend(changed_sites(writes));
         }
         StatsUpdate {
             outbox: facts.as_ref().map(OutboxBounds::from),

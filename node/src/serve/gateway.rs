@@ -58,10 +58,8 @@ impl RunningNode {
                         return;
                     };
                     let time_left = Duration::from_millis(u64::from(command.time_left_ms));
-                    let (place, refused) = match admission.admit(time_left) {
-                        Ok(place) => (Some(place), None),
-                        Err(kind) => (None, Some(kind)),
-                    };
+                    let place = admission.admit();
+                    let refused = place.is_none().then_some(refusal::Kind::Busy);
                     let reply = ReplyTo::Gateway {
                         correlation: command.correlation,
                         replies: replies.clone(),

@@ -115,21 +115,21 @@ impl ShardFeed {
     async fn send_snapshot(&self, term: u64) -> Result<(), Ended> {
         let mut after = None;
         loop {
-            let (sites, mut frame) = self.read(term, |state| {
+            let ((last_site, is_complete), mut frame) = self.read(term, |state| {
                 let facts = ledger::facts(state, self.group.shard())?;
                 let page = match facts.range {
                     Some(range) => ledger::site_keys(state, range, after, limits::SITES_PER_FRAME)?,
                     None => Vec::new(),
                 };
-                let states = site_states(state, &page, facts.clock_ms)?;
-                Ok((page, states))
+                let (count, states) = self.site_states(state, &page, facts.clock_ms)?;
+                let is_complete = count == page.len() && count < limits::SITES_PER_FRAME;
+                Ok(((page[..count].last().copied(), is_complete), states))
             })?;
             frame.snapshot_start = after.is_none();
-            frame.snapshot_end = sites.len() < limits::SITES_PER_FRAME;
-            after = sites.last().copied();
-            let last = frame.snapshot_end;
+            frame.snapshot_end = is_complete;
+            after = last_site;
             self.send(frame).await?;
-            if last {
+            if is_complete {
                 return Ok(());
             }
             self.await_turn().await;
@@ -161,18 +161,17 @@ impl ShardFeed {
             }
             let sites: Vec<SiteKey> = changes.sites.into_iter().collect();
             pause = pause_after(sites.len());
-            let mut chunks = sites.chunks(limits::SITES_PER_FRAME);
+            let mut unsent = &sites[..];
             // Without changes, an empty frame serves as the heartbeat.
-            let mut chunk = chunks.next().unwrap_or_default();
             loop {
-                let ((), frame) = self.read(term, |state| {
+                let (count, frame) = self.read(term, |state| {
                     let clock_ms = ledger::facts(state, self.group.shard())?.clock_ms;
-                    Ok(((), site_states(state, chunk, clock_ms)?))
+                    self.site_states(state, unsent, clock_ms)
                 })?;
                 self.send(frame).await?;
-                match chunks.next() {
-                    Some(next) => chunk = next,
-                    None => break,
+                unsent = &unsent[count..];
+                if unsent.is_empty() {
+                    break;
                 }
                 self.await_turn().await;
             }
@@ -218,6 +217,29 @@ impl ShardFeed {
         })
     }
 
+    /// How many of these sites fit in a frame, and their encoded states. Sites that do not exist are left out.
+    fn site_states(
+        &self,
+        state: &dyn StateReader,
+        sites: &[SiteKey],
+        clock_ms: i64,
+    ) -> Result<(usize, Vec<Bytes>), CoreError> {
+        let (cache, began_at) = (&self.group.state().site_cache, self.env.monotonic());
+        cache.expire(began_at);
+        let (mut count, mut states) = (0, Vec::new());
+        for site in sites.iter().take(limits::SITES_PER_FRAME) {
+            states.extend(cache.get_or_read(*site, || {
+                let found = ledger::site_state(state, site, clock_ms);
+                found.map(|it| it.map(|it| encoding::encode(&it).into()))
+            })?);
+            count += 1;
+            if self.env.monotonic() >= began_at + limits::SITE_FRAME_TIME_MAX {
+                break;
+            }
+        }
+        Ok((count, states))
+    }
+
     async fn send(&self, frame: SiteFrame) -> Result<(), Ended> {
         self.frames.send(frame).await.map_err(|_| Ended::Closed)
     }
@@ -228,18 +250,4 @@ fn pause_after(sites: usize) -> Duration {
     let sites = u32::try_from(sites).unwrap_or(u32::MAX);
     let pause = limits::SITE_FEED_PAUSE + limits::SITE_FEED_PAUSE_PER_SITE * sites;
     pause.min(limits::SITE_FEED_PAUSE_MAX)
-}
-
-/// The encoded states of these sites. Sites that do not exist are left out.
-fn site_states(
-    state: &dyn StateReader,
-    sites: &[SiteKey],
-    clock_ms: i64,
-) -> Result<Vec<Bytes>, CoreError> {
-    let mut states = Vec::new();
-    for site in sites {
-        let state = ledger::site_state(state, site, clock_ms)?;
-        states.extend(state.map(|state| Bytes::from(encoding::encode(&state))));
-    }
-    Ok(states)
 }

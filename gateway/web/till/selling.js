@@ -14,7 +14,7 @@ import { balanceAfter } from "./receipt.js";
 import { settled } from "./settling.js";
 import { mark, seal, tag } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
-import { countSale, readJournal, refreshRules, syncNow } from "./sync.js";
+import { catchUp, countSale, readJournal, refreshRules, syncNow } from "./sync.js";
 import { words } from "./words.js";
 
 /** @import { Answer, Citizen, Line, Question, Sale, Site, Verdict } from "./types.js" */
@@ -119,7 +119,7 @@ export async function check({ serial, question }) {
   if (fault && fault !== "CARD_NOT_GENUINE") return show(UNANSWERED);
   show({ kind: "checking" });
   // The scan has found an open grant. The ledger would refuse a check, and count that in its reports.
-  if (till.value.task?.isOfCustomer && till.value.customer?.serial === serial) return;
+  if (till.value.task?.isOfCustomer && till.value.customer?.serial === serial) return catchUp();
   const wasOnline = till.value.isOnline;
   if (!wasOnline) show(UNANSWERED);
   // The clerk cannot go on with a card whose signature the till has refused.

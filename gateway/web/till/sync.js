@@ -6,7 +6,7 @@ import { refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { connectionChanged, isAnswering, learned } from "./machine.js";
 import { sendAll } from "./outbox.js";
-import { isListDue, lookPauseMs, totalsOf } from "./pace.js";
+import { isListBehind, isListDue, lookPauseMs, totalsOf } from "./pace.js";
 import { followHistory, resendAll } from "./resend.js";
 import { dispatch, now, remember, till } from "./store.js";
 
@@ -115,6 +115,11 @@ export const refreshExactly = () =>
 export async function look(isListWanted = false) {
   lookedAt = performance.now();
   if ((await refresh()) && till.value.books.site && (isListWanted || isListDue(till.value))) await list();
+}
+
+/** Reads the sales of the site at once if others have changed them: another till may have finished a visit that is open here. */
+export async function catchUp() {
+  if ((await refresh()) && till.value.books.site && isListBehind(till.value)) await list();
 }
 
 /** Reads the sales of the site. They tell which sales without an answer were recorded, and which others have undone. */

@@ -291,6 +291,15 @@ groups:
           summary: 'The gateway {{ $labels.instance }} is not ready.'
           runbook: docs/operating/runbooks.md#quorategatewaycannotsell
 
+      - alert: QuorateConnectionsRefused
+        expr: rate(quorate_gateway_connections_refused_total[1m]) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The gateway {{ $labels.instance }} refuses connections, so some counters sell unchecked.'
+          runbook: docs/operating/runbooks.md#quorateconnectionsrefused
+
       - alert: QuorateGatewayLostShards
         expr: quorate_gateway_shards_unreachable > 0 and quorate_gateway_ready == 1
         for: 2m

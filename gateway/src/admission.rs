@@ -1,10 +1,7 @@
 //! Which calls are served, how many at once, and for how long.
 //!
-//! [`guard`] asks here before a call's message is decoded. A terminal's call needs a permit, and [`policy`] decides who gets one. A
-//! rejected call fails with `OVERLOADED` and a delay from the [`retry_scheduler`]. A terminal that calls `WaitForCapacity` may
-//! return earlier if the overload ends.
-//!
-//! New connections are taken more slowly while calls are slow, so that handshakes leave time for sales. Connections with too many calls
+//! [`guard`] asks here before a call's message is decoded. A terminal's call needs a permit, and [`policy`] decides who gets one. A call
+//! that gets none in time fails with `OVERLOADED` and a retry-after delay. Connections with too many calls
 //! that are not served are read more slowly (see [`reject_rate`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken. Operators, uploads of slips and
@@ -13,6 +10,7 @@
 mod caller;
 mod deadline;
 mod error_bodies;
+mod fair_queue;
 mod guard;
 mod holder_reads;
 mod lists;
@@ -23,7 +21,7 @@ mod policy;
 mod reject_rate;
 #[cfg(test)]
 mod replay;
-mod retry_scheduler;
+mod terminals;
 #[cfg(test)]
 mod tests;
 mod traces;
@@ -31,7 +29,7 @@ mod traces;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::{Mutex, MutexGuard};
-use quorate_link::{Env, Started, TlsStream, identity::is_peer_name};
+use quorate_link::{Env, Shares, Started, TlsStream, identity::is_peer_name, intake::Intake};
 use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
@@ -47,17 +45,23 @@ pub(crate) use message::collect as collect_message;
 pub(crate) use metadata::Malformed;
 pub(crate) use open_calls::OpenCalls;
 
-use crate::{auth::Session, errors, fair_lock::FairLock, limits};
-use caller::Class;
+use crate::{auth::Session, errors, limits};
+use caller::{Class, Lane};
 use holder_reads::HolderReads;
 use lists::{ListPlace, Lists};
-use policy::{Decision, Policy, Turn};
+use policy::{Decision, Policy, Rejection, Ticket};
 use reject_rate::RejectRateLimiter;
-use retry_scheduler::RetryScheduler;
 
 /// The limits on the calls of one gateway.
 pub(crate) struct Admission {
+    /// The open connections of terminals and operators, and those of tills that have none of their own left.
+    pub(crate) connections: Arc<Shares>,
+    /// Reads the connections of both.
+    pub(crate) intake: Arc<Intake>,
     state: Mutex<State>,
+    /// Calls of `WaitForCapacity`.
+    waits: Semaphore,
+    held_rejections: Semaphore,
     reject_rate: RejectRateLimiter,
     lists: Arc<Lists>,
     operator_calls: Arc<Semaphore>,
@@ -93,46 +97,45 @@ pub(crate) struct OperatorPlace {
 
 struct State {
     policy: Policy<oneshot::Sender<Started>>,
-    rejections: BTreeMap<Class, Rejections>,
-    /// When the last call was rejected for lack of a permit.
-    rejected_at: Option<Duration>,
-    /// When it is the turn of the next new connection.
-    next_connection_at: Duration,
+    counts: BTreeMap<Class, SiteTypeAdmission>,
+    /// When a terminal was last rejected, or found waiting for a long time.
+    busy_at: Option<Duration>,
     reads: HolderReads,
-}
-
-/// The rejected calls of one class.
-#[derive(Default)]
-struct Rejections {
-    /// Since this process started.
-    total: u64,
-    retries: RetryScheduler,
-    /// Of the terminals that wait for capacity, the one that is called back next holds the lock.
-    line: Arc<FairLock<()>>,
 }
 
 /// A call in the queue. Dropping it takes the call out, and returns a permit that it has not taken.
 struct Waiting<'a> {
     admission: &'a Admission,
     caller: Caller,
-    turn: Turn,
+    ticket: Ticket,
     permit: oneshot::Receiver<Started>,
 }
 
 impl Admission {
     #[cfg(test)]
     pub(crate) fn new(env: Env) -> Arc<Admission> {
-        Self::with_holder_budget(limits::HOLDER_READS_PER_SECOND_DEFAULT, env)
+        Self::with_limits(
+            limits::CONNECTIONS_DEFAULT,
+            limits::HOLDER_READS_PER_SECOND_DEFAULT,
+            env,
+        )
     }
 
     /// `reads_per_second`: see [`HoldersConfig`](crate::HoldersConfig).
-    pub(crate) fn with_holder_budget(reads_per_second: u32, env: Env) -> Arc<Admission> {
+    pub(crate) fn with_limits(
+        connections_max: usize,
+        reads_per_second: u32,
+        env: Env,
+    ) -> Arc<Admission> {
         Arc::new(Admission {
+            connections: Shares::new(connections_max),
+            intake: Intake::new(env.clone()),
+            held_rejections: Semaphore::new(limits::HELD_REJECTIONS_MAX),
+            waits: Semaphore::new(limits::CAPACITY_WAITS_MAX),
             state: Mutex::new(State {
                 policy: Policy::new(),
-                rejections: BTreeMap::new(),
-                rejected_at: None,
-                next_connection_at: Duration::ZERO,
+                counts: BTreeMap::new(),
+                busy_at: None,
                 reads: HolderReads::new(reads_per_second),
             }),
             reject_rate: RejectRateLimiter::new(env.clone()),
@@ -152,87 +155,65 @@ impl Admission {
         caller: Caller,
         time_left: Duration,
     ) -> Result<Permit, Status> {
-        let mut permit = None;
-        let decision = {
-            let (mut state, now) = (self.state(), self.env.monotonic());
-            if !state.policy.limit.can_end_within(time_left, now) {
-                return Err(errors::overloaded(state.retry_after(caller, now)));
-            }
-            // Permits also become free without an end of a call: when the limit rises, and when calls stall.
-            state.hand_out(now);
-            state.policy.arrive(caller, now, || {
-                let (sender, receiver) = oneshot::channel();
-                permit = Some(receiver);
-                sender
-            })
-        };
-        let started = match (decision, permit) {
-            (Decision::Start(started), _) => Some(started),
-            (Decision::Wait(turn), Some(permit)) => {
-                let mut waiting = Waiting {
-                    admission: self,
-                    caller,
-                    turn,
-                    permit,
-                };
-                let time = limits::WAIT_MAX.min(time_left / 2);
-                let granted = self.env.timeout(time, &mut waiting.permit).await;
-                granted.ok().and_then(Result::ok)
-            }
-            _ => None,
-        };
-        let Some(started) = started else {
-            let delay = self.state().reject(caller, self.env.monotonic());
-            return Err(errors::overloaded(delay));
-        };
-        Ok(Permit {
-            admission: self.clone(),
-            caller,
-            started,
-            is_answered: false,
-        })
-    }
-
-    /// Returns when a rejected terminal may call again, at the latest at the deadline. Sites of one type are called back in turn.
-    pub(crate) async fn wait_for_capacity(&self, caller: Caller, deadline: Duration) {
-        let line = Arc::clone(&self.state().rejections(caller).line);
-        let call_back = || self.state().call_back(caller, self.env.monotonic());
-        let called_back = async {
-            let _first = line.lock(caller.source.origin).await;
-            while let Err(pause) = call_back() {
-                self.env.sleep(pause).await;
-            }
-        };
-        let time_left = deadline.saturating_sub(self.env.monotonic());
-        // Either way, it is the terminal's turn.
-        let _ = self.env.timeout(time_left, called_back).await;
-    }
-
-    /// Returns a new connection when it is its turn.
-    pub(crate) async fn admit_connection(&self, connection: TlsStream) -> TlsStream {
-        let wait = self.state().pace_connection(self.env.monotonic());
-        if !wait.is_zero() {
-            self.env.sleep(wait).await;
+        let now = self.env.monotonic();
+        if !self.state().policy.limit.can_end_within(time_left, now) {
+            self.state().counts(caller).rejected_total += 1;
+            return Err(errors::too_many(&self.env));
         }
+        let until = now + limits::WAIT_MAX.min(time_left / 2);
+        if let Some(permit) = self.permit(caller, until).await {
+            return Ok(permit);
+        }
+        let Rejection {
+            delay_min,
+            is_repeated,
+        } = self.state().reject(caller, self.env.monotonic());
+        // A terminal that ignores its delays can only be slowed down by a late answer.
+        if is_repeated && let Ok(_held) = self.held_rejections.try_acquire() {
+            let time = time_left
+                .min(limits::CALL_TIMEOUT_DEFAULT)
+                .saturating_sub(limits::HELD_REJECTION_MARGIN);
+            let time = (now + time).saturating_sub(self.env.monotonic());
+            self.env.sleep(time.min(delay_min)).await;
+        }
+        Err(self.overloaded(delay_min))
+    }
+
+    /// Returns when a rejected terminal may call again, at the latest at the deadline.
+    pub(crate) async fn wait_for_capacity(
+        &self,
+        caller: Caller,
+        deadline: Duration,
+    ) -> Result<(), Status> {
+        let _waiting = self.or_overloaded(self.waits.try_acquire())?;
+        let is_overloaded = |now| self.state().policy.is_overloaded(caller.lane(), now);
+        loop {
+            let now = self.env.monotonic();
+            if now >= deadline || !is_overloaded(now) {
+                return Ok(());
+            }
+            self.env
+                .sleep(limits::WAIT_CHECK_INTERVAL.min(deadline - now))
+                .await;
+        }
+    }
+
+    /// Slows a new connection down if its network floods the gateway.
+    pub(crate) fn note_connection(&self, connection: &TlsStream) {
         self.reject_rate.connected(&connection.connect_info());
-        connection
     }
 
     /// Admits a slip. It can wait as long as its upload does.
     pub(crate) async fn admit_slip(self: &Arc<Self>, caller: Caller) -> Result<SlipPermit, Status> {
+        let too_many = || errors::too_many(&self.env);
         let slip = self.slips.clone().acquire_owned().await;
-        let slip = slip.map_err(|_| errors::too_many(&self.env))?;
-        loop {
-            match self.admit(caller, Duration::MAX).await {
-                Ok(call) => {
-                    return Ok(SlipPermit {
-                        _call: call,
-                        _under_way: slip,
-                    });
-                }
-                Err(_) => self.env.sleep(limits::SLIP_PAUSE).await,
-            }
-        }
+        Ok(SlipPermit {
+            _under_way: slip.map_err(|_| too_many())?,
+            _call: self
+                .permit(caller, Duration::MAX)
+                .await
+                .ok_or_else(too_many)?,
+        })
     }
 
     /// Admits a long list, which is answered with a stream.
@@ -262,9 +243,7 @@ impl Admission {
 
     /// Rejects work that can wait, such as a report, while there is too much to do for terminals.
     pub(crate) fn ensure_not_busy(&self) -> Result<(), Status> {
-        let now = self.env.monotonic();
-        let rejected_at = self.state().rejected_at;
-        if rejected_at.is_some_and(|at| now < at + limits::BUSY_TIME) {
+        if self.is_busy() {
             return Err(errors::busy_with_terminals(&self.env));
         }
         Ok(())
@@ -272,32 +251,37 @@ impl Admission {
 
     /// What this gateway serves and rejects, by type of site.
     pub(crate) fn counts(&self) -> GetAdmissionResponse {
-        let State {
-            policy, rejections, ..
-        } = &*self.state();
-        let site_types = policy
-            .classes()
-            .iter()
-            .map(|(class, calls)| SiteTypeAdmission {
+        let state = self.state();
+        let places = state.policy.limit.places();
+        let weight = |class: Class| Lane::from(class).weight();
+        let site_types = state.counts.iter().map(|(&class, counts)| {
+            let all = state.counts.iter();
+            let active = all.filter(|(other, it)| **other == class || it.serving + it.waiting > 0);
+            let weights: f64 = active.map(|(class, _)| weight(*class)).sum();
+            SiteTypeAdmission {
                 site_type: match class {
                     Class::Logins => String::new(),
                     Class::Sites(site_type) => site_type.to_string(),
                 },
-                serving: calls.serving(),
-                waiting: calls.waiting(),
-                guaranteed: policy.share(*class),
-                served_total: calls.served_total,
-                rejected_total: rejections.get(class).map_or(0, |it| it.total),
-                ..SiteTypeAdmission::default()
-            });
+                guaranteed: (f64::from(places) * weight(class) / weights) as u32,
+                ..*counts
+            }
+        });
         GetAdmissionResponse {
-            places: policy.limit.places(),
+            places,
             site_types: site_types.collect(),
+            connections_refused_total: self.connections.refused(),
             ..GetAdmissionResponse::default()
         }
     }
 
-    pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
+    /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
+    pub(crate) fn admit_slip_stream(&self, caller: Caller) -> Result<OwnedSemaphorePermit, Status> {
+        let (is_busy, mut state) = (self.is_busy(), self.state());
+        if is_busy && state.policy.has_enough_slips() {
+            // The delay also holds the terminal's sales back, so it is long only if its customers are rejected too.
+            return Err(self.overloaded(state.policy.delay_min(caller.class.into())));
+        }
         self.or_overloaded(self.slip_streams.clone().try_acquire_owned())
     }
 
@@ -327,6 +311,50 @@ impl Admission {
         }
     }
 
+    /// Waits for a permit until this monotonic time.
+    async fn permit(self: &Arc<Self>, caller: Caller, until: Duration) -> Option<Permit> {
+        let mut receiver = None;
+        let decision = {
+            let (mut state, now) = (self.state(), self.env.monotonic());
+            state.hand_out(now);
+            state.policy.arrive(caller, now, || {
+                let (sender, permit) = oneshot::channel();
+                receiver = Some(permit);
+                sender
+            })
+        };
+        let started = match decision {
+            Decision::Start(started) => started,
+            Decision::Wait(ticket) => {
+                Waiting::new(self, caller, ticket, receiver?)
+                    .until(until)
+                    .await?
+            }
+            Decision::Reject => return None,
+        };
+        let mut state = self.state();
+        let counts = state.counts(caller);
+        counts.serving += 1;
+        counts.served_total += 1;
+        Some(Permit {
+            admission: self.clone(),
+            caller,
+            started,
+            is_answered: false,
+        })
+    }
+
+    /// Terminals that were rejected together must not return together.
+    fn overloaded(&self, delay_min: Duration) -> Status {
+        errors::overloaded(delay_min + self.env.random_up_to(delay_min))
+    }
+
+    /// Whether work that can wait should give way to customers.
+    fn is_busy(&self) -> bool {
+        self.intake.longest_wait() >= limits::WAIT_CHECK_INTERVAL
+            || self.state().is_busy(self.env.monotonic())
+    }
+
     fn or_overloaded<T>(&self, permit: Result<T, TryAcquireError>) -> Result<T, Status> {
         permit.map_err(|_| errors::too_many(&self.env))
     }
@@ -346,41 +374,19 @@ impl State {
         }
     }
 
-    /// Notes that a call got no permit, and returns its retry-after delay.
-    fn reject(&mut self, caller: Caller, now: Duration) -> Duration {
-        self.rejected_at = Some(now);
-        // The gateway itself tries a slip again. It takes none of its site's turns, and delays no call-back.
-        if caller.kind == Kind::Slip {
-            return limits::SLIP_PAUSE;
-        }
-        self.rejections(caller).retries.note_full(now);
-        self.retry_after(caller, now)
+    /// See [`Policy::reject`].
+    fn reject(&mut self, caller: Caller, now: Duration) -> Rejection {
+        self.busy_at = Some(now);
+        self.counts(caller).rejected_total += 1;
+        self.policy.reject(caller, now)
     }
 
-    fn retry_after(&mut self, caller: Caller, now: Duration) -> Duration {
-        let interval = self.policy.limit.interval(now);
-        let rejections = self.rejections(caller);
-        rejections.total += 1;
-        rejections.retries.next(caller.source.origin, now, interval)
+    fn is_busy(&self, now: Duration) -> bool {
+        self.busy_at.is_some_and(|at| now < at + limits::BUSY_TIME)
     }
 
-    /// See [`RetryScheduler::call_back`].
-    fn call_back(&mut self, caller: Caller, now: Duration) -> Result<(), Duration> {
-        let interval = self.policy.limit.interval(now);
-        let retries = &mut self.rejections(caller).retries;
-        retries.call_back(caller.source.origin, now, interval)
-    }
-
-    fn rejections(&mut self, caller: Caller) -> &mut Rejections {
-        self.rejections.entry(caller.class).or_default()
-    }
-
-    /// How long one more new connection must wait.
-    fn pace_connection(&mut self, now: Duration) -> Duration {
-        let interval = self.policy.limit.interval(now) * limits::CALLS_PER_NEW_CONNECTION;
-        let turn = self.next_connection_at.max(now);
-        self.next_connection_at = turn + interval.min(limits::CONNECTION_INTERVAL_MAX);
-        turn.saturating_sub(now + limits::CONNECTIONS_AHEAD_MAX)
+    fn counts(&mut self, caller: Caller) -> &mut SiteTypeAdmission {
+        self.counts.entry(caller.class).or_default()
     }
 }
 
@@ -397,14 +403,53 @@ impl Drop for Permit {
         state
             .policy
             .end(self.caller, self.started, self.is_answered, now);
+        state.counts(self.caller).serving -= 1;
         state.hand_out(now);
+    }
+}
+
+impl<'a> Waiting<'a> {
+    fn new(
+        admission: &'a Admission,
+        caller: Caller,
+        ticket: Ticket,
+        permit: oneshot::Receiver<Started>,
+    ) -> Self {
+        admission.state().counts(caller).waiting += 1;
+        Self {
+            admission,
+            caller,
+            ticket,
+            permit,
+        }
+    }
+
+    async fn until(mut self, end: Duration) -> Option<Started> {
+        let env = &self.admission.env;
+        loop {
+            let left = end.saturating_sub(env.monotonic());
+            if left.is_zero() {
+                return self.permit.try_recv().ok();
+            }
+            let time = left.min(limits::WAIT_CHECK_INTERVAL);
+            if let Ok(granted) = env.timeout(time, &mut self.permit).await {
+                return granted.ok();
+            }
+            let (mut state, now) = (self.admission.state(), env.monotonic());
+            if self.caller.kind != Kind::Slip {
+                state.busy_at = Some(now);
+            }
+            // Permits also become free without an end of a call: when the limit rises, and when calls stall.
+            state.hand_out(now);
+        }
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
         let (mut state, now) = (self.admission.state(), self.admission.env.monotonic());
-        state.policy.give_up(self.caller, self.turn);
+        state.policy.give_up(self.caller, self.ticket);
+        state.counts(self.caller).waiting -= 1;
         if let Ok(started) = self.permit.try_recv() {
             state.policy.end(self.caller, started, false, now);
             state.hand_out(now);

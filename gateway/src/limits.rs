@@ -68,30 +68,41 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 
 // Admission.
 
-/// While most calls take longer than this, fewer are served at once. Calls are decided in batches, and small batches are
-/// expensive, so a shorter time would cost throughput. The slowest calls take up to 3 times as long as most.
+/// The mean time of calls at which a high limit stops rising. Lower limits allow more: see [`ConcurrencyLimit`](quorate_link::ConcurrencyLimit).
 pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 
-/// How long a caller below its fair share waits for a permit. It gets one when the next batch of calls ends, unless the cluster stalls.
-pub(crate) const WAIT_MAX: Duration = Duration::from_millis(250);
+/// How long a call waits for a permit, but at most for half of its time. This outlasts an election.
+pub(crate) const WAIT_MAX: Duration = Duration::from_millis(2500);
 
-/// Calls of a class that may wait for each permit that it lacks of its share. They pile up whenever the nodes are slow for a moment.
-pub(crate) const WAITING_PER_PERMIT: u32 = 6;
+/// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and clients allow them 2 s.
+pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(700);
 
-/// How many served calls count as recent, for each permit. Beyond this, all counts are halved. Under overload these are the calls of
-/// one to two seconds, which is longer than a flush lasts.
-pub(crate) const RECENT_CALLS_PER_PERMIT: u32 = 24;
+/// How often a waiting call looks for permits of stalled calls. A wait of this length also makes the gateway busy.
+pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A busy gateway takes one new connection in the time in which it serves this many calls. With 8, connected terminals were
-/// rejected in the login storm.
-pub(crate) const CALLS_PER_NEW_CONNECTION: u32 = 16;
+/// Waiting calls beyond which a lane that has its part of them takes no more. One device cannot have so many.
+pub(crate) const WAITING_MAX: usize = 2 * CALLS_SHARED_FREELY;
 
-/// Longest time between two new connections. The 128 connections that the operating system keeps waiting must be taken
-/// before their clients give up, which ours do after 2 s.
-pub(crate) const CONNECTION_INTERVAL_MAX: Duration = Duration::from_millis(12);
+/// After this time, a permit counts half against its lane. So do its rejections, while its queue is empty.
+pub(crate) const LANE_HALF_LIFE: Duration = Duration::from_millis(500);
 
-/// New connections may be this far ahead of their pace, because timers are not more exact.
-pub(crate) const CONNECTIONS_AHEAD_MAX: Duration = Duration::from_millis(2);
+/// Each rejection lengthens the retry-after delays by the time in which so many calls are served. With fewer, a crowd keeps
+/// returning for many seconds, and its rejections take the time of sales.
+pub(crate) const CALLS_PER_REJECTION: u32 = 6;
+
+/// Longest retry-after delay. All terminals ask again within this time of the end of an overload.
+pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(24);
+
+/// Rejections that are answered late, because their terminals ignore delays. They count among [`OPEN_CALLS_MAX`].
+pub(crate) const HELD_REJECTIONS_MAX: usize = 2048;
+/// They are answered this long before they must be, so that they still arrive over a slow line.
+pub(crate) const HELD_REJECTION_MARGIN: Duration = Duration::from_millis(750);
+
+/// Open calls of `WaitForCapacity`. Clients ping while a call is open, so a crowd of them would take the time of sales.
+pub(crate) const CAPACITY_WAITS_MAX: usize = 64;
+
+/// Terminals whose visits and turns are remembered, about 100 bytes each. Beyond this, all are forgotten.
+pub(crate) const TERMINALS_REMEMBERED_MAX: usize = CONNECTIONS_MAX;
 
 /// A device or network may make 5,000 calls a second that are not served. This leaves room for a load generator: it is a single
 /// device, and reaches this rate with 10,000 clients that each retry after two seconds.
@@ -114,7 +125,7 @@ pub const HOLDER_READS_PER_SECOND_MAX: u32 = 1_000_000;
 pub(crate) const HOLDER_BUDGET: Duration = Duration::from_secs(2);
 
 /// Reads about holders that a gateway serves at once. They take a few milliseconds each, so this allows thousands a second, and
-/// is still an eighth of the fewest permits that terminals have.
+/// is a ninth of the permits that terminals have at first.
 pub(crate) const HOLDER_READS_AT_ONCE: u32 = 28;
 
 /// Reads about holders are rejected while terminals use one in this many of their permits, so well before a terminal is.
@@ -132,11 +143,11 @@ pub(crate) const CARD_PAGE_BODY_BYTES_MAX: usize = 2048;
 /// The last sales that the page for cards shows: enough to notice one that the holder has not made.
 pub(crate) const CARD_PAGE_SALES_MAX: usize = 10;
 
-/// How long after a terminal was rejected no report is read.
+/// How long after a terminal was rejected, or had to wait, no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 
-/// A slip that is not admitted waits this long before it asks again.
-pub(crate) const SLIP_PAUSE: Duration = Duration::from_millis(100);
+/// Uploads of slips that may wait in that time. Slips then get few permits, and each upload needs one before its terminal gives up.
+pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 
 // Look-ups of people.
 
@@ -273,10 +284,18 @@ pub(crate) const CONNECTION_AGE_MEAN: Duration = Duration::from_secs(30 * 60);
 /// Different ages, 40 s apart: terminals that connected at the same moment do not all return at the same moment.
 pub(crate) const CONNECTION_AGES: u32 = 15;
 
-/// A connection that was idle for this long is pinged: many firewalls drop idle connections after a minute or more.
-pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
+/// A connection that was idle for this long is pinged: many firewalls drop idle connections after a minute or more. A ping
+/// costs almost as much as a call.
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(55);
 /// A connection that does not answer a ping within this time is closed.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// An idle HTTP/1.1 connection of a terminal or till is closed after this time. A counter has a customer about every minute.
+pub(crate) const TERMINAL_IDLE_MAX: Duration = Duration::from_secs(300);
+
+/// A gateway that cannot sell for this long asks its clients to reconnect, and repeats that at this interval. It is longer than an
+/// election, and about as long as a load balancer needs to notice.
+pub(crate) const UNREADY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Time for calls in progress when the gateway stops: more than the default deadline of a terminal, less than the
 /// longest, which would delay an upgrade.
@@ -307,7 +326,7 @@ pub(crate) const PAGE_TIME_MAX: Duration = Duration::from_millis(200);
 /// The processor time for reading a request and sending a short answer, which cannot be measured with the answer.
 pub(crate) const PAGE_TRANSFER_TIME: Duration = Duration::from_micros(30);
 
-/// Open connections of tills in browsers: each has up to six.
+/// Open connections that are reserved for tills in browsers. Beyond them, tills share those of the other terminals.
 pub(crate) const TILLS_CONNECTIONS_MAX: usize = 4096;
 
 /// Open connections of an operator's browser: each window has up to six.

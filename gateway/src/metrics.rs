@@ -188,6 +188,11 @@ impl Metrics {
             admission.map(|it| it.site_types.iter().map(|it| it.waiting).sum::<u32>()),
         );
         page.counter(
+            "connections_refused_total",
+            "Connections of terminals, tills and operators that were closed at once, because the gateway or their network had too many",
+            admission.map_or(0, |it| it.connections_refused_total),
+        );
+        page.counter(
             "lookups_refused_total",
             "Look-ups of people that were refused, because the device had made too many without selling",
             self.lookups_refused.get(),

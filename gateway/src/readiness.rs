@@ -9,6 +9,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{pending, select};
+use parking_lot::Mutex;
 use quorate_link::Env;
 use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
@@ -62,6 +63,8 @@ pub(crate) struct Readiness {
     state: watch::Sender<State>,
     /// By the monotonic clock.
     started_at: Duration,
+    /// Since when it cannot sell, by the same clock.
+    unready_since: Mutex<Option<Duration>>,
     env: Env,
 }
 
@@ -70,6 +73,7 @@ impl Readiness {
         Arc::new(Readiness {
             state: watch::Sender::new(state),
             started_at: env.monotonic(),
+            unready_since: Mutex::default(),
             env,
         })
     }
@@ -107,6 +111,21 @@ impl Readiness {
             .timeout(starting.min(time_left / 2), admitted)
             .await;
         verdict(self.state())
+    }
+
+    /// Whether clients should reconnect. A load balancer would then choose another gateway, but it closes no open connection.
+    pub(crate) fn stays_unready(&self) -> bool {
+        let since = *self.unready_since.lock();
+        since.is_some_and(|since| self.now() >= since + limits::UNREADY_TIME_MAX)
+    }
+
+    /// Completes when connections and streams that begin now should end for that reason. They last for some time in any case, because
+    /// there may be no better gateway.
+    pub(crate) async fn dismissal(self: Arc<Self>) {
+        self.env.sleep(limits::UNREADY_TIME_MAX).await;
+        while !self.stays_unready() {
+            self.env.sleep(limits::REACH_INTERVAL).await;
+        }
     }
 
     /// Reports [`NotReady::Stopping`] from now on.
@@ -180,6 +199,9 @@ impl Readiness {
     }
 
     fn set(&self, state: State) {
+        let why = state.or_else(NotReady::unless_it_sells).err();
+        let mut since = self.unready_since.lock();
+        *since = why.map(|_| since.unwrap_or_else(|| self.now()));
         let changed = self.state.send_if_modified(|known| {
             *known != Err(NotReady::Stopping) && std::mem::replace(known, state) != state
         });

@@ -7,7 +7,7 @@ use futures_util::{
     future::{BoxFuture, try_join4},
 };
 use quorate_link::{
-    Env, ServerLimits, TaskHandle, monitoring,
+    Env, TaskHandle, monitoring,
     proxies::{Listener, Proxies},
     trace::Tracer,
 };
@@ -82,10 +82,6 @@ async fn run_until(
         }
     }
     let public = config.public;
-    let limits = ServerLimits {
-        connections_max: config.connections_max,
-        ..ServerLimits::default()
-    };
     let (terminal_listener, terminals) =
         listen(config.terminals.as_ref().map(|terminals| terminals.listen)).await?;
     let tills = config.terminals.as_ref().and_then(|it| it.tills.as_ref());
@@ -127,7 +123,7 @@ async fn run_until(
             let (snapshot, metrics) = (snapshot.clone(), metrics.clone());
             let (shards, readiness) = (dispatcher.clone(), readiness.clone());
             let shared = shared(
-                &terminals,
+                (&terminals, config.connections_max),
                 shards,
                 snapshot,
                 metrics,
@@ -141,6 +137,7 @@ async fn run_until(
                 shared.readiness.clone(),
             );
             tasks.push(env.spawn("activity", sampling));
+            tasks.push(env.spawn("intake", shared.admission.intake.clone().run()));
             let (auth, metrics) = (shared.auth.clone(), shared.metrics.clone());
             let rotation = auth.follow_keys(terminals.keys.changes, metrics);
             tasks.push(env.spawn("keys", rotation));
@@ -223,7 +220,7 @@ async fn run_until(
         let Some((shared, listener)) = shared.clone().zip(terminal_listener) else {
             return Ok(());
         };
-        let server = certificates.server().with_limits(limits).behind(proxies);
+        let server = certificates.server().behind(proxies);
         let served = service::serve(shared, server, listener, shutdown.clone()).await;
         served.map_err(|error| GatewayError::Serve(Box::new(error)))
     };
@@ -250,7 +247,7 @@ async fn run_until(
 
 /// What the services for terminals and operators need.
 fn shared(
-    config: &TerminalsConfig,
+    (config, connections_max): (&TerminalsConfig, usize),
     shards: Dispatcher,
     snapshot: Arc<Snapshot>,
     metrics: Arc<Metrics>,
@@ -267,7 +264,11 @@ fn shared(
             shards.directory.clone(),
             env.clone(),
         )?),
-        admission: Admission::with_holder_budget(config.holders.reads_per_second, env.clone()),
+        admission: Admission::with_limits(
+            connections_max,
+            config.holders.reads_per_second,
+            env.clone(),
+        ),
         lockout: Arc::new(Lockout::new(
             shards.directory.clone(),
             snapshot.clone(),

@@ -9,6 +9,7 @@ pub(crate) mod card_page;
 pub(crate) mod connect;
 mod enrollment;
 mod feed;
+mod generations;
 mod holders;
 mod http1_clients;
 mod pepper;

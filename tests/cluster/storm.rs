@@ -25,9 +25,9 @@ use crate::PROGRAM;
 
 const SITES: usize = 20;
 const TILLS: usize = 100;
-/// Customers a second: 1,000 in all. That is four times as many as the gateway admits at first, and too few for its fixed
+/// Customers a second: 2,800 in all. That is twice as many as the gateway admits while they wait, and too few for its fixed
 /// limits on open calls, which also reject.
-const POST_OFFICES: f64 = 10_000.0;
+const POST_OFFICES: f64 = 28_000.0;
 /// 50 in all, which is less than their share.
 const PHARMACIES: f64 = 500.0;
 const TIME: Duration = Duration::from_millis(100);
@@ -113,7 +113,7 @@ fn rejections(seen: &Seen) -> usize {
 
 async fn tills(cluster: &Cluster, name: &str, site_type: SiteType) -> anyhow::Result<Vec<Till>> {
     let devices = add_sites(cluster, site_type, name, SITES).await?;
-    let connections = (0..4).map(|number| cluster.connection(number));
+    let connections = (0..12).map(|number| cluster.connection(number));
     let connections: Vec<_> = connections.collect::<anyhow::Result<_>>()?;
     Till::open(&devices, &connections, TILLS, &cluster.env).await
 }

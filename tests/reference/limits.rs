@@ -152,7 +152,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Duration of a write at which a disk counts as hung", NODE, "DISK_HANG_AFTER"),
         ("Open files of a node", NODE, "OPEN_FILES"),
         ("Connections of a gateway, by default", GATEWAY, "CONNECTIONS_DEFAULT"),
-        ("Connections of browser tills to a gateway", GATEWAY, "TILLS_CONNECTIONS_MAX"),
+        ("Connections of a gateway that are reserved for browser tills, beside `connections_max`", GATEWAY, "TILLS_CONNECTIONS_MAX"),
         ("Open logins from one network, at a busy gateway", GATEWAY, "LOGINS_PER_NETWORK_MAX"),
         ("Keys of one kind that a gateway accepts", GATEWAY, "KEYS_MAX"),
         ("Shortest time until a replaced pepper can be retired", PROTO, "PEPPER_KEPT_MS"),

@@ -144,29 +144,14 @@ impl Connection {
     }
 
     /// Makes one call: `attempt` sends the request over a channel, with the time it may take.
-    pub(crate) fn call<T, F, Answer>(
-        &self,
-        deadline: Deadline,
-        attempt: F,
-    ) -> impl Future<Output = Result<T, Failed>>
-    where
-        F: FnMut(Channel, Duration) -> Answer + Send,
-        Answer: Future<Output = Result<T, Status>> + Send,
-    {
-        self.call_with_sleep(deadline, attempt, |pause| self.env().sleep(pause))
-    }
-
-    /// As [`Connection::call`]. `sleep` makes the pauses between attempts, and may end them early.
-    pub(crate) async fn call_with_sleep<T, F, Answer, Slept>(
+    pub(crate) async fn call<T, F, Answer>(
         &self,
         deadline: Deadline,
         mut attempt: F,
-        sleep: impl Fn(Duration) -> Slept + Send,
     ) -> Result<T, Failed>
     where
         F: FnMut(Channel, Duration) -> Answer + Send,
         Answer: Future<Output = Result<T, Status>> + Send,
-        Slept: Future<Output = ()> + Send,
     {
         let Shared { budget, env, .. } = &*self.shared;
         budget.deposit();
@@ -216,7 +201,7 @@ impl Connection {
                     tracing::debug!(attempts, ?pause, message = status.message(), "retrying");
                     self.shared.retries.fetch_add(1, Ordering::Relaxed);
                     if !pause.is_zero() {
-                        sleep(pause).await;
+                        env.sleep(pause).await;
                     }
                 }
                 _ => {

@@ -55,6 +55,7 @@ impl Terminal {
             });
             let messages: Vec<_> = messages.collect();
             let mut open: BTreeSet<_> = slips.iter().map(SignedSlip::request_id).collect();
+            let mut is_busy = false;
             let streamed = async {
                 let mut request = Request::new(tokio_stream::iter(messages));
                 session.authorize(&mut request);
@@ -63,7 +64,10 @@ impl Terminal {
                 let stream = env.timeout(patience, client.upload_slips(request)).await;
                 let mut stream = stream.map_err(late)??.into_inner();
                 while !open.is_empty() {
-                    let answer = env.timeout(patience, stream.next()).await.map_err(late)?;
+                    let answer = env.timeout(patience, stream.next()).await;
+                    // Slips wait behind customers. A gateway that is gone would have failed a ping.
+                    is_busy = answer.is_err();
+                    let answer = answer.map_err(late)?;
                     let answer =
                         answer.ok_or_else(|| Status::unavailable("the stream ended early"))??;
                     let slip = RequestId::parse(&answer.request_id).ok();
@@ -80,9 +84,9 @@ impl Terminal {
                 self.turn().answered(env);
                 return Ok(());
             };
-            self.turn().attempt_failed(&status, connection, &session);
+            self.turn().attempt_failed(&status, env);
             let judged = Attempt::judge(&status);
-            if judged.unreachable {
+            if judged.unreachable && !is_busy {
                 connection.leave(gateway);
             }
             // An expired session is refused before the first answer.

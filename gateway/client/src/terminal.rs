@@ -80,7 +80,7 @@ impl Terminal {
         &self.defaults
     }
 
-    pub(crate) const fn turn(&self) -> &Arc<Turn> {
+    pub(crate) fn turn(&self) -> &Turn {
         &self.turn
     }
 
@@ -411,15 +411,10 @@ impl Terminal {
                 let mut request = timed(message.clone(), left);
                 session.authorize(&mut request);
                 add_traceparent(&mut request);
-                attempt(channel, request).inspect_err(|status| {
-                    self.turn.attempt_failed(status, &self.connection, &session);
-                })
+                attempt(channel, request)
+                    .inspect_err(|status| self.turn.attempt_failed(status, env))
             };
-            let sleep = |pause| self.turn.sleep(pause, env);
-            let answer = self
-                .connection
-                .call_with_sleep(deadline, attempt, sleep)
-                .await;
+            let answer = self.connection.call(deadline, attempt).await;
             let failed = match answer {
                 Ok(answer) => {
                     self.turn.answered(env);

@@ -1,42 +1,25 @@
 //! When a terminal may call again, after the gateways had too much to do.
-//!
-//! During a long wait, a task calls `WaitForCapacity`, so that the wait ends when the overload does.
 
 use std::{
-    sync::{
-        Arc, Weak,
-        atomic::{AtomicU32, Ordering},
-    },
+    sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
 
-use parking_lot::{Mutex, RwLock};
-use quorate_link::{Env, TaskHandle};
-use quorate_proto::{
-    status::{ErrorReason, reason_of, retry_after_of},
-    v1::WaitForCapacityRequest,
-};
-use tokio::sync::Notify;
+use parking_lot::RwLock;
+use quorate_link::Env;
+use quorate_proto::status::{ErrorReason, reason_of, retry_after_of};
 use tonic::Status;
 
 use crate::{
-    connection::{ATTEMPT_TIME_MIN, Connection},
+    connection::ATTEMPT_TIME_MIN,
     deadline::Deadline,
     error::{Failed, SessionError},
     line::{Line, Place},
-    rpc::{RationClient, unary},
-    session::{Session, timed},
 };
 
 /// Longest pause after a first call without an answer; it doubles with each further one.
 const SILENCE_PAUSE_FIRST: Duration = Duration::from_millis(500);
 const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
-
-/// Shorter waits are not worth a call of `WaitForCapacity`.
-const LONG_WAIT_MIN: Duration = Duration::from_millis(2500);
-/// That call is made after this time. By then, calls that were sent together have all been rejected, and a terminal that is no longer
-/// needed has been dropped.
-const LONG_WAIT_CALL_DELAY: Duration = Duration::from_millis(250);
 
 /// Holds back a terminal's calls until a gateway's retry-after delay has passed.
 #[derive(Debug, Default)]
@@ -47,20 +30,6 @@ pub(crate) struct Turn {
     line: Line,
     /// Calls in a row that no gateway answered in time.
     unanswered: AtomicU32,
-    /// Calls `WaitForCapacity`.
-    long_wait: Mutex<Option<LongWait>>,
-    /// Notified when that call is answered.
-    called_back: Notify,
-}
-
-/// The task ends when this is dropped.
-#[derive(Debug)]
-struct LongWait(TaskHandle);
-
-impl Drop for LongWait {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
 }
 
 impl Turn {
@@ -89,18 +58,13 @@ impl Turn {
                 return Err(Failed::sent_back(wait));
             }
             if is_first {
-                self.sleep(wait, env).await;
+                env.sleep(wait).await;
             } else {
                 let first = env.timeout(spare, place.until_first()).await;
                 first.map_err(|_| Failed::sent_back(self.time_to_wait(env)))?;
                 is_first = true;
             }
         }
-    }
-
-    /// Sleeps for this long, unless a gateway calls the terminal back.
-    pub(crate) async fn sleep(&self, time: Duration, env: &Env) {
-        let _either = env.timeout(time, self.called_back.notified()).await;
     }
 
     fn time_to_wait(&self, env: &Env) -> Duration {
@@ -113,36 +77,12 @@ impl Turn {
     }
 
     /// Notes why an attempt failed.
-    pub(crate) fn attempt_failed(
-        self: &Arc<Self>,
-        status: &Status,
-        connection: &Connection,
-        session: &Arc<Session>,
-    ) {
-        let is_overloaded = reason_of(status) == Some(ErrorReason::Overloaded);
-        let Some(wait) = retry_after_of(status).filter(|_| is_overloaded) else {
-            return;
-        };
-        let env = connection.env();
-        self.sent_back(wait, env);
-        if wait >= LONG_WAIT_MIN {
-            let task = wait_for_capacity(
-                Arc::downgrade(self),
-                connection.clone(),
-                session.clone(),
-                wait,
-            );
-            let task = LongWait(env.spawn("wait-for-capacity", task));
-            *self.long_wait.lock() = Some(task);
+    pub(crate) fn attempt_failed(&self, status: &Status, env: &Env) {
+        if reason_of(status) == Some(ErrorReason::Overloaded)
+            && let Some(wait) = retry_after_of(status)
+        {
+            self.sent_back(wait, env);
         }
-    }
-
-    /// Ends the wait.
-    fn call_back(&self, env: &Env) {
-        let mut until = self.until.write();
-        *until = until.map(|until| until.min(env.monotonic()));
-        drop(until);
-        self.called_back.notify_waiters();
     }
 
     fn sent_back(&self, wait: Duration, env: &Env) {
@@ -173,27 +113,6 @@ impl Turn {
         let before = self.unanswered.fetch_add(1, Ordering::Relaxed);
         let longest = (SILENCE_PAUSE_FIRST * 2_u32.saturating_pow(before)).min(SILENCE_PAUSE_MAX);
         self.sent_back(longest / 2 + env.random_up_to(longest / 2), env);
-    }
-}
-
-/// Ends a wait of this length when the gateway has capacity. If the call fails, the terminal waits for the whole time.
-async fn wait_for_capacity(
-    turn: Weak<Turn>,
-    connection: Connection,
-    session: Arc<Session>,
-    wait: Duration,
-) {
-    let env = connection.env();
-    env.sleep(LONG_WAIT_CALL_DELAY).await;
-    let left = wait - LONG_WAIT_CALL_DELAY;
-    let mut request = timed(WaitForCapacityRequest {}, left);
-    session.authorize(&mut request);
-    let (_, _, channel) = connection.channel();
-    let answer = unary(&RationClient::wait_for_capacity, channel, request);
-    if let Ok(Ok(_)) = env.timeout(left, answer).await
-        && let Some(turn) = turn.upgrade()
-    {
-        turn.call_back(env);
     }
 }
 

@@ -74,7 +74,7 @@ impl Samples {
         self.recent.push_back(sample);
     }
 
-    /// Fills in what each type of site was recently served and rejected.
+    /// Fills in what each type of site was recently served and rejected, and the connections that were refused.
     pub(super) fn with_recent(&self, mut now: GetAdmissionResponse) -> GetAdmissionResponse {
         for calls in &mut now.site_types {
             let mut earlier = self.recent[0].admission.site_types.iter();
@@ -84,6 +84,8 @@ impl Samples {
             calls.served_recently = calls.served_total.saturating_sub(served);
             calls.rejected_recently = calls.rejected_total.saturating_sub(rejected);
         }
+        let refused = self.recent[0].admission.connections_refused_total;
+        now.connections_refused_recently = now.connections_refused_total.saturating_sub(refused);
         now
     }
 }

@@ -1,6 +1,6 @@
 //! Who makes a call, and what for.
 
-use std::net::SocketAddr;
+use std::{net::SocketAddr, time::Duration};
 
 use quorate_link::shares::Network;
 use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
@@ -14,9 +14,11 @@ pub(crate) struct Caller {
     pub(super) class: Class,
     pub(super) kind: Kind,
     pub(super) source: Source,
+    /// How long the call has waited before the gateway had time to read it.
+    pub(super) unread: Duration,
 }
 
-/// Callers that have a guaranteed share of the permits.
+/// Callers whose calls operators see together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Class {
     /// Terminals that have no session yet.
@@ -25,11 +27,22 @@ pub(super) enum Class {
     Sites(SiteType),
 }
 
-/// What a call is for, the most urgent first.
+/// Calls that have a queue of their own, and a guaranteed share of the permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    /// The customers at one type of site.
+    Customers(SiteType),
+    Logins,
+    Slips,
+}
+
+/// What a call is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
     /// A sale: the customer is waiting.
     Sale,
+    /// A settlement or a void of a sale.
+    Correction,
     /// A question that a sale can do without.
     Check,
     /// A terminal that wants to sell soon.
@@ -46,7 +59,7 @@ pub(super) struct Source {
     pub(super) device: Option<DeviceId>,
 }
 
-/// Callers whose retry-after delays follow one another.
+/// Where a terminal is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Origin {
     Site(SiteCode),
@@ -54,7 +67,7 @@ pub(super) enum Origin {
     Connection(Option<SocketAddr>),
 }
 
-/// Terminals that have one share of their class's permits.
+/// Terminals that have one share of their lane's permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Group {
     Site(SiteCode),
@@ -68,6 +81,7 @@ impl Caller {
         Self {
             class: Class::Sites(session.site.site_type),
             kind,
+            unread: Duration::ZERO,
             source: Source {
                 origin: Origin::Site(session.site.code),
                 device: Some(session.device),
@@ -80,20 +94,39 @@ impl Caller {
         Self {
             class: Class::Logins,
             kind: Kind::Login,
+            unread: Duration::ZERO,
             source: Source {
                 origin: Origin::Connection(address),
                 device: None,
             },
         }
     }
+
+    pub(super) fn lane(self) -> Lane {
+        if self.kind == Kind::Slip {
+            Lane::Slips
+        } else {
+            self.class.into()
+        }
+    }
 }
 
-impl Class {
-    /// Its share in relation to those of the other classes.
-    pub(super) fn weight(self) -> u32 {
+impl From<Class> for Lane {
+    fn from(class: Class) -> Self {
+        match class {
+            Class::Logins => Self::Logins,
+            Class::Sites(site_type) => Self::Customers(site_type),
+        }
+    }
+}
+
+impl Lane {
+    /// Its share in relation to those of the other lanes. Every slip that is served in an overload leaves a customer unchecked.
+    pub(super) fn weight(self) -> f64 {
         match self {
-            Self::Logins => 1,
-            Self::Sites(_) => 4,
+            Self::Customers(_) => 1.0,
+            Self::Logins => 1.0 / 4.0,
+            Self::Slips => 1.0 / 32.0,
         }
     }
 }

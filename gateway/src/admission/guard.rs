@@ -4,6 +4,7 @@
 
 use std::{
     convert::Infallible,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     net::{IpAddr, SocketAddr},
     sync::Arc,
     task::{Context, Poll},
@@ -14,6 +15,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use http::{Request, Response};
 use quorate_link::{
     Env, PeerInfo,
+    intake::Inlet,
     trace::{Span, SpanKind, Tracer},
 };
 use quorate_proto::status::{ErrorReason, reason_of};
@@ -36,7 +38,7 @@ use crate::{
     readiness::{NotReady, Readiness},
 };
 
-const WAIT_FOR_CAPACITY: &str = "/quorate.v1.Ration/WaitForCapacity";
+const SESSIONS: &str = "/quorate.v1.Sessions/";
 
 const HOLDERS: &str = "/quorate.v1.Holders/";
 
@@ -49,8 +51,6 @@ pub(crate) struct Gate {
     pub(crate) auth: Arc<Auth>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) open_calls: Arc<OpenCalls>,
-    /// Calls of [`WAIT_FOR_CAPACITY`]. There can be one for each terminal, and they must not take the places of sales.
-    pub(crate) waits: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) tills: Arc<Tills>,
     pub(crate) tracer: Tracer,
@@ -99,7 +99,8 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let Guard { mut service, gate } = self.clone();
-        let arrived_at = gate.env.monotonic();
+        let unread = inlet_of(&request).map_or(Duration::ZERO, Inlet::waited);
+        let arrived_at = gate.env.monotonic().saturating_sub(unread);
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);
@@ -112,14 +113,16 @@ where
                 Ok(ref session) => Ok(session),
                 Err(status) => Err(status),
             };
-            let Admitted { call, permit } =
-                match gate.admit(&mut request, arrived_at, owner, session).await {
-                    Ok(admitted) => admitted,
-                    Err(status) => {
-                        meter.finish(CallEnd::Failed(errors::own_reason(&status)));
-                        return Ok(status.into_http());
-                    }
-                };
+            let Admitted { call, permit } = match gate
+                .admit(&mut request, (arrived_at, unread), owner, session)
+                .await
+            {
+                Ok(admitted) => admitted,
+                Err(status) => {
+                    meter.finish(CallEnd::Failed(errors::own_reason(&status)));
+                    return Ok(status.into_http());
+                }
+            };
             let response = service.call(request).await.map(response_with_reason)?;
             let response = gate.with_readiness(response);
             // An error has its status in the headers.
@@ -150,9 +153,13 @@ impl Gate {
         if let Ok(session) = &session {
             let till = (session.site.code, session.device);
             self.tills.note_call(till, self.env.monotonic());
+            if let Some(inlet) = inlet_of(request) {
+                let hasher = BuildHasherDefault::<DefaultHasher>::new();
+                inlet.set_class(hasher.hash_one(session.site.site_type));
+            }
         }
         let peer = request.extensions().get::<PeerInfo>();
-        let is_login = kind_of(request.uri().path()) == Some(Kind::Login);
+        let is_login = request.uri().path().starts_with(SESSIONS);
         let has_certificate = peer.is_some_and(PeerInfo::has_certificate);
         let network = network_of(address_of(request));
         let owner = match &session {
@@ -173,7 +180,7 @@ impl Gate {
             && matches!(owner, Owner::Device(..))
             && matches!(
                 kind_of(request.uri().path()),
-                Some(Kind::Sale | Kind::Check)
+                Some(Kind::Sale | Kind::Correction | Kind::Check)
             );
         if is_traced {
             traces::begin(&self.tracer, request)
@@ -187,7 +194,7 @@ impl Gate {
     async fn admit(
         &self,
         request: &mut Request<Body>,
-        arrived_at: Duration,
+        (arrived_at, unread): (Duration, Duration),
         owner: Owner,
         session: Result<&Session, Status>,
     ) -> Result<Admitted, Status> {
@@ -216,11 +223,7 @@ impl Gate {
         let caller = self.caller(kind_of(path), session, address_of(request))?;
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
-        let open_calls = match owner {
-            Owner::Device(..) if path == WAIT_FOR_CAPACITY => &self.waits,
-            _ => &self.open_calls,
-        };
-        let call = open_calls.open(owner, peer.filter(|_| in_time))?;
+        let call = self.open_calls.open(owner, peer.filter(|_| in_time))?;
         let streams = takes_a_stream(path);
         let body = std::mem::take(request.body_mut());
         let (body, permit) = match caller {
@@ -228,6 +231,7 @@ impl Gate {
                 let time = time_left().min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
                 let _waiting = Span::in_current("admission queue", SpanKind::Internal);
+                let caller = Caller { unread, ..caller };
                 let permit = self.admission.admit(caller, time_left()).await?;
                 (body, Some(permit))
             }
@@ -284,6 +288,13 @@ fn own_connection(request: &mut Request<Body>) -> Option<PeerInfo> {
     None
 }
 
+fn inlet_of(request: &Request<Body>) -> Option<&Inlet> {
+    let extensions = request.extensions();
+    extensions
+        .get()
+        .or_else(|| extensions.get::<PeerInfo>()?.inlet())
+}
+
 /// The connections of a till count as one.
 fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
     let extensions = request.extensions();
@@ -297,8 +308,11 @@ fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
 fn kind_of(path: &str) -> Option<Kind> {
     let (service, method) = path.trim_start_matches('/').split_once('/')?;
     match (service, method) {
-        _ if path == WAIT_FOR_CAPACITY => None,
-        ("quorate.v1.Ration", "Record" | "Void" | "Settle") => Some(Kind::Sale),
+        ("quorate.v1.Ration", "WaitForCapacity") => None,
+        // It needs no node, so answering it costs no more than rejecting it.
+        ("quorate.v1.Sessions", "GetChallenge") => None,
+        ("quorate.v1.Ration", "Record") => Some(Kind::Sale),
+        ("quorate.v1.Ration", "Void" | "Settle") => Some(Kind::Correction),
         ("quorate.v1.Ration" | "quorate.v1.Stock", _) => Some(Kind::Check),
         ("quorate.v1.Sessions", _) => Some(Kind::Login),
         _ => None,
@@ -424,7 +438,6 @@ mod tests {
             auth: Arc::new(auth),
             admission: Admission::new(env.clone()),
             open_calls: OpenCalls::new(env.clone()),
-            waits: OpenCalls::new(env.clone()),
             tills: Arc::default(),
             lockout: Arc::new(Lockout::new(
                 directory,
@@ -480,7 +493,7 @@ mod tests {
             clock: clock.clone(),
             ..Env::system()
         });
-        let request = Request::post("/quorate.v1.Sessions/GetChallenge");
+        let request = Request::post("/quorate.v1.Sessions/OpenSession");
         let request = request.header(deadline::HEADER, "1S");
         let mut request = request.body(Body::empty()).unwrap();
         let held = delay(&gate, &mut request);

@@ -81,9 +81,7 @@ impl State {
         let limit = &mut self.policy.limit;
         let are_terminals_busy = limit.taken(now)
             >= limit.places() / limits::HOLDER_READS_SHED_PART
-            || self
-                .rejected_at
-                .is_some_and(|at| now < at + limits::BUSY_TIME);
+            || self.is_busy(now);
         !are_terminals_busy && self.reads.in_progress.taken(now) < limits::HOLDER_READS_AT_ONCE
     }
 }
@@ -169,7 +167,7 @@ mod tests {
                 ..Env::system()
             };
             Self {
-                admission: Admission::with_holder_budget(reads_per_second, env),
+                admission: Admission::with_limits(1, reads_per_second, env),
                 clock,
                 metrics: Metrics::new(),
             }

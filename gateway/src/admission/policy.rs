@@ -1,76 +1,78 @@
 //! Which call gets a permit. Pure.
 //!
-//! **A call that finds no free permit waits if its caller is below its fair share, and is rejected otherwise.** The permits are shared
-//! among the classes that have calls, those of a class among its sites or networks, and theirs among their terminals. Being below
-//! one of these three shares is enough. A class uses the permits that it holds for calls at least as urgent, but no more than its part of
-//! the recent calls: its calls pile up whenever the nodes are slow for a moment.
+//! 1. A call that finds no free permit waits in its [`Lane`].
+//! 2. A free permit goes to the lane that has lately had the fewest for its weight.
+//! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
+//! 4. A rejected terminal stays away longer the more terminals its lane has rejected since its queue was last empty.
 //!
-//! A free permit goes to the waiting class that uses the least for its weight. There it goes to the most urgent call, and then to the
-//! site and the terminal that had the fewest calls when it arrived.
-//!
-//! Invariants: no permit is given beyond the limit; no call gets one while an earlier call waits, except through the queue.
+//! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, HashMap},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 use quorate_link::{ConcurrencyLimit, Started};
 
-use super::caller::{Caller, Class, Group, Kind, Source};
+use super::{
+    caller::{Caller, Lane},
+    fair_queue::FairQueue,
+    terminals::Terminals,
+};
 use crate::limits;
 
-/// The permits, and the calls that wait for one. `T` wakes such a call.
+/// The permits, and the calls that wait for one. `T` wakes such a call. All times are monotonic.
 pub(super) struct Policy<T> {
     pub(super) limit: ConcurrencyLimit,
-    classes: BTreeMap<Class, ClassCalls<T>>,
+    lanes: BTreeMap<Lane, LaneCalls<T>>,
+    terminals: Terminals,
     arrivals: u64,
+    /// When the lanes' `usage` and `excess` were last lowered.
+    decayed_at: Duration,
 }
 
 /// What becomes of a call that arrives.
 pub(super) enum Decision {
     Start(Started),
-    Wait(Turn),
+    Wait(Ticket),
+    /// Its lane is full, or the gateway cannot even read its calls in time.
     Reject,
 }
 
-/// The order of the waiting calls of a class.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Turn {
-    kind: Kind,
-    calls_of_group: u32,
-    calls_of_source: u32,
-    arrival: u64,
+/// Identifies a waiting call.
+#[derive(Clone, Copy)]
+pub(super) struct Ticket(u64);
+
+/// What the terminal of a rejected call is due.
+pub(super) struct Rejection {
+    /// Its retry-after delay is between this and twice as much.
+    pub(super) delay_min: Duration,
+    /// Whether its last delay has not passed yet.
+    pub(super) is_repeated: bool,
 }
 
-/// The calls of one class that hold a permit or wait.
-pub(super) struct ClassCalls<T> {
-    permits: BTreeMap<Kind, u32>,
-    queue: BTreeMap<Turn, T>,
-    /// No count in these two is 0.
-    groups: HashMap<Group, GroupCalls>,
-    sources: HashMap<Source, u32>,
-    /// See [`limits::RECENT_CALLS_PER_PERMIT`].
-    recent: u32,
-    /// Since this process started.
-    pub(super) served_total: u64,
-}
-
-#[derive(Clone, Copy, Default)]
-struct GroupCalls {
-    calls: u32,
-    sources: u32,
+struct LaneCalls<T> {
+    /// By ticket.
+    continuing: BTreeMap<u64, T>,
+    beginning: FairQueue<T>,
+    /// The calls in both.
+    waiting: usize,
+    /// Recent permits, divided by the lane's weight.
+    usage: f64,
+    /// The time that the cluster would need for the rejected calls. It fades while no call of the lane waits.
+    excess: Duration,
+    /// Until then, calls of the lane probably wait unread.
+    unread_until: Duration,
 }
 
 impl<T> Policy<T> {
     pub(super) fn new() -> Self {
         Self {
             limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
-            classes: BTreeMap::new(),
+            lanes: BTreeMap::new(),
+            terminals: Terminals::default(),
             arrivals: 0,
+            decayed_at: Duration::ZERO,
         }
     }
 
@@ -81,54 +83,57 @@ impl<T> Policy<T> {
         now: Duration,
         waiter: impl FnOnce() -> T,
     ) -> Decision {
-        let has_waiters = self.classes.values().any(|it| it.waiting() > 0);
-        let free = if has_waiters {
-            None
-        } else {
-            self.limit.start(now)
-        };
-        self.classes
-            .entry(caller.class)
-            .or_insert_with(ClassCalls::new);
-        if free.is_none() && !self.is_below_share(caller) {
+        self.decay(now);
+        let continues = self.terminals.resume(caller);
+        let unread_until = &mut self.lane(caller.lane()).unread_until;
+        *unread_until = (now + caller.unread).max(*unread_until);
+        if caller.unread > limits::UNREAD_MAX && !continues {
             return Decision::Reject;
         }
-        let (calls_of_group, calls_of_source) = self.class(caller.class).add(caller.source);
-        if let Some(started) = free {
-            self.grant(caller.class, caller.kind);
+        let all_waiting: usize = self.lanes.values().map(|it| it.waiting).sum();
+        if all_waiting == 0
+            && let Some(started) = self.limit.start(now)
+        {
+            self.charge(caller.lane());
             return Decision::Start(started);
         }
         self.arrivals += 1;
-        let turn = Turn {
-            kind: caller.kind,
-            calls_of_group,
-            calls_of_source,
-            arrival: self.arrivals,
-        };
-        self.class(caller.class).queue.insert(turn, waiter());
-        Decision::Wait(turn)
+        let (number, lanes) = (self.arrivals, self.lanes.len());
+        let lane = self.lane(caller.lane());
+        if continues {
+            lane.continuing.insert(number, waiter());
+        } else if all_waiting.min(lane.waiting * lanes) >= limits::WAITING_MAX {
+            // The queues are full, and this lane has its part of them.
+            return Decision::Reject;
+        } else {
+            lane.beginning.set_overloaded(lane.is_overloaded());
+            lane.beginning.push(caller.source, number, waiter());
+        }
+        lane.waiting += 1;
+        Decision::Wait(Ticket(number))
     }
 
     /// Gives a free permit to the call whose turn it is. `None`: no permit is free, or no call waits.
     pub(super) fn next(&mut self, now: Duration) -> Option<(T, Started)> {
-        let waiting = self.classes.iter().filter(|(_, calls)| calls.waiting() > 0);
-        let (&class, _) =
-            waiting.min_by_key(|(class, calls)| self.used(calls, Kind::Slip) / class.weight())?;
+        let waiting = self.lanes.iter_mut().filter(|(_, it)| it.waiting > 0);
+        let (&lane, calls) = waiting.min_by(|one, other| one.1.usage.total_cmp(&other.1.usage))?;
         let started = self.limit.start(now)?;
-        let (turn, waiter) = self.class(class).queue.pop_first()?;
-        self.grant(class, turn.kind);
-        Some((waiter, started))
+        let continuing = calls.continuing.pop_first().map(|(_, waiter)| waiter);
+        let waiter = continuing.or_else(|| calls.beginning.pop());
+        calls.waiting -= 1;
+        self.charge(lane);
+        Some((waiter.expect("the lane has a waiting call"), started))
     }
 
     /// Removes a call that no longer waits, unless it has got a permit.
-    pub(super) fn give_up(&mut self, caller: Caller, turn: Turn) {
-        let class = self.class(caller.class);
-        if class.queue.remove(&turn).is_some() {
-            class.remove(caller.source);
-        }
+    pub(super) fn give_up(&mut self, caller: Caller, Ticket(number): Ticket) {
+        let lane = self.lane(caller.lane());
+        let continuing = lane.continuing.remove(&number);
+        let removed = continuing.or_else(|| lane.beginning.remove(caller.source, number));
+        lane.waiting -= usize::from(removed.is_some());
     }
 
-    /// Takes a permit back. Only answered calls show how long calls take: anybody can make one fail slowly.
+    /// Takes a permit back.
     pub(super) fn end(
         &mut self,
         caller: Caller,
@@ -138,109 +143,77 @@ impl<T> Policy<T> {
     ) {
         if is_answered {
             self.limit.finish(started, now);
+            self.terminals.note_answer(caller);
         } else {
             self.limit.abandon(started, now);
         }
-        let class = self.class(caller.class);
-        *class.permits.entry(caller.kind).or_default() -= 1;
-        class.remove(caller.source);
     }
 
-    /// The permits to which a class is entitled beside the others that have calls.
-    pub(super) fn share(&self, class: Class) -> u32 {
-        let others = self
-            .classes
-            .iter()
-            .filter(|(other, calls)| **other != class && !calls.groups.is_empty());
-        let others: u32 = others.map(|(other, _)| other.weight()).sum();
-        self.limit.places() * class.weight() / (class.weight() + others)
-    }
-
-    /// Every class that has ever called.
-    pub(super) fn classes(&self) -> &BTreeMap<Class, ClassCalls<T>> {
-        &self.classes
-    }
-
-    /// Whether one more call is within the fair share of the caller's class, site or terminal.
-    fn is_below_share(&self, caller: Caller) -> bool {
-        let (class, share) = (&self.classes[&caller.class], self.share(caller.class));
-        let group = class.groups.get(&caller.source.group());
-        let group = group.copied().unwrap_or_default();
-        let own = class.sources.get(&caller.source).copied().unwrap_or(0);
-        let group_share = share / (class.groups.len() as u32 + u32::from(group.calls == 0));
-        let own_share = group_share / (group.sources + u32::from(own == 0));
-        self.used(class, caller.kind) + class.waiting() / limits::WAITING_PER_PERMIT < share
-            || group.calls < group_share
-            || own < own_share
-    }
-
-    /// The permits that count against a call of this kind.
-    fn used(&self, class: &ClassCalls<T>, kind: Kind) -> u32 {
-        let held: u32 = class.permits.range(..=kind).map(|(_, held)| held).sum();
-        let part = f64::from(class.recent) / f64::from(self.recent().max(1));
-        held.min((part * f64::from(self.limit.places())) as u32)
-    }
-
-    fn recent(&self) -> u32 {
-        self.classes.values().map(|calls| calls.recent).sum()
-    }
-
-    fn grant(&mut self, class: Class, kind: Kind) {
-        let calls = self.class(class);
-        *calls.permits.entry(kind).or_default() += 1;
-        calls.recent += 1;
-        calls.served_total += 1;
-        if self.recent() > limits::RECENT_CALLS_PER_PERMIT * self.limit.places() {
-            self.classes.values_mut().for_each(|it| it.recent /= 2);
+    /// Notes that a call got no permit.
+    pub(super) fn reject(&mut self, caller: Caller, now: Duration) -> Rejection {
+        let excess = self.lane(caller.lane()).excess;
+        let delay_min = self.delay_min(caller.lane());
+        let is_repeated = self.terminals.send_away(caller, delay_min, now);
+        // Terminals that ignore their delays, or have many calls at once, must not lengthen those of the others.
+        if !is_repeated {
+            // In an outage nothing is answered, so this is zero, and terminals are back as soon as it ends.
+            let time = self.limit.interval(now) * limits::CALLS_PER_REJECTION;
+            self.lane(caller.lane()).excess = limits::RETRY_AFTER_MAX.min(excess + time);
+        }
+        Rejection {
+            delay_min,
+            is_repeated,
         }
     }
 
-    fn class(&mut self, class: Class) -> &mut ClassCalls<T> {
-        self.classes.get_mut(&class).expect("a call has arrived")
+    /// See [`Rejection::delay_min`].
+    pub(super) fn delay_min(&mut self, lane: Lane) -> Duration {
+        self.lane(lane).excess.max(limits::RETRY_AFTER_OVERLOADED) / 2
+    }
+
+    pub(super) fn is_overloaded(&mut self, lane: Lane, now: Duration) -> bool {
+        self.decay(now);
+        self.lane(lane).is_overloaded()
+    }
+
+    /// Whether slips use more than their share beside the busiest lane, or several of them wait.
+    pub(super) fn has_enough_slips(&self) -> bool {
+        self.lanes.get(&Lane::Slips).is_some_and(|slips| {
+            slips.waiting >= limits::BUSY_SLIP_STREAMS_MAX
+                || (slips.usage > 1.0 && self.lanes.values().all(|it| it.usage <= slips.usage))
+        })
+    }
+
+    fn decay(&mut self, now: Duration) {
+        let passed = now.saturating_sub(self.decayed_at);
+        let kept = (-passed.div_duration_f64(limits::LANE_HALF_LIFE)).exp2();
+        self.decayed_at = now;
+        for lane in self.lanes.values_mut() {
+            lane.usage *= kept;
+            if lane.waiting == 0 && now >= lane.unread_until {
+                lane.excess = lane.excess.mul_f64(kept);
+            }
+        }
+    }
+
+    fn charge(&mut self, lane: Lane) {
+        self.lane(lane).usage += lane.weight().recip();
+    }
+
+    fn lane(&mut self, lane: Lane) -> &mut LaneCalls<T> {
+        self.lanes.entry(lane).or_insert_with(|| LaneCalls {
+            continuing: BTreeMap::new(),
+            beginning: FairQueue::new(),
+            waiting: 0,
+            usage: 0.0,
+            excess: Duration::ZERO,
+            unread_until: Duration::ZERO,
+        })
     }
 }
 
-impl<T> ClassCalls<T> {
-    fn new() -> Self {
-        Self {
-            permits: BTreeMap::new(),
-            queue: BTreeMap::new(),
-            groups: HashMap::new(),
-            sources: HashMap::new(),
-            recent: 0,
-            served_total: 0,
-        }
-    }
-
-    pub(super) fn serving(&self) -> u32 {
-        self.permits.values().sum()
-    }
-
-    pub(super) fn waiting(&self) -> u32 {
-        self.queue.len() as u32
-    }
-
-    /// Counts a call. Returns how many its group and its source have now.
-    fn add(&mut self, source: Source) -> (u32, u32) {
-        let own = self.sources.entry(source).or_default();
-        let group = self.groups.entry(source.group()).or_default();
-        group.sources += u32::from(*own == 0);
-        group.calls += 1;
-        *own += 1;
-        (group.calls, *own)
-    }
-
-    fn remove(&mut self, source: Source) {
-        let own = self.sources.entry(source).or_default();
-        let group = self.groups.entry(source.group()).or_default();
-        *own -= 1;
-        group.calls -= 1;
-        group.sources -= u32::from(*own == 0);
-        if *own == 0 {
-            self.sources.remove(&source);
-        }
-        if group.calls == 0 {
-            self.groups.remove(&source.group());
-        }
+impl<T> LaneCalls<T> {
+    fn is_overloaded(&self) -> bool {
+        self.excess > limits::RETRY_AFTER_OVERLOADED
     }
 }

@@ -1,16 +1,36 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use futures_util::FutureExt as _;
+use futures_util::{FutureExt as _, stream};
 use quorate_proto::ids::SiteType;
 
 use super::{replay::VirtualClock, *};
 
 /// Time stands still, so that a slow machine does not end any period.
 fn admission() -> Arc<Admission> {
-    Admission::new(Env {
-        clock: Arc::new(VirtualClock::default()),
+    with_clock().0
+}
+
+/// Also returns a function that lets time pass.
+fn with_clock() -> (Arc<Admission>, impl Fn(Duration)) {
+    let clock = Arc::new(VirtualClock::default());
+    let env = Env {
+        clock: clock.clone(),
         ..Env::system()
-    })
+    };
+    let admission = Admission::new(env.clone());
+    let pass = move |time| clock.run_until(env.monotonic() + time, &mut stream::empty::<()>());
+    (admission, pass)
+}
+
+/// Takes all permits.
+fn fill(admission: &Arc<Admission>) -> Vec<Permit> {
+    let sale = || {
+        admission
+            .admit(pharmacy(Kind::Sale), Duration::MAX)
+            .now_or_never()?
+            .ok()
+    };
+    std::iter::from_fn(sale).collect()
 }
 
 fn pharmacy(kind: Kind) -> Caller {
@@ -25,8 +45,7 @@ fn pharmacy(kind: Kind) -> Caller {
 fn a_waiting_call_that_is_cancelled_keeps_no_permit() {
     let admission = admission();
     let admit = |caller| Box::pin(admission.admit(caller, Duration::MAX));
-    let sale = || admit(pharmacy(Kind::Sale)).now_or_never()?.ok();
-    let mut sales: Vec<_> = std::iter::from_fn(sale).collect();
+    let mut sales = fill(&admission);
     let mut logins = [(); 3].map(|()| admit(Caller::login(None)));
     assert!(logins.iter_mut().all(|it| it.now_or_never().is_none()));
     let [granted, queued, last] = logins;
@@ -39,29 +58,62 @@ fn a_waiting_call_that_is_cancelled_keeps_no_permit() {
 }
 
 #[test]
-fn rejected_slips_delay_no_terminal() {
-    let admission = admission();
-    let (slip, sale) = (pharmacy(Kind::Slip), pharmacy(Kind::Sale));
-    let (mut state, now) = (admission.state(), Duration::ZERO);
-    let call = state.policy.limit.start(now).unwrap();
-    state.policy.limit.finish(call, Duration::from_millis(50));
-    for _ in 0..100_000 {
-        state.reject(slip, now);
-    }
-    assert_eq!(state.call_back(sale, now), Ok(()));
-    assert!(state.retry_after(sale, now) < Duration::from_secs(1));
-    state.reject(sale, now);
-    assert!(state.call_back(sale, now).is_err());
+fn a_waiting_call_gets_the_permit_of_a_stalled_one() {
+    let (admission, pass) = with_clock();
+    let _stalled = fill(&admission);
+    let mut sale = admission.admit(pharmacy(Kind::Sale), Duration::MAX).boxed();
+    assert!((&mut sale).now_or_never().is_none());
+    pass(2 * limits::WAIT_CHECK_INTERVAL);
+    assert!(matches!(sale.now_or_never(), Some(Ok(_))));
 }
 
-#[tokio::test]
-async fn reports_are_rejected_while_terminals_are() {
-    let (admission, caller) = (admission(), pharmacy(Kind::Sale));
-    let mut served = Vec::new();
-    while let Ok(permit) = admission.admit(caller, Duration::MAX).await {
-        admission.ensure_not_busy().unwrap();
-        served.push(permit);
+#[test]
+fn uploads_are_few_only_while_customers_wait() {
+    let (admission, pass) = with_clock();
+    let _sales = fill(&admission);
+    let slip = |()| admission.admit_slip(pharmacy(Kind::Slip)).boxed();
+    let mut slips = [(); limits::BUSY_SLIP_STREAMS_MAX].map(slip);
+    for time in [Duration::ZERO, limits::WAIT_CHECK_INTERVAL] {
+        pass(time);
+        assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
     }
+    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_ok());
+    admission
+        .state()
+        .reject(pharmacy(Kind::Sale), Duration::ZERO);
+    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_err());
+    drop(slips);
+    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_ok());
+}
+
+#[test]
+fn a_few_terminals_may_wait_for_the_end_of_an_overload() {
+    let ((admission, pass), caller) = (with_clock(), Caller::login(None));
+    let (sales, took) = (fill(&admission), Duration::from_millis(100));
+    pass(took);
+    sales.into_iter().for_each(Permit::answered);
+    (0..10_000).for_each(|_| _ = admission.state().reject(caller, took));
+    let wait = |()| admission.wait_for_capacity(caller, Duration::MAX).boxed();
+    let mut waits = [(); limits::CAPACITY_WAITS_MAX].map(wait);
+    assert!(waits.iter_mut().all(|it| it.now_or_never().is_none()));
+    assert!(matches!(wait(()).now_or_never(), Some(Err(_))));
+    pass(10 * limits::LANE_HALF_LIFE);
+    assert!(
+        waits
+            .iter_mut()
+            .all(|it| matches!(it.now_or_never(), Some(Ok(()))))
+    );
+}
+
+#[test]
+fn reports_are_rejected_while_terminals_are() {
+    let ((admission, pass), time) = (with_clock(), Duration::from_millis(200));
+    let served = fill(&admission);
+    let mut sale = admission.admit(pharmacy(Kind::Sale), time).boxed();
+    assert!((&mut sale).now_or_never().is_none());
+    admission.ensure_not_busy().unwrap();
+    pass(time / 2);
+    assert!(matches!(sale.now_or_never(), Some(Err(_))));
     let rejected = admission.ensure_not_busy().unwrap_err();
     assert!(rejected.message().contains("before reports"), "{rejected}");
 
@@ -76,46 +128,15 @@ async fn reports_are_rejected_while_terminals_are() {
     assert_eq!(admission.counts().site_types[0].serving, 0);
 }
 
-#[tokio::test]
-async fn a_short_deadline_does_not_keep_reports_out() {
-    let admission = admission();
-    let call = admission
-        .state()
-        .policy
-        .limit
-        .start(Duration::ZERO)
-        .unwrap();
-    let took = Duration::from_millis(50);
-    admission.state().policy.limit.finish(call, took);
-    let rejected = admission.admit(Caller::login(None), Duration::from_millis(1));
-    assert!(rejected.await.is_err());
-    admission.ensure_not_busy().unwrap();
-}
-
 #[test]
-fn new_connections_wait_while_calls_are_slow() {
-    let hundredth_waits = |call_time: Duration| {
-        let admission = Admission::new(Env::system());
-        let mut state = admission.state();
-        let calls: Vec<_> =
-            std::iter::from_fn(|| state.policy.limit.start(Duration::ZERO)).collect();
-        for call in calls {
-            state.policy.limit.finish(call, call_time);
-        }
-        assert_eq!(
-            state.pace_connection(call_time),
-            Duration::ZERO,
-            "the first one"
-        );
-        (1..100)
-            .map(|_| state.pace_connection(call_time))
-            .max()
-            .unwrap()
-    };
-    let ms = Duration::from_millis;
-    assert!(hundredth_waits(ms(2)) < ms(30));
-    assert!(hundredth_waits(ms(100)) > ms(500));
-    assert!(hundredth_waits(ms(5000)) < 100 * limits::CONNECTION_INTERVAL_MAX);
+fn a_short_deadline_does_not_keep_reports_out() {
+    let (admission, pass) = with_clock();
+    let sales = fill(&admission);
+    pass(Duration::from_millis(50));
+    sales.into_iter().for_each(Permit::answered);
+    let rejected = admission.admit(Caller::login(None), Duration::from_millis(1));
+    assert!(matches!(rejected.now_or_never(), Some(Err(_))));
+    admission.ensure_not_busy().unwrap();
 }
 
 #[test]

@@ -158,7 +158,8 @@ impl StaffConsole {
         let proxies = Proxies::new(front.proxies, "proxies");
         let listener = Listener::new(listener, proxies, env.clone());
         let most = limits::STAFF_CONNECTIONS_MAX;
-        http1::serve_with(handler, listener, front.handshake, most, env, shutdown).await;
+        let options = http1::Options::new(most, front.handshake);
+        http1::serve_with(handler, listener, options, env, shutdown).await;
     }
 }
 

@@ -4,6 +4,7 @@
 //! its answer too slowly is disconnected. When the gateway stops, requests in progress have [`limits::DRAIN_TIMEOUT`] to
 //! finish.
 
+mod in_turn;
 mod peer;
 mod raw_targets;
 mod time_share;
@@ -11,6 +12,7 @@ mod write_timeout;
 
 use std::{
     convert::Infallible, error::Error, future::Future, io, net::IpAddr, pin::pin, sync::Arc,
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -24,17 +26,18 @@ use http::{
 };
 use hyper::{body::Body, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_link::{Env, Shares, limits::HANDSHAKE_TIMEOUT, proxies::Listener};
+use quorate_link::{Env, Shares, intake::Intake, limits::HANDSHAKE_TIMEOUT, proxies::Listener};
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::TcpStream,
-    sync::{Semaphore, watch},
+    sync::watch,
 };
 
 pub(crate) use hyper::body::Incoming;
 pub(crate) use time_share::TimeShare;
 
 use crate::limits;
+use in_turn::InTurn;
 use peer::Peer;
 use raw_targets::EscapedTargets;
 use write_timeout::WriteTimeout;
@@ -52,6 +55,30 @@ pub type Halves = (
 /// Begins TLS on a new connection.
 pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halves>> + Send + Sync>;
 
+/// How a listener treats its connections.
+#[derive(Clone)]
+pub(crate) struct Options {
+    pub(crate) connections: Arc<Shares>,
+    /// Time to send the head of a request. It includes the time for which a connection is idle.
+    pub(crate) idle_max: Duration,
+    /// `None`: without TLS.
+    pub(crate) handshake: Option<Handshake>,
+    /// Only without TLS. Each request then has the inlet of its connection as an extension.
+    pub(crate) intake: Option<Arc<Intake>>,
+}
+
+impl Options {
+    /// For pages that people visit.
+    pub(crate) fn new(connections_max: usize, handshake: Option<Handshake>) -> Self {
+        Self {
+            connections: Shares::new(connections_max),
+            idle_max: limits::PUBLIC_REQUEST_TIMEOUT,
+            handshake,
+            intake: None,
+        }
+    }
+}
+
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve<B>(
     handler: Handler<B>,
@@ -63,42 +90,32 @@ pub(crate) async fn serve<B>(
     B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    serve_with(handler, listener, None, connections_max, env, shutdown).await;
+    let options = Options::new(connections_max, None);
+    serve_with(handler, listener, options, env, shutdown).await;
 }
 
-/// As [`serve`], with TLS if there is a `handshake`.
+/// As [`serve`], with other options.
 pub(crate) async fn serve_with<B>(
     handler: Handler<B>,
     listener: Listener,
-    handshake: Option<Handshake>,
-    connections_max: usize,
+    options: Options,
     env: Env,
     shutdown: impl Future<Output = ()>,
 ) where
     B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    let connections = Arc::new(Semaphore::new(connections_max));
+    // Each connection has a receiver.
     let (stop, stopping) = watch::channel(());
     {
-        let accepting = accept_loop(
-            handler,
-            listener,
-            handshake,
-            connections.clone(),
-            &env,
-            stopping,
-        );
+        let accepting = accept_loop(handler, listener, options, &env, stopping);
         match select(pin!(shutdown), pin!(accepting)).await {
             Either::Left(((), _)) => {}
             Either::Right((never, _)) => match never {},
         }
     }
-    drop(stop);
-    let all = u32::try_from(connections_max).unwrap_or(u32::MAX);
-    let drained = env
-        .timeout(limits::DRAIN_TIMEOUT, connections.acquire_many(all))
-        .await;
+    stop.send_replace(());
+    let drained = env.timeout(limits::DRAIN_TIMEOUT, stop.closed()).await;
     if drained.is_err() {
         tracing::info!("connections of browsers were still open when the gateway stopped");
     }
@@ -107,8 +124,7 @@ pub(crate) async fn serve_with<B>(
 async fn accept_loop<B>(
     handler: Handler<B>,
     mut listener: Listener,
-    handshake: Option<Handshake>,
-    connections: Arc<Semaphore>,
+    options: Options,
     env: &Env,
     stopping: watch::Receiver<()>,
 ) -> Infallible
@@ -116,7 +132,6 @@ where
     B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,
 {
-    let shares = Shares::new(connections.available_permits());
     loop {
         let (socket, address) = match listener.accept().await {
             Ok(accepted) => accepted,
@@ -127,19 +142,15 @@ where
             }
         };
         // If there are too many, the connection is closed at once, so that the client can try another gateway.
-        let Ok(permit) = connections.clone().try_acquire_owned() else {
+        let Some(peer) = Peer::admit(address.ip(), listener.proxies(), &options.connections) else {
             tracing::debug!(%address, "too many connections; closed");
-            continue;
-        };
-        let Some(peer) = Peer::admit(address.ip(), listener.proxies(), &shares) else {
-            tracing::debug!(%address, "too many connections from this network; closed");
             continue;
         };
         let connection = serve_connection(
             handler.clone(),
             peer,
             socket,
-            handshake.clone(),
+            options.clone(),
             env.clone(),
             stopping.clone(),
         );
@@ -147,7 +158,6 @@ where
             if let Err(error) = connection.await {
                 tracing::debug!(%address, %error, "connection ended");
             }
-            drop(permit);
         }));
     }
 }
@@ -156,7 +166,7 @@ async fn serve_connection<B>(
     handler: Handler<B>,
     peer: Peer,
     socket: TcpStream,
-    handshake: Option<Handshake>,
+    options: Options,
     env: Env,
     mut stopping: watch::Receiver<()>,
 ) -> Result<(), ConnectionError>
@@ -169,23 +179,29 @@ where
     peer.proxies
         .warn_of_header(&socket, peer.address, &env)
         .await;
-    let (reader, writer): Halves = match handshake {
+    let inlet = options.intake.as_ref().map(Intake::inlet);
+    let (reader, writer): Halves = match options.handshake {
         Some(handshake) => {
             let made = env.timeout(HANDSHAKE_TIMEOUT, handshake(socket)).await;
             made.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??
         }
         None => {
             let (reader, writer) = socket.into_split();
-            (Box::new(reader), Box::new(writer))
+            (Box::new(InTurn(reader, inlet.clone())), Box::new(writer))
         }
     };
-    let answer = move |request: Request<Incoming>| match peer.admit_request(request.headers()) {
-        Some(client) => handler(client, request),
-        None => ready(too_many_requests()).boxed(),
+    let answer = move |mut request: Request<Incoming>| {
+        let Some(client) = peer.admit_request(request.headers()) else {
+            return ready(too_many_requests()).boxed();
+        };
+        if let Some(inlet) = &inlet {
+            request.extensions_mut().insert(inlet.clone());
+        }
+        handler(client, request)
     };
-    // Completes when the sender is dropped.
     let stopped = stopping.changed().map(drop);
-    serve_requests(EscapedTargets::new(reader), writer, answer, env, stopped).await
+    let reader = EscapedTargets::new(reader);
+    serve_requests(reader, writer, answer, options.idle_max, env, stopped).await
 }
 
 /// Answers the requests of one connection until `stopped`, and then finishes the one in progress. The terminals' listener uses it too.
@@ -193,6 +209,7 @@ pub(crate) async fn serve_requests<B>(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,
     answer: impl Fn(Request<Incoming>) -> BoxFuture<'static, Response<B>>,
+    idle_max: Duration,
     env: Env,
     stopped: impl Future<Output = ()>,
 ) -> Result<(), ConnectionError>
@@ -204,7 +221,7 @@ where
     let service = service_fn(move |request| answer(request).map(Ok::<_, Infallible>));
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(limits::PUBLIC_REQUEST_TIMEOUT)
+        .header_read_timeout(idle_max)
         .max_buf_size(limits::PUBLIC_REQUEST_BYTES_MAX)
         .serve_connection(io, service);
     let mut connection = pin!(connection);
@@ -217,14 +234,23 @@ where
     }
 }
 
+/// Makes a response the last one of its connection, if `closes`.
+pub(crate) fn closing_if<B>(closes: bool, mut response: Response<B>) -> Response<B> {
+    if closes {
+        response
+            .headers_mut()
+            .insert(CONNECTION, HeaderValue::from_static("close"));
+    }
+    response
+}
+
 /// If the connection were closed without an answer, the proxy would count that as a failure of the gateway.
 fn too_many_requests<B: Default>() -> Response<B> {
     let mut response = Response::default();
     *response.status_mut() = StatusCode::TOO_MANY_REQUESTS;
     let headers = response.headers_mut();
     headers.insert(RETRY_AFTER, limits::PUBLIC_RETRY_AFTER_SECONDS.into());
-    headers.insert(CONNECTION, HeaderValue::from_static("close"));
-    response
+    closing_if(true, response)
 }
 
 /// Why a connection ended early. Clients cause this, so it is logged at debug level only.

@@ -2,7 +2,7 @@
 //!
 //! tonic could serve them, but would keep 400 KiB of unfinished headers for each.
 
-use std::{convert::Infallible, pin::pin};
+use std::{convert::Infallible, pin::pin, sync::Arc};
 
 use futures_util::{FutureExt as _, future::select};
 use http::{Request, Response};
@@ -14,11 +14,13 @@ use tower::Service;
 use crate::{
     http::http1::{self, Incoming},
     limits,
+    readiness::Readiness,
 };
 
 /// Serves each connection in a task of its own.
 pub(super) struct Http1Clients<S> {
     service: S,
+    readiness: Arc<Readiness>,
     /// Each connection has a receiver.
     stop: watch::Sender<bool>,
     env: Env,
@@ -32,20 +34,27 @@ where
         + 'static,
     S::Future: Send,
 {
-    pub(super) fn new(service: S, env: Env) -> Self {
+    pub(super) fn new(service: S, readiness: Arc<Readiness>, env: Env) -> Self {
         let stop = watch::Sender::new(false);
-        Self { service, stop, env }
+        Self {
+            service,
+            readiness,
+            stop,
+            env,
+        }
     }
 
     /// Serves a connection until it is idle for too long, is as old as those of HTTP/2 get, or [`Self::drain`] is called.
     pub(super) fn serve(&self, connection: TlsStream) {
         let (service, peer) = (self.service.clone(), connection.connect_info());
-        let address = peer.address();
+        let (address, readiness) = (peer.address(), self.readiness.clone());
         let answer = move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());
+            let closes = readiness.stays_unready();
             let answered = service.clone().call(request.map(Body::new));
             answered
                 .map(|it| it.unwrap_or_else(|never| match never {}))
+                .map(move |it| http1::closing_if(closes, it))
                 .boxed()
         };
         let (mut stopping, env) = (self.stop.subscribe(), self.env.clone());
@@ -55,7 +64,9 @@ where
             let stopped = pin!(stopping.wait_for(|stop| *stop).map(drop));
             let ended = select(stopped, aged).map(drop);
             let (reader, writer) = tokio::io::split(connection);
-            if let Err(error) = http1::serve_requests(reader, writer, answer, env, ended).await {
+            let idle_max = limits::TERMINAL_IDLE_MAX;
+            let served = http1::serve_requests(reader, writer, answer, idle_max, env, ended);
+            if let Err(error) = served.await {
                 tracing::debug!(?address, %error, "connection ended");
             }
         }));

@@ -260,13 +260,11 @@ impl Ration for Services {
     ) -> Result<Response<WaitForCapacityResponse>, Status> {
         let shared = &*self.shared;
         let call = shared.terminal_call(&request).await?;
-        // Thousands of these calls wait at once, and headers take most of their memory.
-        drop(request);
         let caller = Caller::new(&call.session, Kind::Sale);
         shared
             .admission
             .wait_for_capacity(caller, call.deadline)
-            .await;
+            .await?;
         Ok(Response::new(WaitForCapacityResponse {}))
     }
 }

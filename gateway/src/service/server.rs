@@ -30,7 +30,7 @@ use tonic::{service::Routes, transport::Server};
 use tonic_health::{ServingStatus, server::HealthReporter};
 use tower::layer::layer_fn;
 
-use super::{Services, Shared, connect, http1_clients::Http1Clients, pepper};
+use super::{Services, Shared, connect, generations, http1_clients::Http1Clients, pepper};
 use crate::{
     admission::{ErrorBodies, Gate, OpenCalls},
     limits,
@@ -75,15 +75,14 @@ pub(crate) async fn serve(
     let reflection_v1 = reflection().build_v1().expect(valid);
     // Most tools in use know only this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect(valid);
-    let (open_calls, waits) = (OpenCalls::new(env.clone()), OpenCalls::new(env.clone()));
+    let open_calls = OpenCalls::new(env.clone());
     let error_bodies = ErrorBodies::new(env.clone());
-    let stalled = [&open_calls, &waits, &error_bodies.open]
+    let stalled = [&open_calls, &error_bodies.open]
         .map(|calls| env.spawn("stalled-calls", calls.clone().close_stalled()));
     let gate = Gate {
         auth: shared.auth.clone(),
         admission: shared.admission.clone(),
         open_calls,
-        waits,
         lockout: shared.lockout.clone(),
         tills: shared.activity.tills.clone(),
         tracer: shared.tracer.clone(),
@@ -122,7 +121,8 @@ pub(crate) async fn serve(
         let gate = gate.clone();
         move |routes: Routes| connect::guard(&gate, &error_bodies, routes)
     };
-    let http1_clients = Http1Clients::new(front(routes.clone()), env.clone());
+    let http1_clients =
+        Http1Clients::new(front(routes.clone()), gate.readiness.clone(), env.clone());
 
     let (stop, stopped) = oneshot::channel::<()>();
     let router = |age| {
@@ -137,11 +137,12 @@ pub(crate) async fn serve(
             .initial_stream_window_size(limits::PUBLIC_STREAM_WINDOW_BYTES)
             .add_routes(routes.clone())
     };
-    let ages = aging::spread_ages(limits::CONNECTION_AGE_MEAN, limits::CONNECTION_AGES);
     let admitted = tls
         .with_http1()
+        .with_connections(gate.admission.connections.clone())
+        .with_intake(gate.admission.intake.clone())
         .incoming(listener)
-        .and_then(async |connection| Ok(gate.admission.admit_connection(connection).await));
+        .inspect_ok(|connection| gate.admission.note_connection(connection));
     let http2 = admitted.try_filter_map(|connection| {
         if connection.is_http2() {
             return ready(Ok(Some(connection)));
@@ -149,7 +150,15 @@ pub(crate) async fn serve(
         http1_clients.serve(connection);
         ready(Ok(None))
     });
-    let server = aging::serve(ages.map(router).collect(), http2, stopped.map(drop), &env);
+    let server = generations::serve(
+        http2,
+        stopped.map(drop),
+        &gate.readiness,
+        |connections, ended| {
+            let ages = aging::spread_ages(limits::CONNECTION_AGE_MEAN, limits::CONNECTION_AGES);
+            aging::serve(ages.map(router).collect(), connections, ended, &env).boxed()
+        },
+    );
 
     let served = match select(Box::pin(shutdown), Box::pin(server)).await {
         Either::Left(((), server)) => {

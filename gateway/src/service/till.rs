@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, header::CONTENT_TYPE};
-use quorate_link::proxies::Listener;
+use quorate_link::{Shares, proxies::Listener};
 use quorate_proto::v1::{
     ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
     stock_server::StockServer,
@@ -44,7 +44,6 @@ pub(crate) async fn serve(
         auth: shared.auth.clone(),
         admission: shared.admission.clone(),
         open_calls: OpenCalls::new(env.clone()),
-        waits: OpenCalls::new(env.clone()),
         lockout: shared.lockout.clone(),
         tills: shared.activity.tills.clone(),
         tracer: shared.tracer.clone(),
@@ -65,7 +64,7 @@ pub(crate) async fn serve(
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
     let files = Arc::new(Files::new(languages));
     let share = Arc::new(TimeShare::new(env.clone()));
-    let handler: Handler<Body> = Arc::new(move |client, mut request: Request<Incoming>| {
+    let route = move |client, mut request: Request<Incoming>| {
         if is_call(request.headers()) {
             request.extensions_mut().insert(ClientAddress(client));
             let mut calls = calls.clone();
@@ -90,15 +89,22 @@ pub(crate) async fn serve(
             web::respond(answer).map(Body::new)
         };
         async move { share.run(client, respond).await }.boxed()
+    };
+    let handler: Handler<Body> = Arc::new(move |client, request| {
+        let closes = gate.readiness.stays_unready();
+        let answered = route(client, request);
+        answered
+            .map(move |it| http1::closing_if(closes, it))
+            .boxed()
     });
-    http1::serve(
-        handler,
-        listener,
-        limits::TILLS_CONNECTIONS_MAX,
-        env,
-        shutdown,
-    )
-    .await;
+    let of_terminals = gate.admission.connections.clone();
+    let options = http1::Options {
+        connections: Shares::with_overflow(limits::TILLS_CONNECTIONS_MAX, of_terminals),
+        idle_max: limits::TERMINAL_IDLE_MAX,
+        handshake: None,
+        intake: Some(gate.admission.intake.clone()),
+    };
+    http1::serve_with(handler, listener, options, env, shutdown).await;
 }
 
 /// Pages of other sites cannot send this type without asking first, and they are never allowed to.

@@ -6,26 +6,19 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
+use futures_util::FutureExt as _;
 use quorate_link::{BoxFuture, Clock, Env, Role};
-use quorate_proto::{
-    status::{ErrorReason, reason_of},
-    v1::{WaitForCapacityRequest, ration_client::RationClient},
-};
-use tonic::{Request, Status, transport::Channel};
+use quorate_proto::v1::{WaitForCapacityRequest, ration_client::RationClient};
+use tonic::{Request, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
 use crate::{
     proxies::loopback,
-    support::{TestCluster, check, node::Reply, with_authorization},
+    support::{TestCluster, with_authorization},
 };
 
 /// Calls that are not served, and that a network may make at once.
 const CALLS_AT_ONCE: u32 = 10_000;
-
-/// More than a device may have open, on connections that take 256 each.
-const CONNECTIONS: usize = 16;
-const CALLS_PER_CONNECTION: usize = 200;
 
 /// Once it is stopped, no time passes for the gateway, however slow this machine is.
 struct StoppableClock {
@@ -76,51 +69,16 @@ async fn call(channel: &Channel) {
     client.check(HealthCheckRequest::default()).await.unwrap();
 }
 
-/// Makes many calls at once, of which the first to end must be rejected. Returns the others.
-async fn until_one_is_rejected<F: Future<Output = Status>>(
-    cluster: &TestCluster,
-    connections: usize,
-    call: impl Fn(RationClient<Channel>) -> F,
-) -> FuturesUnordered<F> {
-    let mut calls = FuturesUnordered::new();
-    for _ in 0..connections {
-        let client = RationClient::new(cluster.channel().await);
-        calls.extend((0..CALLS_PER_CONNECTION).map(|_| call(client.clone())));
-    }
-    let status = calls.next().await.unwrap();
-    assert_eq!(reason_of(&status), Some(ErrorReason::Overloaded));
-    calls
-}
-
 #[tokio::test]
-async fn terminals_wait_for_capacity_without_taking_the_places_of_other_calls() {
+async fn a_wait_for_capacity_ends_at_once_without_an_overload() {
     let mut cluster = TestCluster::start().await;
-    let bearer = &format!("Bearer {}", cluster.token().await);
+    let bearer = format!("Bearer {}", cluster.token().await);
     let clock = StoppableClock::install(&mut cluster).await;
-    let wait = async |mut client: RationClient<Channel>| {
-        let request = with_authorization(WaitForCapacityRequest {}, bearer);
-        client.wait_for_capacity(request).await
-    };
-    // Without an overload, it does not wait.
-    wait(RationClient::new(cluster.channel().await))
-        .await
-        .unwrap();
-
+    let mut client = RationClient::new(cluster.channel().await);
+    let request = || with_authorization(WaitForCapacityRequest {}, &bearer);
+    client.wait_for_capacity(request()).await.unwrap();
     clock.stop();
-    cluster.script(1, |_| Reply::Silence);
-    let _checks = until_one_is_rejected(&cluster, 3, async |mut client| {
-        client
-            .check(with_authorization(check(), bearer))
-            .await
-            .unwrap_err()
-    })
-    .await;
-    let wait = async |client| wait(client).await.unwrap_err();
-    let _waits = until_one_is_rejected(&cluster, CONNECTIONS, wait).await;
-
-    let other_call = with_authorization(HealthCheckRequest::default(), bearer);
-    let mut health = HealthClient::new(cluster.channel().await);
-    health.check(other_call).await.unwrap();
+    client.wait_for_capacity(request()).await.unwrap();
 }
 
 #[tokio::test]

@@ -122,6 +122,8 @@ async fn a_terminal_sells_through_a_load_balancer_that_another_one_fills() {
         connections.push(connection);
     }
     assert_eq!(connections.len(), SHARE);
+    let metrics = get(cluster.metrics, "/metrics").await.body;
+    assert!(metrics.contains("\nquorate_gateway_connections_refused_total 1\n"));
     // So few are left that each network gets one.
     cluster.gateway = neighbour;
     let token = cluster.token().await;

@@ -8,8 +8,9 @@ use quorate_proto::{
     v1::ration_client::RationClient,
 };
 use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
+    io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
+    net::{TcpListener, TcpStream},
+    sync::mpsc,
 };
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
@@ -61,6 +62,35 @@ async fn a_gateway_is_not_ready_while_it_reaches_no_node() {
     status.expect("operators can inspect a cluster that is down");
     cluster.nodes.iter().for_each(|node| node.set_down(false));
     await_ready(&cluster).await;
+}
+
+#[tokio::test]
+async fn a_gateway_that_stays_unready_ends_its_connections_and_still_takes_new_ones() {
+    let mut cluster = TestCluster::start().await;
+    await_ready(&cluster).await;
+    // Like a load balancer, it never closes a connection itself.
+    let balancer = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let gateway = std::mem::replace(&mut cluster.gateway, balancer.local_addr().unwrap());
+    let (ends, mut ended) = mpsc::channel(1);
+    cluster.env.spawn("balancer", async move {
+        while let Ok((mut inbound, _)) = balancer.accept().await {
+            let mut outbound = TcpStream::connect(gateway).await.unwrap();
+            let _ = copy_bidirectional(&mut inbound, &mut outbound).await;
+            let _ = ends.try_send(());
+        }
+    });
+    let mut operator = cluster.operator().await;
+    operator.get_status(GetStatusRequest {}).await.unwrap();
+    cluster.nodes.iter().for_each(|node| node.set_down(true));
+    let end = cluster.env.timeout(Duration::from_secs(90), ended.recv());
+    assert!(
+        matches!(end.await, Ok(Some(()))),
+        "the connection has not ended"
+    );
+    let answers = async || operator.get_status(GetStatusRequest {}).await.is_ok();
+    cluster
+        .until("an answer on a new connection", answers)
+        .await;
 }
 
 #[tokio::test]

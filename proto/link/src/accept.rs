@@ -4,7 +4,7 @@
 //! handshakes, it loses its place (see [`handshakes`](crate::handshakes)).
 //! Errors from peers or the operating system do not end the loop. It ends when its stream is dropped.
 
-use std::{io, net::SocketAddr, pin::pin, sync::Arc};
+use std::{io, pin::pin, sync::Arc};
 
 use futures_util::{
     Stream,
@@ -12,15 +12,17 @@ use futures_util::{
     stream,
 };
 use tokio::{
-    io::AsyncBufReadExt as _,
+    io::{AsyncBufReadExt as _, Interest},
     net::{TcpListener, TcpStream},
     sync::mpsc,
 };
 use tokio_rustls::TlsAcceptor;
 
 use crate::{
+    backlog::{Accepted, Backlog},
     env::Env,
     handshakes::{Handshakes, Place},
+    intake::Intake,
     limits,
     proxies::Listener,
     shares::{Network, Shares},
@@ -55,20 +57,23 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 handshakes_max,
                 handshake_timeout,
             },
+        connections,
+        intake,
         proxies,
         offers_http1,
         env,
     } = server;
-    let mut listener = Listener::new(listener, proxies.clone(), env.clone());
+    let listener = Listener::new(listener, proxies.clone(), env.clone());
     let handshakes = Handshakes::new(handshakes_max, env.clone());
-    let connections = Shares::new(connections_max);
+    let connections = connections.unwrap_or_else(|| Shares::new(connections_max));
+    let mut backlog = Backlog::new(listener, connections, intake.clone());
     loop {
         let accepted = tokio::select! {
             biased;
             () = sender.closed() => return,
-            accepted = accept(&mut listener, &handshakes, &sender) => accepted,
+            accepted = accept(&mut backlog, &handshakes, &sender) => accepted,
         };
-        let (socket, address, place) = match accepted {
+        let ((socket, address, share), place) = match accepted {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "cannot accept connections");
@@ -76,14 +81,9 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 continue;
             }
         };
-        // At the limit: close at once, so that the peer can try another server instead of waiting.
-        let Some(share) = connections.take(address.ip(), 1) else {
-            tracing::debug!(%address, connections_max, "too many connections; closing the new one");
-            continue;
-        };
         let handshake = {
             let (settings, sender, env) = (settings.clone(), sender.clone(), env.clone());
-            let proxies = proxies.clone();
+            let (proxies, inlet) = (proxies.clone(), intake.as_ref().map(Intake::inlet));
             async move {
                 let outcome = {
                     let handshake = async {
@@ -103,7 +103,8 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
                 match outcome {
                     // Sending fails only after the stream was dropped; the connection is then closed.
                     Ok((stream, is_http2)) => {
-                        let stream = TlsStream::new(stream, is_http2, address, proxies, share);
+                        let stream =
+                            TlsStream::new(stream, is_http2, address, proxies, share, inlet);
                         let stream = stream.until_revoked(settings, &env);
                         let _ = sender.send(stream).await;
                     }
@@ -115,21 +116,16 @@ async fn accept_loop(server: TlsServer, listener: TcpListener, sender: mpsc::Sen
     }
 }
 
-/// Accepts the next connection, and finds a place for its handshake.
-///
-/// Connections that the server has no time for stay with the operating system, where they cost nothing. If all handshakes
-/// began at once, none would end before its client gives up.
+/// Takes the next connection, and finds a place for its handshake.
 async fn accept(
-    listener: &mut Listener,
+    backlog: &mut Backlog,
     handshakes: &Arc<Handshakes>,
     accepted: &mpsc::Sender<TlsStream>,
-) -> io::Result<(TcpStream, SocketAddr, Place)> {
-    // Open connections go first.
-    tokio::task::yield_now().await;
+) -> io::Result<(Accepted, Place)> {
     drop(accepted.reserve().await);
-    let (socket, address) = listener.accept().await?;
+    let (socket, address, share) = backlog.next().await?;
     let place = handshakes.place(Network::of(address.ip())).await;
-    Ok((socket, address, place))
+    Ok(((socket, address, share), place))
 }
 
 /// Waits until the peer has sent something. Until then it may lose its place.
@@ -153,6 +149,10 @@ async fn tls_handshake(
     offers_http1: bool,
     socket: TcpStream,
 ) -> io::Result<(tokio_rustls::server::TlsStream<TcpStream>, bool)> {
+    // The first message of a client that has given up is still readable, and answering it would cost a signature.
+    if socket.ready(Interest::READABLE).await?.is_read_closed() {
+        return Err(io::ErrorKind::UnexpectedEof.into());
+    }
     // Frames are written whole, so Nagle's algorithm would only add delay.
     socket.set_nodelay(true)?;
     let config = if offers_http1 {

@@ -1,73 +1,94 @@
 //! How many calls a process serves at once, adapted to the time they take. Pure: the caller passes the time.
 //!
-//! While most calls take longer than a target, the limit falls; while they are faster and the limit is reached, it
-//! rises. A cluster decides calls in batches, so more of them at once are cheaper, up to the point where only the
-//! waiting time grows.
+//! A cluster decides calls in batches, so more calls at once are cheaper, up to the point where only their time grows. After each round
+//! of answers, the limit moves towards the number at which calls take a target time. The target is longer for a lower limit. So a slow
+//! cluster keeps its batches, and processes that share a cluster arrive at the same limit.
 //!
-//! A call that has taken longer than [`STALLED`] no longer counts: its shard has no leader, and it uses only memory. So
-//! a shard without a leader does not use up the places of the others. Such calls, and those that failed, also say nothing about how
-//! long a call takes.
+//! A call that takes several times as long as the others is stalled: its shard has no leader. It no longer counts, so that it keeps
+//! out no calls for other shards.
 
-use std::time::Duration;
+#[cfg(test)]
+mod tests;
 
-/// Time between two changes of the limit.
-const PERIOD: Duration = Duration::from_millis(100);
+use std::{collections::VecDeque, time::Duration};
 
-/// Periods after which a call no longer counts.
-const STALLED_PERIODS: u64 = 6;
-
-/// Calls that must have ended in a period before it changes the limit.
-const SAMPLES_MIN: u32 = 8;
-
-/// The fewest calls whose average time counts as typical.
-const AVERAGED_MIN: u32 = 16;
-
-/// How much longer than usual the slowest calls take.
-const SLOWEST: u32 = 4;
-
-/// The first and lowest limit. On a slow machine, calls exceed the target even in small batches. A lower limit would make them more
-/// expensive and hardly faster, and would reject a load that can be served.
-const PLACES_MIN: f64 = 224.0;
-
+/// The limit before any call has ended. A lower one returns to it while calls are fast.
+const PLACES_FIRST: f64 = 256.0;
+/// The lowest limit: a few calls for each shard of a small cluster.
+const PLACES_MIN: f64 = 16.0;
 /// The highest limit: each call needs about 4 KiB.
 const PLACES_MAX: f64 = 16_384.0;
+
+/// Divided by the square root of the limit, this is added to the target: 375 ms at a limit of 64, and 94 ms at 1,024.
+const BATCHING_TIME: Duration = Duration::from_secs(3);
+
+/// A round ends when as many calls were answered as the limit allows, or after this time.
+const ROUND_MAX: Duration = Duration::from_millis(500);
+/// The smallest and the largest factor by which a round changes the limit. The slow answers after an election must not close it.
+const STEP: (f64, f64) = (0.75, 2.0);
+
+/// Two times count as equal if neither is longer by this factor.
+const SAME_TIME: f64 = 1.2;
+/// The part of the fixed delay that each round keeps. Under constant overload, nothing else would show that the delay has ended.
+const DELAY_KEPT: f64 = 0.99;
+
+/// A call is stalled when it has taken this many times as long as a typical one.
+const STALLED_TYPICALS: u32 = 3;
+/// The shortest and the longest such time.
+const STALLED: (Duration, Duration) = (Duration::from_millis(600), Duration::from_secs(5));
+/// Calls that start within this time stall together.
+const PERIOD: Duration = Duration::from_millis(100);
 
 /// An adaptive limit on the calls that a process serves at once.
 #[derive(Clone, Debug)]
 pub struct ConcurrencyLimit {
-    target: Duration,
+    target_min: Duration,
     places: f64,
-    /// The current period, counted from the start of the clock.
-    period: u64,
-    /// Calls in progress that started in each of the last periods.
-    in_progress: [u32; STALLED_PERIODS as usize],
-    // Since the period began:
-    fast: u32,
-    slow: u32,
-    answered: u32,
-    was_full: bool,
-    /// The average time of answered calls.
+    /// The calls in progress that count, by the period in which they have started. Oldest first.
+    periods: VecDeque<(u64, u32)>,
+    /// Their sum.
+    taken: u32,
+    round: Round,
+    /// The mean time of the answers in the last round.
     typical: Duration,
+    /// The limit and the typical time of an earlier round with a higher limit, which was reached.
+    reference: (f64, Duration),
+    /// The time that calls take however few they are, as with a slow disk. It is added to the target.
+    fixed_delay: Duration,
 }
 
 /// The start of a call that counts as in progress.
 #[derive(Clone, Copy, Debug)]
-pub struct Started(Duration);
+pub struct Started {
+    at: Duration,
+    /// The limit at that time.
+    places: u32,
+}
+
+/// What has happened since the limit was last adapted.
+#[derive(Clone, Debug, Default)]
+struct Round {
+    began_at: Duration,
+    was_full: bool,
+    answers: u32,
+    /// The sum over the answered calls, as is `places`.
+    time: Duration,
+    places: f64,
+}
 
 impl ConcurrencyLimit {
-    /// `target`: how long most calls may take.
+    /// `target`: how long calls may take on average while the limit is high.
     #[must_use]
     pub fn new(target: Duration) -> Self {
         Self {
-            target,
-            places: PLACES_MIN,
-            period: 0,
-            in_progress: [0; STALLED_PERIODS as usize],
-            fast: 0,
-            slow: 0,
-            answered: 0,
-            was_full: false,
+            target_min: target,
+            places: PLACES_FIRST,
+            periods: VecDeque::new(),
+            taken: 0,
+            round: Round::default(),
             typical: Duration::ZERO,
+            reference: (0.0, Duration::ZERO),
+            fixed_delay: Duration::ZERO,
         }
     }
 
@@ -77,38 +98,29 @@ impl ConcurrencyLimit {
         self.places as u32
     }
 
-    /// Calls in progress that count.
-    fn in_progress(&self) -> u32 {
-        self.in_progress.iter().sum()
-    }
-
     /// The places that are taken now, without those of stalled calls.
     pub fn taken(&mut self, now: Duration) -> u32 {
         self.advance(now);
-        self.in_progress()
+        self.taken
     }
 
     /// Whether a call that begins now is likely to end within this time.
     pub fn can_end_within(&mut self, time: Duration, now: Duration) -> bool {
-        time >= self.typical(now) * SLOWEST
-    }
-
-    /// How long a call takes at present.
-    fn typical(&mut self, now: Duration) -> Duration {
         self.advance(now);
-        self.typical
+        // Times beyond the target do not last.
+        time >= 2 * self.typical.min(self.target())
     }
 
-    /// The time between two calls that end while the limit is reached.
+    /// The time between two calls that end, while there are many.
     pub fn interval(&mut self, now: Duration) -> Duration {
-        self.typical(now) / self.in_progress().max(self.places())
+        let calls = self.taken(now).max(PLACES_MIN as u32);
+        self.typical / calls
     }
 
     /// Takes a place for a call, if one is free.
     pub fn start(&mut self, now: Duration) -> Option<Started> {
-        self.advance(now);
-        if self.in_progress() >= self.places() {
-            self.was_full = true;
+        if self.taken(now) >= self.places() {
+            self.round.was_full = true;
             return None;
         }
         Some(self.start_anyway(now))
@@ -117,185 +129,100 @@ impl ConcurrencyLimit {
     /// Takes a place for a call that is entitled to one. The limit may be exceeded.
     pub fn start_anyway(&mut self, now: Duration) -> Started {
         self.advance(now);
-        self.in_progress[slot(self.period)] += 1;
-        Started(now)
+        let at = self
+            .periods
+            .binary_search_by_key(&period_of(now), |it| it.0);
+        match at {
+            Ok(index) => self.periods[index].1 += 1,
+            Err(index) => self.periods.insert(index, (period_of(now), 1)),
+        }
+        self.taken += 1;
+        Started {
+            at: now,
+            places: self.places(),
+        }
     }
 
     /// Returns the place of a call that was answered.
     pub fn finish(&mut self, started: Started, now: Duration) {
-        self.release(started, now);
-        if !self.is_stalled(started) {
-            self.answered += 1;
-            // Calls end in batches, which differ widely. So the average covers as many calls as are in progress.
-            let calls = self.in_progress().max(AVERAGED_MIN);
-            self.typical = (self.typical * (calls - 1) + now.saturating_sub(started.0)) / calls;
-        }
+        self.abandon(started, now);
+        self.round.answers += 1;
+        self.round.time += now.saturating_sub(started.at);
+        self.round.places += f64::from(started.places);
     }
 
-    /// Returns the place of a call that has failed or was cancelled.
+    /// Returns the place of a call that has failed or was cancelled. Its time is ignored: anybody can make a call fail slowly.
     pub fn abandon(&mut self, started: Started, now: Duration) {
-        self.release(started, now);
-    }
-
-    /// Frees the place of a call, and counts the call as fast or slow.
-    fn release(&mut self, started: Started, now: Duration) {
         self.advance(now);
-        if !self.is_stalled(started) {
-            let count = &mut self.in_progress[slot(period_of(started.0))];
-            *count = count.saturating_sub(1);
-        }
-        match now.saturating_sub(started.0) > self.target {
-            true => self.slow += 1,
-            false => self.fast += 1,
+        let mut periods = self.periods.iter_mut().rev();
+        if let Some((_, calls @ 1..)) = periods.find(|it| it.0 == period_of(started.at)) {
+            *calls -= 1;
+            self.taken -= 1;
         }
     }
 
-    fn is_stalled(&self, started: Started) -> bool {
-        period_of(started.0) + STALLED_PERIODS <= self.period
+    fn target(&self) -> Duration {
+        self.target_min + self.fixed_delay + BATCHING_TIME.div_f64(self.places.sqrt())
     }
 
     fn advance(&mut self, now: Duration) {
-        let period = period_of(now);
-        let passed = period.saturating_sub(self.period);
-        if passed == 0 {
-            return;
+        if self.round.answers >= self.places() || now >= self.round.began_at + ROUND_MAX {
+            let ended = std::mem::take(&mut self.round);
+            self.round.began_at = now;
+            self.adapt(&ended, now);
         }
-        for ended in (self.period + 1..=period).take(STALLED_PERIODS as usize) {
-            self.in_progress[slot(ended)] = 0;
+        let stalled_after = (self.typical * STALLED_TYPICALS).clamp(STALLED.0, STALLED.1);
+        let last_stalled = now.checked_sub(stalled_after).map(period_of);
+        while let Some((_, calls)) = self.periods.pop_front_if(|it| Some(it.0) <= last_stalled) {
+            self.taken -= calls;
         }
-        self.period = period;
-        if self.fast + self.slow >= SAMPLES_MIN {
-            if self.slow > self.fast {
-                self.places *= 0.9;
-            } else if self.was_full {
-                // With 50% more calls at once, each takes at most 50% longer.
-                let has_room = self.typical * 3 / 2 < self.target;
-                self.places *= if has_room { 1.5 } else { 1.1 };
-            }
-            self.places = self.places.clamp(PLACES_MIN, PLACES_MAX);
+    }
+
+    fn adapt(&mut self, round: &Round, now: Duration) {
+        if round.answers > 0 {
+            self.typical = round.time / round.answers;
+            let places_then = round.places / f64::from(round.answers);
+            self.estimate_fixed_delay(if round.was_full { places_then } else { 0.0 });
+            let room = self.target().div_duration_f64(self.typical);
+            // Answers show the limit of a round ago, so a full step would overshoot.
+            let step = room.sqrt().clamp(STEP.0, STEP.1);
+            let highest = if round.was_full {
+                PLACES_MAX
+            } else {
+                self.places.max(PLACES_FIRST)
+            };
+            // Calls that began under a higher limit must not lower this one again.
+            let lowest = self.places.min(places_then * step);
+            self.places = (self.places * step).max(lowest).clamp(PLACES_MIN, highest);
         }
-        if self.answered < SAMPLES_MIN {
-            // An old estimate must not keep new calls out.
-            self.typical /= 1 << passed.min(16);
+        // An old estimate must not keep new calls out.
+        let rounds = now
+            .saturating_sub(round.began_at)
+            .div_duration_f64(ROUND_MAX) as u32;
+        let silent_rounds = rounds.saturating_sub(round.answers.min(1));
+        self.typical /= 1 << silent_rounds.min(16);
+    }
+
+    /// If calls take as long with half the load, they do not wait for one another, and a lower limit would only serve fewer.
+    /// `load`: the limit under which the calls began, or 0 if it was not reached.
+    fn estimate_fixed_delay(&mut self, load: f64) {
+        let (earlier_load, earlier_time) = self.reference;
+        let slowdown = self.typical.div_duration_f64(earlier_time);
+        let is_same_time = (SAME_TIME.recip()..SAME_TIME).contains(&slowdown);
+        let has_halved = load <= earlier_load / 2.0;
+        // Other processes may have taken the load over, so this is believed only where it saves the limit from closing.
+        let is_closing = load > 0.0 && self.places < PLACES_FIRST && self.typical > self.target();
+        self.fixed_delay = if is_same_time && has_halved && is_closing {
+            self.typical
+        } else {
+            self.fixed_delay.mul_f64(DELAY_KEPT).min(self.typical)
+        };
+        if has_halved || load > earlier_load || !is_same_time {
+            self.reference = (load, self.typical);
         }
-        (self.fast, self.slow, self.answered, self.was_full) = (0, 0, 0, false);
     }
 }
 
 fn period_of(at: Duration) -> u64 {
-    (at.as_nanos() / PERIOD.as_nanos()) as u64
-}
-
-fn slot(period: u64) -> usize {
-    (period % STALLED_PERIODS) as usize
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const TARGET: Duration = Duration::from_millis(60);
-    const MS: Duration = Duration::from_millis(1);
-
-    /// Serves a crowd that always has another call, in batches: each takes 3 ms and another 0.1 ms for each of its
-    /// calls. Returns the calls in a second and the time of the last one.
-    fn overload(limit: &mut ConcurrencyLimit, from: Duration, seconds: u32) -> (u32, Duration) {
-        let mut now = from;
-        let (mut queued, mut served, mut took) = (Vec::new(), 0, Duration::ZERO);
-        while now < from + seconds * 1000 * MS {
-            queued.extend(std::iter::from_fn(|| limit.start(now)));
-            // While one batch is served, the next one waits.
-            let batch: Vec<_> = queued.drain(..queued.len().div_ceil(2)).collect();
-            now += 3 * MS + batch.len() as u32 * MS / 10;
-            for call in batch {
-                took = now - call.0;
-                served += 1;
-                limit.finish(call, now);
-            }
-        }
-        (served / seconds, took)
-    }
-
-    #[test]
-    fn a_crowd_is_served_at_full_speed_within_the_target() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        overload(&mut limit, Duration::ZERO, 10);
-        let (per_second, took) = overload(&mut limit, 10_000 * MS, 10);
-        // 10,000 a second with endless batches.
-        assert!(per_second > 8_500, "{per_second}");
-        assert!(took < TARGET * 5 / 4, "{took:?}");
-    }
-
-    #[test]
-    fn batches_stay_large_on_a_machine_that_is_too_slow_for_the_target() {
-        // Two batches take this long even if they are empty.
-        let mut limit = ConcurrencyLimit::new(6 * MS);
-        let (per_second, _) = overload(&mut limit, Duration::ZERO, 10);
-        // 5,200 with 64 places.
-        assert!(per_second > 7_500, "{per_second}");
-    }
-
-    #[test]
-    fn a_sudden_crowd_finds_enough_places_within_a_second() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        overload(&mut limit, Duration::ZERO, 1);
-        // 540 calls take as long as the target.
-        assert!((450..650).contains(&limit.places()), "{limit:?}");
-    }
-
-    #[test]
-    fn a_shard_without_a_leader_leaves_places_for_the_others() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        let mut now = Duration::ZERO;
-        let stuck = std::iter::from_fn(|| limit.start(now)).count();
-        assert_eq!(stuck, PLACES_MIN as usize);
-        now += 500 * MS;
-        assert!(limit.start(now).is_none());
-        now += 100 * MS;
-        let call = limit.start(now).expect("the others do not count any more");
-        limit.finish(call, now + MS);
-        assert_eq!(limit.in_progress(), 0);
-    }
-
-    #[test]
-    fn calls_that_stall_or_are_cancelled_keep_no_other_out() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        let calls: Vec<_> = std::iter::from_fn(|| limit.start(Duration::ZERO)).collect();
-        let (cancelled, stalled) = calls.split_at(calls.len() / 2);
-        for call in cancelled {
-            limit.abandon(*call, 400 * MS);
-        }
-        assert!(limit.can_end_within(10 * MS, 400 * MS));
-        for call in stalled {
-            limit.finish(*call, 3000 * MS);
-        }
-        assert!(limit.can_end_within(10 * MS, 3000 * MS));
-    }
-
-    #[test]
-    fn one_fast_batch_does_not_let_short_deadlines_in() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        overload(&mut limit, Duration::ZERO, 10);
-        let now = 10_050 * MS;
-        for _ in 0..30 {
-            let call = limit.start_anyway(now - 10 * MS);
-            limit.finish(call, now);
-        }
-        assert!(!limit.can_end_within(2 * TARGET, now), "{limit:?}");
-    }
-
-    #[test]
-    fn an_old_estimate_is_forgotten() {
-        let mut limit = ConcurrencyLimit::new(TARGET);
-        let calls: Vec<_> = std::iter::from_fn(|| limit.start(Duration::ZERO)).collect();
-        for call in calls {
-            limit.finish(call, 400 * MS);
-        }
-        assert!(limit.typical(400 * MS) > 200 * MS);
-        assert!(
-            limit.typical(2000 * MS) > 200 * MS,
-            "the calls of the last period count"
-        );
-        assert!(limit.typical(3000 * MS) < MS);
-    }
+    (at.as_millis() / PERIOD.as_millis()) as u64
 }

@@ -24,6 +24,7 @@
 
 mod accept;
 pub mod aging;
+mod backlog;
 pub mod certs;
 pub mod client;
 pub mod concurrency;
@@ -34,6 +35,7 @@ pub mod env;
 mod gathered;
 mod handshakes;
 pub mod identity;
+pub mod intake;
 pub mod integration;
 pub mod limits;
 pub mod log;

@@ -45,6 +45,27 @@ pub const KEPT_FOR_OTHERS_PART: usize = 8;
 /// which leaves room for outgoing connections and storage.
 pub const CONNECTIONS_MAX: usize = 16_384;
 
+/// Connections that wait for their handshake. Beyond this, the oldest is closed: its client has probably given up.
+pub(crate) const BACKLOG_MAX: usize = 2048;
+/// Connections that are accepted for each handshake that begins. The operating system turns the others away, which costs nothing.
+pub(crate) const ACCEPTS_PER_HANDSHAKE: usize = 8;
+
+/// While the runtime needs longer to run each of its ready tasks once, fewer connections are read in such a round. A call takes about
+/// eight rounds.
+pub(crate) const ROUND_TIME_TARGET: Duration = Duration::from_millis(40);
+/// The fewest reads of a round. Their calls share the frames to the nodes.
+pub(crate) const READS_PER_ROUND_MIN: u32 = 8;
+/// The most: further ones would make no frame cheaper.
+pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
+/// A TLS handshake costs as much as reading and serving so many calls.
+pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
+/// Handshakes, and connections without a class, each get one read for so many of each class.
+pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
+/// A client whose bytes have waited for longer is about to give up: ours allows a ping 2 s.
+pub(crate) const READ_WAIT_MAX: Duration = Duration::from_millis(1500);
+/// A call that begins within this time of a read is taken to have arrived with it: several rounds.
+pub(crate) const READ_WAIT_KEPT: Duration = Duration::from_millis(300);
+
 /// Accepted connections that the server has not taken yet. A longer queue would only hide a slow server.
 pub const ACCEPTED_QUEUE_MAX: usize = 64;
 

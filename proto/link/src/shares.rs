@@ -37,11 +37,14 @@ impl Network {
 pub struct Shares {
     max: usize,
     taken: Mutex<Taken>,
+    /// Where a client is placed that gets none of these.
+    overflow: Option<Arc<Shares>>,
 }
 
 #[derive(Debug, Default)]
 struct Taken {
     all: usize,
+    refused: u64,
     by_network: HashMap<Network, usize>,
 }
 
@@ -57,13 +60,41 @@ impl Shares {
     /// So many places.
     #[must_use]
     pub fn new(max: usize) -> Arc<Shares> {
-        let taken = Mutex::default();
-        Arc::new(Shares { max, taken })
+        Arc::new(Shares {
+            max,
+            taken: Mutex::default(),
+            overflow: None,
+        })
+    }
+
+    /// So many places, and beyond them those that are free in `overflow`, which also counts the refusals.
+    #[must_use]
+    pub fn with_overflow(max: usize, overflow: Arc<Shares>) -> Arc<Shares> {
+        Arc::new(Shares {
+            max,
+            taken: Mutex::default(),
+            overflow: Some(overflow),
+        })
+    }
+
+    /// How often a client has got no place.
+    #[must_use]
+    pub fn refused(&self) -> u64 {
+        self.taken().refused
     }
 
     /// Takes places for a client; `None` if there are not enough, or if few are left and its network has its share.
     pub fn take(self: &Arc<Self>, address: IpAddr, places: usize) -> Option<Share> {
-        let network = Network::of(address);
+        self.take_own(Network::of(address), places).or_else(|| {
+            if let Some(overflow) = &self.overflow {
+                return overflow.take(address, places);
+            }
+            self.taken().refused += 1;
+            None
+        })
+    }
+
+    fn take_own(self: &Arc<Self>, network: Network, places: usize) -> Option<Share> {
         let mut taken = self.taken();
         let all = taken.all.checked_add(places)?;
         if all > self.max {
@@ -120,6 +151,16 @@ mod tests {
 
     fn address(text: &str) -> IpAddr {
         text.parse().unwrap()
+    }
+
+    #[test]
+    fn clients_overflow_into_other_places_before_they_are_refused() {
+        let (common, address) = (Shares::new(3), IpAddr::from([192, 0, 2, 1]));
+        let own = Shares::with_overflow(2, common.clone());
+        let mut held: Vec<_> = std::iter::from_fn(|| own.take(address, 1)).collect();
+        assert_eq!((held.len(), common.refused()), (5, 1));
+        held.pop();
+        assert!(common.take(address, 1).is_some());
     }
 
     #[test]

@@ -42,9 +42,10 @@ use crate::{
     env::{BoxFuture, Clock, Env},
     gathered::Gathered,
     identity::{Identity, IdentityError, Role, role_of},
+    intake::{Inlet, Intake},
     limits,
     proxies::Proxies,
-    shares::Share,
+    shares::{Share, Shares},
 };
 
 /// HTTP/2, which every listener offers.
@@ -251,6 +252,9 @@ pub struct TlsServer {
     /// Each handshake uses the newest.
     pub(crate) settings: watch::Receiver<ServerSettings>,
     pub(crate) limits: ServerLimits,
+    /// `None`: it has [`ServerLimits::connections_max`] of its own.
+    pub(crate) connections: Option<Arc<Shares>>,
+    pub(crate) intake: Option<Arc<Intake>>,
     pub(crate) proxies: Arc<Proxies>,
     pub(crate) offers_http1: bool,
     pub(crate) env: Env,
@@ -275,6 +279,8 @@ impl TlsServer {
         TlsServer {
             settings,
             limits: ServerLimits::default(),
+            connections: None,
+            intake: None,
             proxies: Arc::default(),
             offers_http1: false,
             env: env.clone(),
@@ -284,6 +290,22 @@ impl TlsServer {
     /// The same server with other limits.
     pub fn with_limits(self, limits: ServerLimits) -> TlsServer {
         TlsServer { limits, ..self }
+    }
+
+    /// The same server, whose connections count among these instead of against [`ServerLimits::connections_max`].
+    pub fn with_connections(self, connections: Arc<Shares>) -> TlsServer {
+        TlsServer {
+            connections: Some(connections),
+            ..self
+        }
+    }
+
+    /// The same server, whose handshakes and reads wait for their turns.
+    pub fn with_intake(self, intake: Arc<Intake>) -> TlsServer {
+        TlsServer {
+            intake: Some(intake),
+            ..self
+        }
     }
 
     /// The same server behind these proxies.
@@ -346,6 +368,7 @@ struct Reading {
     pause: Mutex<Option<(Duration, BoxFuture<'static, ()>)>>,
     /// The task that reads from the connection.
     reader: AtomicWaker,
+    inlet: Option<Inlet>,
 }
 
 impl Reading {
@@ -394,6 +417,11 @@ impl PeerInfo {
         }
     }
 
+    /// `None` unless the server has an [`Intake`].
+    pub fn inlet(&self) -> Option<&Inlet> {
+        self.reading.inlet.as_ref()
+    }
+
     /// The peer's address; behind a proxy with the PROXY protocol, that of its client.
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
@@ -434,6 +462,7 @@ impl TlsStream {
         address: SocketAddr,
         proxies: Arc<Proxies>,
         share: Share,
+        inlet: Option<Inlet>,
     ) -> TlsStream {
         let (_, session) = stream.get_ref();
         // Parse the certificate once per connection instead of once per request.
@@ -444,7 +473,10 @@ impl TlsStream {
         let peer = PeerInfo {
             address: Some(address),
             proxies,
-            reading: Arc::default(),
+            reading: Arc::new(Reading {
+                inlet,
+                ..Reading::default()
+            }),
             identity,
         };
         TlsStream {
@@ -507,6 +539,10 @@ impl AsyncRead for TlsStream {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         ready!(self.peer.reading.poll_allowed(cx))?;
+        if let Some(inlet) = self.peer.inlet() {
+            let (socket, _) = self.stream.get_ref().get_ref();
+            ready!(inlet.poll_read_turn(socket, cx));
+        }
         Pin::new(&mut self.stream).poll_read(cx, buf)
     }
 }

@@ -431,6 +431,20 @@ tests:
         exp_samples:
           - {labels: '{instance="a"}', value: 1}
 
+  - name: refused connections fire while they go on
+    interval: 15s
+    input_series:
+      - {series: 'quorate_gateway_connections_refused_total{instance="a"}', values: 0+5x20}
+      - {series: 'quorate_gateway_connections_refused_total{instance="b"}', values: 0 5x19}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateConnectionsRefused", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (instance) (ALERTS{alertname="QuorateConnectionsRefused", alertstate="firing"})
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{instance="a"}', value: 1}
+
   - name: unreachable shards fire while the gateway is ready
     interval: 1m
     input_series:

@@ -39,6 +39,7 @@ pub struct GatewayFile {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
     /// Largest number of open connections of terminals and operators, 1 to `CONNECTIONS_MAX`. Each is an open file.
+    /// Browser tills have 4096 of their own, and then share these.
     /// Default: [`CONNECTIONS_DEFAULT`], or fewer with little memory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_max: Option<usize>,

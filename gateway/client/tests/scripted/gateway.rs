@@ -4,7 +4,7 @@ use std::{
     collections::VecDeque,
     sync::{
         Arc, Mutex,
-        atomic::{AtomicBool, AtomicU32, Ordering},
+        atomic::{AtomicU32, Ordering},
     },
     time::Duration,
 };
@@ -60,10 +60,6 @@ struct Shared {
     history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
-    /// Calls of `WaitForCapacity`.
-    waits: AtomicU32,
-    /// Whether they succeed.
-    has_capacity: AtomicBool,
     device_key: [u8; 32],
     env: Env,
 }
@@ -95,8 +91,6 @@ impl Testbed {
                 logins: AtomicU32::new(0),
                 history_id: Mutex::default(),
                 logins_delayed: Mutex::default(),
-                waits: AtomicU32::new(0),
-                has_capacity: AtomicBool::new(false),
                 device_key: self.key.public(),
                 env: self.env.clone(),
             }),
@@ -181,16 +175,6 @@ impl Gateway {
     /// Logins, with those that were rejected.
     pub(crate) fn logins(&self) -> u32 {
         self.shared.logins.load(Ordering::SeqCst)
-    }
-
-    /// Lets calls of `WaitForCapacity` succeed. Before, they fail as at a gateway that does not know the method.
-    pub(crate) fn call_terminals_back(&self) {
-        self.shared.has_capacity.store(true, Ordering::SeqCst);
-    }
-
-    /// Calls of `WaitForCapacity`.
-    pub(crate) fn waits(&self) -> u32 {
-        self.shared.waits.load(Ordering::SeqCst)
     }
 
     /// Two pages. Each is recorded by its number and takes its own step of the script.
@@ -360,14 +344,9 @@ impl Ration for Gateway {
 
     async fn wait_for_capacity(
         &self,
-        request: Request<v1::WaitForCapacityRequest>,
+        _: Request<v1::WaitForCapacityRequest>,
     ) -> Result<Response<v1::WaitForCapacityResponse>, Status> {
-        assert_eq!(bearer(&request), Some("Bearer token-1"));
-        self.shared.waits.fetch_add(1, Ordering::SeqCst);
-        match self.shared.has_capacity.load(Ordering::SeqCst) {
-            true => Ok(Response::new(v1::WaitForCapacityResponse {})),
-            false => Err(Status::unimplemented("no such method")),
-        }
+        Err(Status::unimplemented("not scripted"))
     }
 }
 

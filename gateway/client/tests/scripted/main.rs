@@ -292,31 +292,6 @@ async fn the_requested_delay_is_kept() {
 }
 
 #[tokio::test]
-async fn a_long_wait_ends_when_the_gateway_has_capacity() {
-    let testbed = Testbed::new();
-    let script = vec![Act::RefuseFor(ErrorReason::Overloaded, HOUR)];
-    // The rejected call itself waits.
-    let (gateway, address) = testbed.gateway(script.clone(), Act::Grant).await;
-    gateway.call_terminals_back();
-    let terminal = testbed.terminal(&[address]);
-    let sale = testbed
-        .env
-        .timeout(HOUR / 60, record(&testbed, &terminal, 2 * HOUR));
-    sale.await.unwrap().1.unwrap();
-    assert_eq!(gateway.waits(), 1);
-
-    // It gives up, and the next one waits.
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
-    gateway.call_terminals_back();
-    let terminal = testbed.terminal(&[address]);
-    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap_err();
-    let sale = testbed
-        .env
-        .timeout(HOUR / 60, record(&testbed, &terminal, 2 * HOUR));
-    sale.await.unwrap().1.unwrap();
-}
-
-#[tokio::test]
 async fn a_long_wait_is_kept_if_the_gateway_does_not_call_back() {
     let testbed = Testbed::new();
     let script = vec![Act::RefuseFor(ErrorReason::Overloaded, HOUR)];

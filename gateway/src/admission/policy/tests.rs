@@ -1,191 +1,185 @@
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use std::iter::from_fn;
+
 use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
 
 use super::*;
-use crate::admission::caller::Origin;
+use crate::admission::caller::{Class, Kind, Origin, Source};
 
 const NOW: Duration = Duration::ZERO;
+const PHARMACIES: Lane = Lane::Customers(SiteType::PHARMACY);
 
-/// A policy whose waiting calls have names.
-struct Gateway {
-    policy: Policy<&'static str>,
-    served: Vec<(Caller, Started)>,
+/// A policy whose permits are all taken. Each waiting call has a letter.
+struct Full {
+    policy: Policy<char>,
+    permits: Vec<Started>,
 }
 
-impl Gateway {
-    /// These callers take all permits in turn.
-    fn filled_by(callers: impl IntoIterator<Item = Caller, IntoIter: Clone>) -> Self {
-        Self::filled(Policy::new(), callers.into_iter().cycle())
+impl Full {
+    fn new() -> Self {
+        let mut policy = Policy::new();
+        let permits = from_fn(|| policy.limit.start(NOW)).collect();
+        Self { policy, permits }
     }
 
-    fn filled(mut policy: Policy<&'static str>, callers: impl Iterator<Item = Caller>) -> Self {
-        let callers = callers.take(policy.limit.places() as usize);
-        let served = callers.map(|caller| match policy.arrive(caller, NOW, || "") {
-            Decision::Start(started) => (caller, started),
-            _ => panic!("a permit was free"),
-        });
-        let served = served.collect();
-        Self { policy, served }
-    }
-
-    /// `None`: it is rejected.
-    fn wait(&mut self, caller: Caller, name: &'static str) -> Option<Turn> {
-        match self.policy.arrive(caller, NOW, || name) {
-            Decision::Start(_) => panic!("the limit is exceeded"),
-            Decision::Wait(turn) => Some(turn),
-            Decision::Reject => None,
+    fn queue(&mut self, caller: Caller, letters: &str) {
+        for letter in letters.chars() {
+            let decision = self.policy.arrive(caller, NOW, || letter);
+            assert!(matches!(decision, Decision::Wait(_)));
         }
     }
 
-    /// Ends calls one by one, and names the waiting ones that get their permits.
-    fn drain(&mut self) -> Vec<&'static str> {
-        let mut names = Vec::new();
-        for (caller, started) in self.served.drain(..) {
-            assert!(self.policy.next(NOW).is_none(), "the limit is exceeded");
-            self.policy.end(caller, started, true, NOW);
-            let Some((name, _)) = self.policy.next(NOW) else {
-                break;
-            };
-            names.push(name);
-        }
-        names
+    /// The letters of all waiting calls, in the order in which they get a permit.
+    fn serve(&mut self) -> String {
+        let next = || {
+            assert!(self.policy.next(NOW).is_none(), "beyond the limit");
+            self.policy.limit.abandon(self.permits.pop().unwrap(), NOW);
+            let (letter, started) = self.policy.next(NOW).unzip();
+            self.permits
+                .extend(started.or_else(|| self.policy.limit.start(NOW)));
+            letter
+        };
+        from_fn(next).collect()
     }
 }
 
-fn sale(site: u32, device: u32) -> Caller {
-    let site = SiteCode::parse(&format!("site-{site}")).expect("a code");
+fn pharmacy(site: u32, till: u32, kind: Kind) -> Caller {
     Caller {
         class: Class::Sites(SiteType::PHARMACY),
-        kind: Kind::Sale,
+        kind,
+        unread: Duration::ZERO,
         source: Source {
-            origin: Origin::Site(site),
-            device: DeviceId::parse(&format!("till-{device}")).ok(),
+            origin: Origin::Site(SiteCode::parse(&format!("site-{site}")).unwrap()),
+            device: DeviceId::parse(&format!("till-{till}")).ok(),
         },
     }
 }
 
-fn of_kind(kind: Kind, site: u32) -> Caller {
+fn post_office() -> Caller {
     Caller {
-        kind,
-        ..sale(site, 0)
-    }
-}
-
-fn post_office(site: u32) -> Caller {
-    let class = Class::Sites(SiteType::POST_OFFICE);
-    Caller {
-        class,
-        ..sale(site, 0)
-    }
-}
-
-fn login(network: u8, port: u16) -> Caller {
-    Caller::login(Some(([192, 0, network, 1], port).into()))
-}
-
-#[test]
-fn a_caller_waits_only_below_its_fair_share() {
-    let crowd = |caller: fn(u32) -> Caller| (0..1000).map(caller).collect::<Vec<_>>();
-    // Who holds the permits; who arrives; whether that call waits.
-    for (holders, caller, waits) in [
-        (vec![sale(0, 0)], sale(0, 0), false),
-        (vec![sale(0, 0)], sale(0, 1), true),
-        (crowd(|device| sale(0, device)), sale(0, 1000), false),
-        (crowd(|device| sale(0, device)), sale(1, 0), true),
-        (crowd(|site| sale(site, 0)), sale(1000, 0), false),
-        (
-            crowd(|site| sale(site, 0)),
-            of_kind(Kind::Check, 1000),
-            false,
-        ),
-        (crowd(|site| sale(site, 0)), login(0, 1), true),
-        (crowd(post_office), sale(0, 0), true),
-        (crowd(|site| of_kind(Kind::Check, site)), sale(0, 0), true),
-        (
-            crowd(|site| of_kind(Kind::Slip, site)),
-            of_kind(Kind::Check, 0),
-            true,
-        ),
-        (
-            crowd(|site| of_kind(Kind::Slip, site)),
-            of_kind(Kind::Slip, 1000),
-            false,
-        ),
-        (vec![login(0, 1)], login(0, 1), false),
-        (vec![login(0, 1)], login(0, 2), true),
-        (crowd(|port| login(0, port as u16)), login(0, 1000), false),
-        (crowd(|port| login(0, port as u16)), login(1, 1), true),
-    ] {
-        let first = holders[0];
-        let turn = Gateway::filled_by(holders).wait(caller, "");
-        assert_eq!(turn.is_some(), waits, "{caller:?} beside {first:?}");
+        class: Class::Sites(SiteType::POST_OFFICE),
+        ..pharmacy(9, 1, Kind::Sale)
     }
 }
 
 #[test]
-fn a_class_that_calls_little_is_below_its_share_in_a_burst() {
-    let mut policy = Policy::new();
-    for number in 0..1000 {
-        let caller = match number % 4 {
-            0 => sale(number, 0),
-            _ => post_office(number),
-        };
-        let Decision::Start(started) = policy.arrive(caller, NOW, || "") else {
-            panic!("a permit was free");
-        };
-        policy.end(caller, started, true, NOW);
-    }
-    let burst = (0..150).map(|site| sale(site, 0));
-    let mut gateway = Gateway::filled(policy, burst.chain((0..100).map(post_office)));
-    gateway.wait(sale(1000, 0), "pharmacy").expect("it waits");
+fn sites_take_turns_and_so_do_their_terminals() {
+    let mut it = Full::new();
+    it.queue(pharmacy(1, 1, Kind::Sale), "abc");
+    it.queue(pharmacy(1, 2, Kind::Sale), "AB");
+    it.queue(pharmacy(2, 1, Kind::Check), "123");
+    assert_eq!(it.serve(), "a1A2b3Bc");
 }
 
 #[test]
-fn however_many_callers_arrive_few_wait() {
-    let mut gateway = Gateway::filled_by([post_office(0)]);
-    let arrivals = (0..100_000).map(|number| sale(number % 10_000, number));
-    let waiting = arrivals
-        .filter_map(|caller| gateway.wait(caller, ""))
-        .count();
-    let share = gateway.policy.share(sale(0, 0).class);
-    assert_eq!(waiting as u32, share * limits::WAITING_PER_PERMIT);
+fn logins_take_turns_by_network() {
+    let mut it = Full::new();
+    for port in 1..=3 {
+        it.queue(Caller::login(Some(([192, 0, 2, 1], port).into())), "a");
+    }
+    it.queue(Caller::login(Some(([198, 51, 100, 1], 1).into())), "b");
+    assert_eq!(it.serve(), "abaa");
 }
 
 #[test]
-fn permits_go_to_urgent_calls_and_then_to_those_with_few_others() {
-    let mut gateway = Gateway::filled_by([post_office(0)]);
-    for (caller, name) in [
-        (of_kind(Kind::Slip, 3), "slip"),
-        (of_kind(Kind::Check, 4), "check"),
-        (sale(1, 0), "first"),
-        (sale(1, 0), "same site"),
-        (sale(2, 0), "other site"),
-    ] {
-        gateway.wait(caller, name).expect("it waits");
+fn under_overload_a_site_that_was_just_served_waits_for_the_others() {
+    for (is_overloaded, order) in [(false, "ab"), (true, "ba")] {
+        let mut it = Full::new();
+        if is_overloaded {
+            it.policy.lane(PHARMACIES).excess = limits::RETRY_AFTER_MAX;
+        }
+        it.queue(pharmacy(1, 1, Kind::Sale), "a");
+        it.serve();
+        it.queue(pharmacy(1, 2, Kind::Sale), "a");
+        it.queue(pharmacy(2, 1, Kind::Sale), "b");
+        assert_eq!(it.serve(), order);
     }
+}
+
+#[test]
+fn lanes_share_the_permits_by_weight() {
+    let mut it = Full::new();
+    it.queue(pharmacy(1, 1, Kind::Slip), &"s".repeat(100));
+    it.queue(Caller::login(None), &"l".repeat(100));
+    it.queue(post_office(), &"o".repeat(1000));
+    it.queue(pharmacy(1, 1, Kind::Check), &"p".repeat(100));
+    let first = &it.serve()[..146];
     assert_eq!(
-        gateway.drain(),
-        ["first", "other site", "same site", "check", "slip"]
+        ["p", "o", "l", "s"].map(|it| first.matches(it).count()),
+        [64, 64, 16, 2]
     );
 }
 
 #[test]
-fn waiting_classes_get_permits_by_their_weights() {
-    let mut gateway = Gateway::filled_by([post_office(0)]);
-    for number in 0..90 {
-        gateway.wait(sale(number, 0), "sale");
-        gateway.wait(login(0, number as u16), "login");
+fn each_answer_lets_one_call_continue_its_visit() {
+    for (first, next) in [(Kind::Check, Kind::Sale), (Kind::Sale, Kind::Correction)] {
+        let mut it = Full::new();
+        for is_answered in [true, false] {
+            let started = it.policy.limit.start_anyway(NOW);
+            it.policy
+                .end(pharmacy(1, 1, first), started, is_answered, NOW);
+        }
+        it.queue(pharmacy(2, 1, next), "1");
+        it.queue(pharmacy(1, 1, next), "ab");
+        assert_eq!(it.serve(), "a1b");
     }
-    let first = &gateway.drain()[..50];
-    let logins = first.iter().filter(|it| **it == "login").count();
-    assert!(logins.abs_diff(50 / 5) <= 1, "{logins}");
 }
 
 #[test]
-fn a_call_that_was_given_up_leaves_nothing() {
-    let mut gateway = Gateway::filled_by([post_office(0)]);
-    let turn = gateway.wait(sale(0, 0), "gone").expect("it waits");
-    gateway.policy.give_up(sale(0, 0), turn);
-    let class = gateway.policy.class(sale(0, 0).class);
-    assert!(class.groups.is_empty() && class.sources.is_empty());
-    assert!(gateway.drain().is_empty());
+fn a_call_that_was_read_late_is_rejected_unless_it_continues_a_visit() {
+    let (mut policy, check) = (Policy::new(), pharmacy(1, 1, Kind::Check));
+    let late = Caller {
+        kind: Kind::Sale,
+        unread: 2 * limits::UNREAD_MAX,
+        ..check
+    };
+    assert!(matches!(policy.arrive(late, NOW, || ()), Decision::Reject));
+    let started = policy.limit.start_anyway(NOW);
+    policy.end(check, started, true, NOW);
+    assert!(matches!(
+        policy.arrive(late, NOW, || ()),
+        Decision::Start(_)
+    ));
+}
+
+#[test]
+fn a_full_lane_leaves_room_in_the_others() {
+    let mut it = Full::new();
+    it.queue(post_office(), &"o".repeat(limits::WAITING_MAX));
+    assert!(matches!(
+        it.policy.arrive(post_office(), NOW, || 'o'),
+        Decision::Reject
+    ));
+    it.queue(pharmacy(1, 1, Kind::Sale), "p");
+    assert!(it.serve()[..2].contains('p'));
+}
+
+#[test]
+fn delays_grow_with_an_overload_but_not_with_an_outage() {
+    let (mut policy, now) = (Policy::<()>::new(), Duration::from_secs(1));
+    let delays = |policy: &mut Policy<()>| {
+        Vec::from_iter(
+            (0..3000).map(|site| 2 * policy.reject(pharmacy(site, 1, Kind::Sale), now).delay_min),
+        )
+    };
+    assert_eq!(
+        delays(&mut policy).pop(),
+        Some(limits::RETRY_AFTER_OVERLOADED)
+    );
+
+    let mut policy = Policy::new();
+    for started in Vec::from_iter(from_fn(|| policy.limit.start(NOW))) {
+        policy.end(post_office(), started, true, now);
+    }
+    let delays = delays(&mut policy);
+    assert!(delays.is_sorted());
+    assert_eq!(
+        (delays[0], delays[2999]),
+        (limits::RETRY_AFTER_OVERLOADED, limits::RETRY_AFTER_MAX)
+    );
+    let repeated = (0..3000).filter(|_| policy.reject(post_office(), now).is_repeated);
+    assert!(repeated.count() >= 2999);
+    assert!(!policy.is_overloaded(post_office().lane(), now));
+    assert!(policy.is_overloaded(PHARMACIES, now) && !policy.is_overloaded(PHARMACIES, 5 * now));
 }

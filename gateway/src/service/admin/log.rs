@@ -56,13 +56,14 @@ pub(super) fn cluster(map: &ShardMap) -> FollowLogResponse {
     }
 }
 
-/// Ends only if the gateway stops, or turns to another cluster.
+/// Ends only if the gateway stops, stays unready, or turns to another cluster.
 pub(super) fn follow(
     shared: Arc<Shared>,
     map: &ShardMap,
     positions: Positions,
     admitted: Admitted,
 ) -> impl Stream<Item = Result<FollowLogResponse, Status>> + Send + 'static {
+    let dismissal = shared.readiness.clone().dismissal();
     let following = Following {
         shared,
         founding: map.view().founding,
@@ -77,6 +78,7 @@ pub(super) fn follow(
     stream::unfold(following, |mut following| async move {
         Some((Ok(following.next().await?), following))
     })
+    .take_until(dismissal)
 }
 
 struct Following {

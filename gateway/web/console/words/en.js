@@ -80,6 +80,7 @@ export const words = {
     PROBLEM_KIND_REPLICAS_MISSING: "Replicas are missing",
     PROBLEM_KIND_STOCK_BEHIND: "Stock is behind",
     PROBLEM_KIND_RECORDS_SET_ASIDE: "Records of holders are set aside",
+    PROBLEM_KIND_CONNECTIONS_REFUSED: "Connections are refused",
     PROBLEM_KIND_ARCHIVER_SILENT: "The archiver is missing",
     PROBLEM_KIND_ARCHIVE_NOT_RESTORABLE: "The archive cannot restore the present",
     noGateway: "No gateway answers this console",

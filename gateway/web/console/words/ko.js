@@ -77,6 +77,7 @@ export const words = {
     PROBLEM_KIND_REPLICAS_MISSING: "사본 부족",
     PROBLEM_KIND_STOCK_BEHIND: "재고 반영 지연",
     PROBLEM_KIND_RECORDS_SET_ASIDE: "일부 대상자의 기록이 격리됨",
+    PROBLEM_KIND_CONNECTIONS_REFUSED: "연결이 거부되고 있음",
     PROBLEM_KIND_ARCHIVER_SILENT: "아카이버가 응답하지 않음",
     PROBLEM_KIND_ARCHIVE_NOT_RESTORABLE: "아카이브로 현재 상태를 복원할 수 없음",
     noGateway: "이 콘솔에 응답하는 게이트웨이 없음",

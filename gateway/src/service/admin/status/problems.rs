@@ -299,6 +299,24 @@ impl Found {
             self.add(Kind::GatewayNotReady, "QuorateGatewayCannotSell", detail)
                 .limits(selling);
         }
+        let refuses = |it: &&GatewayStatus| {
+            it.admission
+                .iter()
+                .any(|it| it.connections_refused_recently > 0)
+        };
+        let mut full = list.iter().filter(refuses).peekable();
+        if full.peek().is_some() {
+            let names = listed(full.map(|it| &*it.name));
+            let detail =
+                format!("connections are refused at {names}, so some counters sell unchecked");
+            self.add(
+                Kind::ConnectionsRefused,
+                "QuorateConnectionsRefused",
+                detail,
+            )
+            .limits(Selling::Partly)
+            .remedy("add a gateway, or raise `connections_max`");
+        }
         let mut gone = list
             .iter()
             .filter(|it| {

@@ -215,3 +215,18 @@ fn a_node_is_to_be_replaced_only_while_its_shards_have_a_majority() {
         |it| (1..=2).for_each(|node| it.kill(node))
     )));
 }
+
+#[test]
+fn refused_connections_are_a_problem_while_they_are_recent() {
+    fn refuse(case: &mut Case, recently: u64) {
+        let admission = case.gateways.list[0].admission.get_or_insert_default();
+        admission.connections_refused_total = 9;
+        admission.connections_refused_recently = recently;
+    }
+    assert_eq!(problems_after(|case| refuse(case, 0)), []);
+    let problem = &problems_after(|case| refuse(case, 1))[0];
+    assert_eq!(
+        (problem.kind(), problem.selling()),
+        (Kind::ConnectionsRefused, Selling::Partly)
+    );
+}

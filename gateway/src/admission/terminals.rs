@@ -1,0 +1,56 @@
+//! What is remembered of each terminal: its visits that have begun, and its retry-after delay. Pure.
+//!
+//! Each answered check entitles its terminal to one sale that continues a visit, and each answered sale to one such correction. So a
+//! terminal cannot get more than three calls for each of its turns, and no message has to be read.
+
+use std::{collections::HashMap, time::Duration};
+
+use super::caller::{Caller, Kind, Source};
+use crate::limits;
+
+#[derive(Default)]
+pub(super) struct Terminals(HashMap<Source, Terminal>);
+
+/// A counter has one visit at a time, but a device can be a server with many counters.
+#[derive(Default)]
+struct Terminal {
+    checked: u8,
+    sold: u8,
+    /// Monotonic time.
+    away_until: Duration,
+}
+
+impl Terminals {
+    pub(super) fn note_answer(&mut self, caller: Caller) {
+        let visits = match caller.kind {
+            Kind::Check => &mut self.of(caller).checked,
+            Kind::Sale => &mut self.of(caller).sold,
+            Kind::Correction | Kind::Login | Kind::Slip => return,
+        };
+        *visits = visits.saturating_add(1);
+    }
+
+    /// Returns whether the call continues a visit. No other call can then continue the same one.
+    pub(super) fn resume(&mut self, caller: Caller) -> bool {
+        let visits = match (caller.kind, self.0.get_mut(&caller.source)) {
+            (Kind::Sale, Some(terminal)) => &mut terminal.checked,
+            (Kind::Correction, Some(terminal)) => &mut terminal.sold,
+            _ => return false,
+        };
+        std::mem::replace(visits, visits.saturating_sub(1)) > 0
+    }
+
+    /// Notes a retry-after delay. Returns whether an earlier one has not passed yet.
+    pub(super) fn send_away(&mut self, caller: Caller, delay: Duration, now: Duration) -> bool {
+        // Anybody can make logins, and so could push the terminals out.
+        caller.kind != Kind::Login
+            && std::mem::replace(&mut self.of(caller).away_until, now + delay) > now
+    }
+
+    fn of(&mut self, caller: Caller) -> &mut Terminal {
+        if self.0.len() >= limits::TERMINALS_REMEMBERED_MAX {
+            self.0.clear();
+        }
+        self.0.entry(caller.source).or_default()
+    }
+}

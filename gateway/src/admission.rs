@@ -156,7 +156,7 @@ impl Admission {
         time_left: Duration,
     ) -> Result<Permit, Status> {
         let now = self.env.monotonic();
-        if !self.state().policy.limit.can_end_within(time_left, now) {
+        if self.state().policy.is_too_short(time_left, now) {
             self.state().counts(caller).rejected_total += 1;
             return Err(errors::too_many(&self.env));
         }

@@ -76,6 +76,12 @@ impl<T> Policy<T> {
         }
     }
 
+    /// Whether a call with this time left would probably be wasted. Without load it is tried, whatever the last calls took.
+    pub(super) fn is_too_short(&mut self, time_left: Duration, now: Duration) -> bool {
+        self.limit.taken(now) >= self.limit.places() / 2
+            && !self.limit.can_end_within(time_left, now)
+    }
+
     /// Decides on a call. `waiter` is called if it waits.
     pub(super) fn arrive(
         &mut self,

@@ -134,8 +134,13 @@ fn a_short_deadline_does_not_keep_reports_out() {
     let sales = fill(&admission);
     pass(Duration::from_millis(50));
     sales.into_iter().for_each(Permit::answered);
-    let rejected = admission.admit(Caller::login(None), Duration::from_millis(1));
-    assert!(matches!(rejected.now_or_never(), Some(Err(_))));
+    let hasty = || admission.admit(Caller::login(None), Duration::from_millis(1));
+    assert!(
+        matches!(hasty().now_or_never(), Some(Ok(_))),
+        "without load"
+    );
+    let _sales = fill(&admission);
+    assert!(matches!(hasty().now_or_never(), Some(Err(_))));
     admission.ensure_not_busy().unwrap();
 }
 

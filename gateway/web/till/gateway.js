@@ -23,7 +23,7 @@ const BACKOFF_MAX_MS = 4000;
 const ATTEMPTS_MAX = 3;
 /** With less time left, an attempt would time out, and that would look like an outage. */
 const ATTEMPT_MIN_MS = 1000;
-/** Gateways ask for at most 20 s. A wrong value must not stop the till for the day. */
+/** Gateways ask for at most 24 s. A wrong value must not stop the till for the day. */
 const DELAY_MAX_MS = 60_000;
 
 const contract = fetch("/contract.bin")

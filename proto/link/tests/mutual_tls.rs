@@ -3,6 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use quorate_link::{
     ChannelOptions, ClientAuth, Env, PeerInfo, Role, ServerLimits, TaskEnd, TlsClient, TlsMaterial,
     TlsServer, aging,
@@ -419,18 +420,20 @@ async fn peers_that_stop_in_the_middle_of_a_handshake_keep_nobody_out() {
         ..ServerLimits::default()
     };
     let address = serve(&authority, ClientAuth::Optional, limits, false).await;
-    let mut stalled = Vec::new();
-    for _ in 0..limits.handshakes_max {
+    let mut stalled = FuturesUnordered::new();
+    for _ in 0..=limits.handshakes_max {
         let mut socket = TcpStream::connect(&address).await.unwrap();
         // The type of a TLS record, and no more.
         socket.write_all(&[22]).await.unwrap();
-        stalled.push(socket);
+        stalled.push(async move { socket.read(&mut [0; 1]).await.unwrap() });
     }
+    // One has replaced another, so all places are taken.
+    assert_eq!(stalled.next().await, Some(0));
     let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
     call(&client, &address, &node_server_name(NodeId(1)))
         .await
         .unwrap();
-    assert_eq!(stalled[0].read(&mut [0; 1]).await.unwrap(), 0);
+    assert_eq!(stalled.next().await, Some(0));
 }
 
 /// They come from the same address as the client, so that no share of the places is kept for it.

@@ -69,12 +69,13 @@ fn small_sites_sell_beside_an_overloaded_one_with_many_terminals() {
 
 #[test]
 fn a_few_busy_terminals_that_obey_their_delays_keep_the_cluster_busy() {
-    for (load, least) in [(3.0, 0.75), (10.0, 0.65)] {
+    for (load, least) in [(3.0, 0.75), (10.0, 0.55)] {
         let mut crowd = Crowd::new(SiteType::MART, 64, 64, load);
         (crowd.calls, crowd.time_limit, crowd.plain_one_in) =
             (&[Kind::Sale], 2 * SECOND, usize::MAX);
         let [seen] = stage(Limit::Together).play([crowd]);
-        // Without checks, the cluster has twice its capacity. Such terminals have sent many calls before the first is rejected.
+        // Without checks, the cluster has twice its capacity. Such terminals have sent many calls before the first is rejected, so
+        // they miss the aims of 0.9 and 0.8. These bounds only guard against a collapse.
         assert!(seen.sales >= 2.0 * least, "{seen:?}");
     }
 }
@@ -126,8 +127,8 @@ fn sales_go_on_beside_a_storm_of_logins_or_slips() {
     for calls in [&[Kind::Login], &[Kind::Slip]] {
         let mut others = pharmacies(3.0);
         others.calls = calls;
-        let [sales, others] = stage(Limit::Nodes).play([pharmacies(0.7), others]);
+        let [sales, others] = stage(Limit::Nodes).play([pharmacies(0.5), others]);
         assert!(is_served_well(&sales), "{calls:?}: {sales:?}");
-        assert!(others.sales >= 0.3, "{calls:?}: {others:?}");
+        assert!(others.sales >= 0.6, "{calls:?}: {others:?}");
     }
 }

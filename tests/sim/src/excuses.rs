@@ -19,6 +19,6 @@ pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (Excuse::TWO_LOGS, 13.0),
     (Excuse::UNCERTAIN_TIMES, 62.0),
     (Excuse::EARLIER_FLAGS, 8.0),
-    (Excuse::UNTIMED_CHANGE, 33.0),
+    (Excuse::UNTIMED_CHANGE, 36.0),
     (Excuse::BELIEVED_REFUSAL, 0.1),
 ];

@@ -284,8 +284,8 @@ pub(crate) const CONNECTION_AGE_MEAN: Duration = Duration::from_secs(30 * 60);
 /// Different ages, 40 s apart: terminals that connected at the same moment do not all return at the same moment.
 pub(crate) const CONNECTION_AGES: u32 = 15;
 
-/// A connection that was idle for this long is pinged: many firewalls drop idle connections after a minute or more. A ping
-/// costs almost as much as a call.
+/// A connection that was idle for this long is pinged: many firewalls drop idle connections after a minute or more. Pings to
+/// many idle terminals take time from sales.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(55);
 /// A connection that does not answer a ping within this time is closed.
 pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);

@@ -125,7 +125,7 @@ impl Intake {
         }
     }
 
-    /// How long the connection has waited that is unread for the longest time.
+    /// The longest time for which a connection has been waiting to be read.
     #[must_use]
     pub fn longest_wait(&self) -> Duration {
         let state = lock(&self.state);

@@ -109,9 +109,9 @@ pub(crate) const LOG_READ_BYTES: usize = 1 << 20;
 /// Entries applied in one write batch.
 pub(crate) const APPLY_CHUNK_ENTRIES: usize = 64;
 
-/// Commands that a replica applies before other tasks get a turn, bytes: some hundred sales, or one command of an import.
-/// A single entry is never divided.
-pub(crate) const APPLY_TURN_BYTES: usize = 64 << 10;
+/// Commands that a replica applies before other tasks get a turn, bytes: some dozen sales, or one command of an import.
+/// A heartbeat waits for several turns of each replica. A single entry is never divided.
+pub(crate) const APPLY_TURN_BYTES: usize = 8 << 10;
 
 /// Replicas whose state is read for a report before other tasks get a turn: takes about a millisecond.
 pub(crate) const REPLICAS_READ_PER_TURN: usize = 16;
@@ -307,6 +307,10 @@ pub(crate) const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Default number of entries applied between two flushes of the state.
 pub(crate) const FLUSH_ENTRIES: u64 = 20_000;
+/// With at most so many cores, a flush at normal priority slows a busy node so much that its leaders lose their leases.
+pub(crate) const FEW_CORES: usize = 2;
+/// A flush then gets a fifth of a busy core. Sales need a twentieth of their time for flushes.
+pub(crate) const FLUSH_NICENESS: i32 = 6;
 
 /// How often the flusher checks whether a flush is due.
 pub(crate) const FLUSH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -464,6 +468,10 @@ pub(crate) const TERM_STEP_MAX: u64 = 1 << 26;
 /// Time between two heartbeats of a leader. It accepts writes only if a majority has answered one within `ELECTION_MAX`,
 /// so there are three in that time.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(200);
+
+/// A reply to a heartbeat counts for as long as it can renew the leader's lease. Busy nodes need longer than [`HEARTBEAT`], and without
+/// their replies, no read is confirmed and the leader gives up.
+pub(crate) const HEARTBEAT_TIMEOUT: Duration = ELECTION_MAX;
 
 /// How often a node checks how long the leaders of its replicas have been silent.
 pub(crate) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);

@@ -98,18 +98,14 @@ pub(crate) struct ReplicaClient {
 
 impl ReplicaClient {
     /// Sends one request on a new session and waits for the reply.
-    async fn call(
-        &self,
-        body: envelope::Body,
-        option: &RPCOption,
-    ) -> Result<envelope::Body, RpcError> {
+    async fn call(&self, body: envelope::Body, time: Duration) -> Result<envelope::Body, RpcError> {
         let exchange = async {
             let session = self.peers.open(self.route, SessionUse::Call);
             let mut session = session.map_err(unreachable)?;
             session.sender.send(body).await.map_err(unreachable)?;
             reply_body(self.route.node, session.replies.recv().await)
         };
-        match self.env.timeout(option.hard_ttl(), exchange).await {
+        match self.env.timeout(time, exchange).await {
             Ok(result) => result,
             Err(_) => Err(failed(self.route.node, NO_REPLY)),
         }
@@ -119,11 +115,10 @@ impl ReplicaClient {
     async fn heartbeat(
         &self,
         request: &AppendEntriesRequest<TypeConfig>,
-        option: &RPCOption,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let node = self.route.node;
         let body = envelope::Body::Heartbeat(append_to_proto(request));
-        match self.call(body, option).await? {
+        match self.call(body, limits::HEARTBEAT_TIMEOUT).await? {
             envelope::Body::AppendReply(reply) => append_result(&self.log, self.route, &reply),
             _ => Err(failed(node, "unexpected reply to a heartbeat")),
         }
@@ -337,17 +332,15 @@ impl NetStreamAppend<TypeConfig> for ReplicaClient {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         if self.is_for_heartbeats {
             let client: &'s Self = self;
-            let replies = input.then(move |request| {
-                let option = option.clone();
-                async move { client.heartbeat(&request, &option).await }
-            });
+            let replies =
+                input.then(move |request| async move { client.heartbeat(&request).await });
             return std::future::ready(Ok(replies.boxed())).boxed();
         }
         let (peers, route, env) = (Arc::clone(&self.peers), self.route, self.env.clone());
@@ -412,7 +405,7 @@ impl ReplicaClient {
         option: &RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let node = self.route.node;
-        match self.call(body, option).await? {
+        match self.call(body, option.hard_ttl()).await? {
             envelope::Body::VoteReply(reply) => {
                 let reply = vote_reply_from_proto(&reply).map_err(|e| failed(node, e))?;
                 let checked = self.log.check_term(self.route.to, &reply.vote);
@@ -436,7 +429,7 @@ impl NetTransferLeader<TypeConfig> for ReplicaClient {
             to_replica: *request.to_node_id(),
             last_log_id: request.last_log_id().map(log_id_to_proto),
         });
-        match self.call(body, &option).await? {
+        match self.call(body, option.hard_ttl()).await? {
             envelope::Body::TransferLeaderReply(reply) if reply.accepted => Ok(Ok(())),
             envelope::Body::TransferLeaderReply(reply) => Err(failed(node, reply.detail)),
             _ => Err(failed(node, "unexpected reply to a leadership transfer")),

@@ -34,6 +34,8 @@ pub(crate) struct StateMachine {
     state: Arc<ReplicaState>,
     supported: SupportedVersions,
     ranges_changed: Arc<Notify>,
+    /// Commands that were applied since it last let other tasks run. openraft does not do so between two calls of `apply`.
+    turn_bytes: usize,
 }
 
 /// The result of a proposal, and what the node has to do about it.
@@ -55,6 +57,7 @@ impl StateMachine {
             state,
             supported,
             ranges_changed,
+            turn_bytes: 0,
         }
     }
 
@@ -201,21 +204,20 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     {
         let mut chunks = entries.ready_chunks(limits::APPLY_CHUNK_ENTRIES);
         // The stream is always ready while a replica catches up, so nothing else would let other shards use this thread.
-        let mut turn_bytes = 0;
         while let Some(ready) = chunks.next().await {
             let mut chunk = Vec::with_capacity(ready.len());
             for item in ready {
-                if turn_bytes >= limits::APPLY_TURN_BYTES {
+                if self.turn_bytes >= limits::APPLY_TURN_BYTES {
                     if !chunk.is_empty() {
                         self.apply_chunk(std::mem::take(&mut chunk))?;
                     }
                     tokio::task::yield_now().await;
-                    turn_bytes = 0;
+                    self.turn_bytes = 0;
                 }
                 if let Ok((entry, _)) = &item
                     && let EntryPayload::Normal(proposal) = &entry.payload
                 {
-                    turn_bytes += proposal.body.len();
+                    self.turn_bytes += proposal.body.len();
                 }
                 chunk.push(item);
             }

@@ -17,8 +17,8 @@ use std::{
 };
 
 pub use current::{EnvRng, current_env, with_current_env};
-pub use system::lower_priority_of_threads;
 use system::{SystemClock, SystemRandom, SystemSpawner};
+pub use system::{lower_priority_of_threads, lower_priority_of_threads_by};
 
 pub use futures_util::future::BoxFuture;
 use futures_util::{

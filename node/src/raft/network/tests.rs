@@ -115,6 +115,15 @@ async fn setup() -> Setup {
     }
 }
 
+fn heartbeat() -> AppendEntriesRequest<TypeConfig> {
+    AppendEntriesRequest {
+        vote: Vote::new_committed(1, 1),
+        prev_log_id: None,
+        entries: Vec::new(),
+        leader_commit: None,
+    }
+}
+
 #[test]
 fn a_busy_follower_learns_of_commits_at_intervals_and_always_of_the_last() {
     let id = |index| LogId {
@@ -152,12 +161,7 @@ async fn the_stream_to_a_replica_that_is_too_far_behind_ends() {
     let mut setup = setup().await;
     let mut client = setup.network.new_client(2, &RECEIVER).await;
     let (mut requests, replies) = setup.peers.connect(client.route);
-    let request = AppendEntriesRequest {
-        vote: Vote::new_committed(1, 1),
-        prev_log_id: None,
-        entries: Vec::new(),
-        leader_commit: None,
-    };
+    let request = heartbeat();
     let input = stream::once(std::future::ready(request)).chain(stream::pending());
     let option = RPCOption::new(Duration::from_secs(1));
     let results = client.stream_append(input, option).await;
@@ -191,12 +195,7 @@ async fn a_heartbeat_without_a_reply_ends() {
     let mut setup = setup().await;
     let mut client = setup.network.new_heartbeat_client(2, &RECEIVER).await;
     let _silent = setup.peers.connect(client.route);
-    let request = AppendEntriesRequest {
-        vote: Vote::new_committed(1, 1),
-        prev_log_id: None,
-        entries: Vec::new(),
-        leader_commit: None,
-    };
+    let request = heartbeat();
     let option = RPCOption::new(Duration::from_millis(1));
     let results = client.stream_append(stream::iter([request]), option).await;
     let results = results.expect("a stream").collect::<Vec<_>>();
@@ -208,6 +207,31 @@ async fn a_heartbeat_without_a_reply_ends() {
         matches!(results[..], [Err(RPCError::Unreachable(_))]),
         "{results:?}"
     );
+}
+
+/// Busy nodes need longer than the interval of heartbeats, which openraft passes as the time limit.
+#[tokio::test]
+async fn a_late_reply_to_a_heartbeat_counts() {
+    let mut setup = setup().await;
+    let mut client = setup.network.new_heartbeat_client(2, &RECEIVER).await;
+    let (mut requests, replies) = setup.peers.connect(client.route);
+    let option = RPCOption::new(Duration::from_millis(1));
+    let results = client
+        .stream_append(stream::iter([heartbeat()]), option)
+        .await;
+    let mut results = results.expect("a stream");
+    let answered = async {
+        let request = requests.recv().await.expect("a request was sent");
+        Env::system().sleep(Duration::from_millis(20)).await;
+        let body = Some(envelope::Body::AppendReply(append_result_to_proto(&Ok(
+            None,
+        ))));
+        replies
+            .try_send(Envelope { body, ..request })
+            .expect("the session is open");
+    };
+    let ((), result) = tokio::join!(biased; answered, results.next());
+    assert!(matches!(result, Some(Ok(Ok(None)))), "{result:?}");
 }
 
 /// openraft would take over the term, and could not exceed it in the next election.

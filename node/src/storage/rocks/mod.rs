@@ -36,8 +36,10 @@ const STATE_FAMILY: &str = "state";
 
 const OPENING: &str = "opening the database";
 
-/// RocksDB's name for its compaction threads. Flushes use other threads.
+/// RocksDB's name for its compaction threads.
 const COMPACTION_THREADS: &str = "rocksdb:low";
+/// The same for flushes.
+const FLUSH_THREADS: &str = "rocksdb:high";
 
 /// Tables are synced in steps of this many bytes while they are written. One large sync at the end would delay syncs of
 /// the log.
@@ -124,6 +126,9 @@ impl RocksEngine {
         )?;
         // The threads exist now. Compaction must not compete with requests for the processor.
         quorate_link::env::lower_priority_of_threads(COMPACTION_THREADS);
+        if std::thread::available_parallelism().is_ok_and(|it| it.get() <= limits::FEW_CORES) {
+            quorate_link::env::lower_priority_of_threads_by(FLUSH_THREADS, limits::FLUSH_NICENESS);
+        }
         Ok(Self {
             log,
             state,
@@ -626,7 +631,7 @@ mod tests {
         let dir = TempDir::new().unwrap();
         let _engine = RocksEngine::open(dir.path(), StorageTuning::default()).unwrap();
         let compacting = niceness(COMPACTION_THREADS);
-        let flushing = niceness("rocksdb:high");
+        let flushing = niceness(FLUSH_THREADS);
         assert!(!flushing.is_empty());
         assert!(compacting.iter().min() > flushing.iter().max());
     }

@@ -63,7 +63,12 @@ const LOW_PRIORITY_NICENESS: i32 = 10;
 /// start their own threads. Linux truncates thread names to 15 bytes. Does nothing on other systems or without
 /// permission.
 pub fn lower_priority_of_threads(name: &str) {
-    let niceness = rustix::process::getpriority_process(None).unwrap_or(0) + LOW_PRIORITY_NICENESS;
+    lower_priority_of_threads_by(name, LOW_PRIORITY_NICENESS);
+}
+
+/// As [`lower_priority_of_threads`], by this much niceness.
+pub fn lower_priority_of_threads_by(name: &str, steps: i32) {
+    let niceness = rustix::process::getpriority_process(None).unwrap_or(0) + steps;
     for task in fs::read_dir("/proc/self/task").into_iter().flatten() {
         let Ok(task) = task else { continue };
         let thread_name = fs::read_to_string(task.path().join("comm")).unwrap_or_default();

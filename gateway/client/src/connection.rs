@@ -1,26 +1,28 @@
 //! Connections to the gateways: which one is called, how often a call is tried, how long it may take.
 //!
-//! State owned: one channel per gateway, the gateway in use, the retry budget. Invariants: an attempt is retried only
+//! State owned: the gateways, which of them is in use, the retry budget. Invariants: an attempt is retried only
 //! if [`Attempt::retryable`] is set, only inside the deadline, and only if the budget allows it; an attempt that never
 //! left this machine, or that moves from a lost gateway to one not tried yet, costs no budget. If any attempt may have
 //! been carried out, the call's error says so.
 
 use std::{
     future::Future,
+    pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicU64, AtomicUsize, Ordering},
+        atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
-use quorate_link::{ChannelOptions, Env, TlsClient, TlsError, certs::GATEWAY_SERVER_NAME};
+use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
 use thiserror::Error;
 use tonic::{Status, transport::Channel};
 
 use crate::{
     deadline::Deadline,
     error::Failed,
+    gateways::{Gateways, Link, Role},
     outcome::Attempt,
     retry::{Budget, RetryPolicy, pause_after_dialling},
 };
@@ -38,8 +40,8 @@ pub struct ConnectionOptions {
 }
 
 impl Default for ConnectionOptions {
-    /// For a terminal: a gateway that disappears during a call is noticed within 4 s; an idle terminal sends nothing, so
-    /// that tens of thousands of them cost a gateway nothing.
+    /// For a terminal: a gateway that disappears during a call is noticed within 4 s, or within 20 s if it has lately
+    /// reported an overload. An idle terminal sends nothing, so that tens of thousands of them cost a gateway nothing.
     fn default() -> Self {
         Self {
             retry: RetryPolicy::default(),
@@ -67,21 +69,15 @@ pub enum OpenError {
 #[derive(Clone)]
 pub struct Connection {
     shared: Arc<Shared>,
+    role: Role,
 }
 
 struct Shared {
-    gateways: Vec<Gateway>,
-    /// Index into `gateways`.
-    in_use: AtomicUsize,
+    gateways: Arc<Gateways>,
     retry: RetryPolicy,
     budget: Budget,
     retries: AtomicU64,
     env: Env,
-}
-
-struct Gateway {
-    address: String,
-    channel: Channel,
 }
 
 impl Connection {
@@ -99,20 +95,11 @@ impl Connection {
         if addresses.is_empty() {
             return Err(OpenError::NoGateway);
         }
-        let gateways = addresses
-            .iter()
-            .map(|address| {
-                let channel = tls.connect_lazy(address, GATEWAY_SERVER_NAME, options.channel)?;
-                Ok(Gateway {
-                    address: address.clone(),
-                    channel,
-                })
-            })
-            .collect::<Result<_, TlsError>>()?;
+        let gateways = Gateways::new(addresses, tls, options.channel, env.clone());
         Ok(Self {
+            role: Role::Operator,
             shared: Arc::new(Shared {
                 gateways,
-                in_use: AtomicUsize::new(0),
                 retry: options.retry,
                 budget: Budget::new(),
                 retries: AtomicU64::new(0),
@@ -124,7 +111,7 @@ impl Connection {
     /// The gateway that the next call goes to.
     #[must_use]
     pub fn gateway(&self) -> &str {
-        &self.current().1.address
+        self.shared.gateways.current().1
     }
 
     /// Attempts beyond the first of their calls, since the connection was opened.
@@ -133,14 +120,27 @@ impl Connection {
         self.shared.retries.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn for_terminal(self) -> Self {
+        Self {
+            role: Role::Terminal,
+            ..self
+        }
+    }
+
     pub(crate) fn env(&self) -> &Env {
         &self.shared.env
     }
 
     /// The gateway in use, for streams: they are not repeated as a whole.
     pub(crate) fn channel(&self) -> (usize, &str, Channel) {
-        let (index, gateway) = self.current();
-        (index, &gateway.address, gateway.channel.clone())
+        let (index, address, link) = self.link();
+        (index, address, link.channel.clone())
+    }
+
+    /// The gateway in use: its index, its address, and the link for this connection's role.
+    pub(crate) fn link(&self) -> (usize, &str, Arc<Link>) {
+        let (index, address) = self.shared.gateways.current();
+        (index, address, self.shared.gateways.link(index, self.role))
     }
 
     /// Makes one call: `attempt` sends the request over a channel, with the time it may take.
@@ -163,15 +163,15 @@ impl Connection {
             if left.is_zero() {
                 return Err(Failed::late(attempts, maybe_done));
             }
-            let (index, gateway) = self.current();
+            let (index, address, link) = self.link();
             attempts += 1;
-            let answer = attempt(gateway.channel.clone(), left);
-            let status = match env.timeout(left, answer).await {
+            let answer = pin!(attempt(link.channel.clone(), left));
+            let status = match env.timeout(left, link.run(answer)).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(status)) => status,
                 Err(_elapsed) => {
                     // A working gateway answers before the deadline, so the next call avoids this one.
-                    if left >= ATTEMPT_TIME_MIN {
+                    if left >= ATTEMPT_TIME_MIN && !link.is_busy() {
                         self.leave(index);
                     }
                     return Err(Failed::late(attempts, true));
@@ -205,7 +205,6 @@ impl Connection {
                     }
                 }
                 _ => {
-                    let address = &gateway.address;
                     return Err(Failed::new(judged, &status, address, attempts, maybe_done));
                 }
             }
@@ -231,28 +230,11 @@ impl Connection {
     }
 
     fn has_untried(&self, attempts: u32) -> bool {
-        (attempts as usize) < self.shared.gateways.len()
-    }
-
-    fn current(&self) -> (usize, &Gateway) {
-        let index = self.shared.in_use.load(Ordering::Relaxed);
-        (index, &self.shared.gateways[index])
+        (attempts as usize) < self.shared.gateways.count()
     }
 
     /// Switches from gateway `index` to the next one, unless another call has done so already.
     pub(crate) fn leave(&self, index: usize) {
-        let gateways = &self.shared.gateways;
-        let next = (index + 1) % gateways.len();
-        let switched =
-            self.shared
-                .in_use
-                .compare_exchange(index, next, Ordering::Relaxed, Ordering::Relaxed);
-        if switched.is_ok() && next != index {
-            tracing::info!(
-                from = gateways[index].address,
-                to = gateways[next].address,
-                "switching to another gateway"
-            );
-        }
+        self.shared.gateways.leave(index, 1);
     }
 }

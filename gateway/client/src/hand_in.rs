@@ -4,9 +4,8 @@
 //! not be recorded; it can be uploaded again as it is. Retries are up to the
 //! caller, who has the journal.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, pin::pin, time::Duration};
 
-use futures_util::StreamExt as _;
 use quorate_proto::{
     ids::RequestId,
     v1::{UploadSlipsRequest, UploadSlipsResponse, slips_client::SlipsClient},
@@ -36,9 +35,10 @@ impl Terminal {
     ) -> Result<(), ReadError> {
         let connection = self.connection();
         let env = connection.env();
-        // An upload waits after an overload like any call, but it is too long to keep its place in front of sales.
-        let turn = self.turn().wait(Deadline::after(env, patience), env).await;
-        drop(turn.map_err(Failed::into_read)?);
+        let turn = self
+            .turn()
+            .wait_for_upload(Deadline::after(env, patience), env);
+        turn.await.map_err(Failed::into_read)?;
         let mut replaced = false;
         loop {
             let deadline = Deadline::after(env, patience);
@@ -48,7 +48,7 @@ impl Terminal {
                 .await;
             let session = session.inspect_err(|error| self.turn().login_failed(error, env));
             let session = session.map_err(ReadError::Session)?;
-            let (gateway, address, channel) = connection.channel();
+            let (gateway, address, link) = connection.link();
             let address = address.to_owned();
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
@@ -59,17 +59,19 @@ impl Terminal {
             let streamed = async {
                 let mut request = Request::new(tokio_stream::iter(messages));
                 session.authorize(&mut request);
-                let mut client = SlipsClient::new(channel);
+                let mut client = SlipsClient::new(link.channel.clone());
                 let late = |_| Status::unavailable("no answer in time");
-                let stream = env.timeout(patience, client.upload_slips(request)).await;
+                let opened = pin!(client.upload_slips(request));
+                let stream = env.timeout(patience, link.run(opened)).await;
                 let mut stream = stream.map_err(late)??.into_inner();
                 while !open.is_empty() {
-                    let answer = env.timeout(patience, stream.next()).await;
-                    // Slips wait behind customers. A gateway that is gone would have failed a ping.
+                    let next = pin!(stream.message());
+                    let answer = env.timeout(patience, link.run(next)).await;
+                    // Slips wait behind customers. A gateway that is gone would have failed a probe.
                     is_busy = answer.is_err();
-                    let answer = answer.map_err(late)?;
+                    let answer = answer.map_err(late)??;
                     let answer =
-                        answer.ok_or_else(|| Status::unavailable("the stream ended early"))??;
+                        answer.ok_or_else(|| Status::unavailable("the stream ended early"))?;
                     let slip = RequestId::parse(&answer.request_id).ok();
                     let slip = slip.filter(|id| answer.is_decided() && open.remove(id));
                     let slip = slip.ok_or_else(|| {

@@ -52,7 +52,7 @@ impl Terminal {
     #[must_use]
     pub fn new(connection: Connection, identity: TerminalIdentity) -> Self {
         Self {
-            connection,
+            connection: connection.for_terminal(),
             sessions: Arc::new(SessionKeeper::new(identity)),
             turn: Arc::default(),
             defaults: Arc::default(),
@@ -64,7 +64,7 @@ impl Terminal {
     #[must_use]
     pub fn over(&self, connection: Connection) -> Self {
         Self {
-            connection,
+            connection: connection.for_terminal(),
             sessions: self.sessions.clone(),
             turn: Arc::default(),
             defaults: self.defaults.clone(),

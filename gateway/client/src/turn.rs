@@ -26,6 +26,8 @@ const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 pub(crate) struct Turn {
     /// Monotonic time. It stays set until a call after that time is answered.
     until: RwLock<Option<Duration>>,
+    /// The same for uploads of slips. They wait twice as long, so that a terminal uses its turn for customers.
+    uploads_until: RwLock<Duration>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Line,
     /// Calls in a row that no gateway answered in time.
@@ -67,6 +69,24 @@ impl Turn {
         }
     }
 
+    /// Waits until this terminal may upload slips. Fails if that is too late for this deadline.
+    pub(crate) async fn wait_for_upload(
+        &self,
+        deadline: Deadline,
+        env: &Env,
+    ) -> Result<(), Failed> {
+        loop {
+            let wait = self.uploads_until.read().saturating_sub(env.monotonic());
+            if wait.is_zero() {
+                return Ok(());
+            }
+            if wait > deadline.left(env) {
+                return Err(Failed::sent_back(wait));
+            }
+            env.sleep(wait).await;
+        }
+    }
+
     fn time_to_wait(&self, env: &Env) -> Duration {
         let until = self.until().unwrap_or_default();
         until.saturating_sub(env.monotonic())
@@ -88,6 +108,8 @@ impl Turn {
     fn sent_back(&self, wait: Duration, env: &Env) {
         let mut until = self.until.write();
         *until = (*until).max(Some(env.monotonic() + wait));
+        let mut uploads_until = self.uploads_until.write();
+        *uploads_until = (*uploads_until).max(env.monotonic() + 2 * wait);
     }
 
     /// Notes why a login failed.

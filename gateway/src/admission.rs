@@ -21,6 +21,7 @@ mod policy;
 mod reject_rate;
 #[cfg(test)]
 mod replay;
+mod retry_schedule;
 mod terminals;
 #[cfg(test)]
 mod tests;
@@ -46,7 +47,7 @@ pub(crate) use metadata::Malformed;
 pub(crate) use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, limits};
-use caller::{Class, Lane};
+use caller::Class;
 use holder_reads::HolderReads;
 use lists::{ListPlace, Lists};
 use policy::{Decision, Policy, Rejection, Ticket};
@@ -160,23 +161,35 @@ impl Admission {
             self.state().counts(caller).rejected_total += 1;
             return Err(errors::too_many(&self.env));
         }
-        let until = now + limits::WAIT_MAX.min(time_left / 2);
+        let wait_max = limits::WAIT_MAX - caller.unread.min(limits::UNREAD_MAX);
+        let until = now + wait_max.min(time_left / 2);
         if let Some(permit) = self.permit(caller, until).await {
             return Ok(permit);
         }
-        let Rejection {
-            delay_min,
-            is_repeated,
-        } = self.state().reject(caller, self.env.monotonic());
+        Err(self.reject(caller, now, time_left).await)
+    }
+
+    async fn reject(&self, caller: Caller, arrived_at: Duration, time_left: Duration) -> Status {
+        let (now, jitter) = (
+            self.env.monotonic(),
+            self.env.random_u64() as f64 / u64::MAX as f64,
+        );
+        let Rejection { delay, is_repeated } = self.state().reject(caller, now, jitter);
+        let time = time_left
+            .min(limits::CALL_TIMEOUT_DEFAULT)
+            .saturating_sub(limits::HELD_REJECTION_MARGIN);
+        let held_until = self
+            .state()
+            .policy
+            .terminals
+            .hold_until(caller, arrived_at, time);
         // A terminal that ignores its delays can only be slowed down by a late answer.
         if is_repeated && let Ok(_held) = self.held_rejections.try_acquire() {
-            let time = time_left
-                .min(limits::CALL_TIMEOUT_DEFAULT)
-                .saturating_sub(limits::HELD_REJECTION_MARGIN);
-            let time = (now + time).saturating_sub(self.env.monotonic());
-            self.env.sleep(time.min(delay_min)).await;
+            let held = held_until.saturating_sub(now).min(delay);
+            self.env.sleep(held).await;
+            return errors::overloaded((delay - held).max(limits::RETRY_AFTER_OVERLOADED / 2));
         }
-        Err(self.overloaded(delay_min))
+        errors::overloaded(delay)
     }
 
     /// Returns when a rejected terminal may call again, at the latest at the deadline.
@@ -186,7 +199,12 @@ impl Admission {
         deadline: Duration,
     ) -> Result<(), Status> {
         let _waiting = self.or_overloaded(self.waits.try_acquire())?;
-        let is_overloaded = |now| self.state().policy.is_overloaded(caller.lane(), now);
+        let is_overloaded = |now| {
+            self.state()
+                .policy
+                .retries
+                .is_overloaded(caller.lane(), now)
+        };
         loop {
             let now = self.env.monotonic();
             if now >= deadline || !is_overloaded(now) {
@@ -253,7 +271,7 @@ impl Admission {
     pub(crate) fn counts(&self) -> GetAdmissionResponse {
         let state = self.state();
         let places = state.policy.limit.places();
-        let weight = |class: Class| Lane::from(class).weight();
+        let weight = |class: Class| state.policy.weight(class.into(), self.env.monotonic());
         let site_types = state.counts.iter().map(|(&class, counts)| {
             let all = state.counts.iter();
             let active = all.filter(|(other, it)| **other == class || it.serving + it.waiting > 0);
@@ -276,11 +294,9 @@ impl Admission {
     }
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
-    pub(crate) fn admit_slip_stream(&self, caller: Caller) -> Result<OwnedSemaphorePermit, Status> {
-        let (is_busy, mut state) = (self.is_busy(), self.state());
-        if is_busy && state.policy.has_enough_slips() {
-            // The delay also holds the terminal's sales back, so it is long only if its customers are rejected too.
-            return Err(self.overloaded(state.policy.delay_min(caller.class.into())));
+    pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
+        if self.is_busy() && self.state().policy.has_enough_slips() {
+            return Err(errors::too_many(&self.env));
         }
         self.or_overloaded(self.slip_streams.clone().try_acquire_owned())
     }
@@ -344,11 +360,6 @@ impl Admission {
         })
     }
 
-    /// Terminals that were rejected together must not return together.
-    fn overloaded(&self, delay_min: Duration) -> Status {
-        errors::overloaded(delay_min + self.env.random_up_to(delay_min))
-    }
-
     /// Whether work that can wait should give way to customers.
     fn is_busy(&self) -> bool {
         self.intake.longest_wait() >= limits::WAIT_CHECK_INTERVAL
@@ -375,10 +386,10 @@ impl State {
     }
 
     /// See [`Policy::reject`].
-    fn reject(&mut self, caller: Caller, now: Duration) -> Rejection {
+    fn reject(&mut self, caller: Caller, now: Duration, jitter: f64) -> Rejection {
         self.busy_at = Some(now);
         self.counts(caller).rejected_total += 1;
-        self.policy.reject(caller, now)
+        self.policy.reject(caller, now, jitter)
     }
 
     fn is_busy(&self, now: Duration) -> bool {

@@ -71,11 +71,15 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 /// The mean time of calls at which a high limit stops rising. Lower limits allow more: see [`ConcurrencyLimit`](quorate_link::ConcurrencyLimit).
 pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 
-/// How long a call waits for a permit, but at most for half of its time. This outlasts an election.
-pub(crate) const WAIT_MAX: Duration = Duration::from_millis(2500);
+/// How long a call waits for a permit, but at most for half of its time. Its sale must still end within a clerk's 5 s.
+pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 
-/// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and clients allow them 2 s.
+/// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and older clients allow them 2 s.
 pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(700);
+/// One in so many of those calls is served all the same.
+pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
+/// A gateway that keeps up reads a call within this time: two rounds.
+pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
 /// How often a waiting call looks for permits of stalled calls. A wait of this length also makes the gateway busy.
 pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -83,15 +87,19 @@ pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Waiting calls beyond which a lane that has its part of them takes no more. One device cannot have so many.
 pub(crate) const WAITING_MAX: usize = 2 * CALLS_SHARED_FREELY;
 
-/// After this time, a permit counts half against its lane. So do its rejections, while its queue is empty.
+/// After this time, a permit counts half against its lane.
 pub(crate) const LANE_HALF_LIFE: Duration = Duration::from_millis(500);
 
-/// Each rejection lengthens the retry-after delays by the time in which so many calls are served. With fewer, a crowd keeps
-/// returning for many seconds, and its rejections take the time of sales.
-pub(crate) const CALLS_PER_REJECTION: u32 = 6;
+/// One rejected terminal may return for so many calls that are answered. Their rejections then take about 6 % of a gateway's time.
+pub(crate) const CALLS_PER_REJECTION: u64 = 12;
+/// The rate of answers is that of the best among so many seconds with answers.
+pub(crate) const ANSWER_RATE_SECONDS: usize = 5;
+/// A rejection during a terminal's delay lengthens it as so many other rejected terminals would. With less, a few busy terminals keep a
+/// gateway rejecting; with more, they leave it idle.
+pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 4;
 
 /// Longest retry-after delay. All terminals ask again within this time of the end of an overload.
-pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(24);
+pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 
 /// Rejections that are answered late, because their terminals ignore delays. They count among [`OPEN_CALLS_MAX`].
 pub(crate) const HELD_REJECTIONS_MAX: usize = 2048;

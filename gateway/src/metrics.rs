@@ -61,6 +61,7 @@ struct Reading {
     shards_unreachable: Option<usize>,
     /// `None` in a gateway for the public, as is the next field.
     admission: Option<GetAdmissionResponse>,
+    connections: Option<usize>,
     /// Unix milliseconds.
     last_backup_ms: Option<i64>,
     /// `None` unless the cluster expects an archive.
@@ -111,6 +112,11 @@ impl Metrics {
         self.add_calls(&mut page);
         self.add_results(&mut page);
         self.add_admission(&mut page, now.admission.as_ref());
+        page.gauge(
+            "connections",
+            "Open connections that count against `connections_max`",
+            now.connections.map(|it| it as u64),
+        );
         page
     }
 

@@ -14,7 +14,7 @@ pub(crate) struct Caller {
     pub(super) class: Class,
     pub(super) kind: Kind,
     pub(super) source: Source,
-    /// How long the call has waited before the gateway had time to read it.
+    /// How long calls of its class wait before the gateway has time to read them.
     pub(super) unread: Duration,
 }
 
@@ -116,17 +116,6 @@ impl From<Class> for Lane {
         match class {
             Class::Logins => Self::Logins,
             Class::Sites(site_type) => Self::Customers(site_type),
-        }
-    }
-}
-
-impl Lane {
-    /// Its share in relation to those of the other lanes. Every slip that is served in an overload leaves a customer unchecked.
-    pub(super) fn weight(self) -> f64 {
-        match self {
-            Self::Customers(_) => 1.0,
-            Self::Logins => 1.0 / 4.0,
-            Self::Slips => 1.0 / 32.0,
         }
     }
 }

@@ -40,6 +40,8 @@ use crate::{
 
 const SESSIONS: &str = "/quorate.v1.Sessions/";
 
+const CHECK: &str = "/quorate.v1.Ration/Check";
+
 const HOLDERS: &str = "/quorate.v1.Holders/";
 
 /// The one call that a gateway takes before it knows a cluster.
@@ -99,8 +101,13 @@ where
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let Guard { mut service, gate } = self.clone();
-        let unread = inlet_of(&request).map_or(Duration::ZERO, Inlet::waited);
-        let arrived_at = gate.env.monotonic().saturating_sub(unread);
+        let inlet = inlet_of(&request).cloned();
+        let waited = inlet.as_ref().map(Inlet::waited).unwrap_or_default();
+        let (arrived_at, unread) = (
+            gate.env.monotonic().saturating_sub(waited.own),
+            waited.class,
+        );
+        let expects_sale = inlet.filter(|_| request.uri().path() == CHECK);
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);
@@ -131,6 +138,7 @@ where
             {
                 permit.into_iter().for_each(Permit::answered);
                 counted.served();
+                expects_sale.iter().for_each(Inlet::go_first);
             }
             meter.finish(end_of(&response));
             Ok(call.answer(response))

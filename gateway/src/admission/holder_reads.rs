@@ -223,7 +223,10 @@ mod tests {
     fn reads_stay_out_for_a_while_after_a_terminal_was_rejected() {
         let gateway = Gateway::new(1_000_000);
         let caller = Caller::login(None);
-        gateway.admission.state().reject(caller, Duration::ZERO);
+        gateway
+            .admission
+            .state()
+            .reject(caller, Duration::ZERO, 0.0);
         assert!(gateway.read(APP).is_err());
         gateway.pass(limits::BUSY_TIME);
         assert!(gateway.read(APP).is_ok());

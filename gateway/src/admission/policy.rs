@@ -3,7 +3,7 @@
 //! 1. A call that finds no free permit waits in its [`Lane`].
 //! 2. A free permit goes to the lane that has lately had the fewest for its weight.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
-//! 4. A rejected terminal stays away longer the more terminals its lane has rejected since its queue was last empty.
+//! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
@@ -17,6 +17,7 @@ use quorate_link::{ConcurrencyLimit, Started};
 use super::{
     caller::{Caller, Lane},
     fair_queue::FairQueue,
+    retry_schedule::RetrySchedule,
     terminals::Terminals,
 };
 use crate::limits;
@@ -25,9 +26,10 @@ use crate::limits;
 pub(super) struct Policy<T> {
     pub(super) limit: ConcurrencyLimit,
     lanes: BTreeMap<Lane, LaneCalls<T>>,
-    terminals: Terminals,
+    pub(super) terminals: Terminals,
+    pub(super) retries: RetrySchedule,
     arrivals: u64,
-    /// When the lanes' `usage` and `excess` were last lowered.
+    /// When the lanes' `usage` was last lowered.
     decayed_at: Duration,
 }
 
@@ -35,7 +37,7 @@ pub(super) struct Policy<T> {
 pub(super) enum Decision {
     Start(Started),
     Wait(Ticket),
-    /// Its lane is full, or the gateway cannot even read its calls in time.
+    /// Its lane is full, its terminal has returned early, or the gateway cannot even read its calls in time.
     Reject,
 }
 
@@ -45,8 +47,8 @@ pub(super) struct Ticket(u64);
 
 /// What the terminal of a rejected call is due.
 pub(super) struct Rejection {
-    /// Its retry-after delay is between this and twice as much.
-    pub(super) delay_min: Duration,
+    /// Its retry-after delay.
+    pub(super) delay: Duration,
     /// Whether its last delay has not passed yet.
     pub(super) is_repeated: bool,
 }
@@ -59,10 +61,8 @@ struct LaneCalls<T> {
     waiting: usize,
     /// Recent permits, divided by the lane's weight.
     usage: f64,
-    /// The time that the cluster would need for the rejected calls. It fades while no call of the lane waits.
-    excess: Duration,
-    /// Until then, calls of the lane probably wait unread.
-    unread_until: Duration,
+    /// Counts the calls that were read late.
+    late: u64,
 }
 
 impl<T> Policy<T> {
@@ -71,6 +71,7 @@ impl<T> Policy<T> {
             limit: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
             lanes: BTreeMap::new(),
             terminals: Terminals::default(),
+            retries: RetrySchedule::default(),
             arrivals: 0,
             decayed_at: Duration::ZERO,
         }
@@ -91,20 +92,22 @@ impl<T> Policy<T> {
     ) -> Decision {
         self.decay(now);
         let continues = self.terminals.resume(caller);
-        let unread_until = &mut self.lane(caller.lane()).unread_until;
-        *unread_until = (now + caller.unread).max(*unread_until);
-        if caller.unread > limits::UNREAD_MAX && !continues {
+        let others_wait =
+            self.lane(caller.lane()).waiting > 0 || caller.unread > limits::UNREAD_USUAL;
+        let is_early = others_wait && self.terminals.delay_left(caller, now).is_some();
+        if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
         }
         let all_waiting: usize = self.lanes.values().map(|it| it.waiting).sum();
         if all_waiting == 0
             && let Some(started) = self.limit.start(now)
         {
-            self.charge(caller.lane());
+            self.charge(caller.lane(), now);
             return Decision::Start(started);
         }
         self.arrivals += 1;
         let (number, lanes) = (self.arrivals, self.lanes.len());
+        let is_overloaded = self.retries.is_overloaded(caller.lane(), now);
         let lane = self.lane(caller.lane());
         if continues {
             lane.continuing.insert(number, waiter());
@@ -112,7 +115,7 @@ impl<T> Policy<T> {
             // The queues are full, and this lane has its part of them.
             return Decision::Reject;
         } else {
-            lane.beginning.set_overloaded(lane.is_overloaded());
+            lane.beginning.set_overloaded(is_overloaded);
             lane.beginning.push(caller.source, number, waiter());
         }
         lane.waiting += 1;
@@ -127,7 +130,7 @@ impl<T> Policy<T> {
         let continuing = calls.continuing.pop_first().map(|(_, waiter)| waiter);
         let waiter = continuing.or_else(|| calls.beginning.pop());
         calls.waiting -= 1;
-        self.charge(lane);
+        self.charge(lane, now);
         Some((waiter.expect("the lane has a waiting call"), started))
     }
 
@@ -150,36 +153,24 @@ impl<T> Policy<T> {
         if is_answered {
             self.limit.finish(started, now);
             self.terminals.note_answer(caller);
+            self.retries.note_answer(now);
         } else {
             self.limit.abandon(started, now);
         }
     }
 
-    /// Notes that a call got no permit.
-    pub(super) fn reject(&mut self, caller: Caller, now: Duration) -> Rejection {
-        let excess = self.lane(caller.lane()).excess;
-        let delay_min = self.delay_min(caller.lane());
-        let is_repeated = self.terminals.send_away(caller, delay_min, now);
-        // Terminals that ignore their delays, or have many calls at once, must not lengthen those of the others.
-        if !is_repeated {
-            // In an outage nothing is answered, so this is zero, and terminals are back as soon as it ends.
-            let time = self.limit.interval(now) * limits::CALLS_PER_REJECTION;
-            self.lane(caller.lane()).excess = limits::RETRY_AFTER_MAX.min(excess + time);
-        }
+    /// Notes that a call got no permit. `jitter` is random, from 0 to 1: terminals that were rejected together must not return together.
+    pub(super) fn reject(&mut self, caller: Caller, now: Duration, jitter: f64) -> Rejection {
+        let left = self.terminals.delay_left(caller, now);
+        let delay = match left {
+            None => self.retries.add(caller, now).mul_f64(1.0 + jitter),
+            Some(left) => self.retries.extend(caller, left, now),
+        };
+        self.terminals.send_away(caller, now + delay);
         Rejection {
-            delay_min,
-            is_repeated,
+            delay,
+            is_repeated: left.is_some(),
         }
-    }
-
-    /// See [`Rejection::delay_min`].
-    pub(super) fn delay_min(&mut self, lane: Lane) -> Duration {
-        self.lane(lane).excess.max(limits::RETRY_AFTER_OVERLOADED) / 2
-    }
-
-    pub(super) fn is_overloaded(&mut self, lane: Lane, now: Duration) -> bool {
-        self.decay(now);
-        self.lane(lane).is_overloaded()
     }
 
     /// Whether slips use more than their share beside the busiest lane, or several of them wait.
@@ -190,20 +181,29 @@ impl<T> Policy<T> {
         })
     }
 
+    /// A lane's share in relation to those of the others.
+    pub(super) fn weight(&self, lane: Lane, now: Duration) -> f64 {
+        match lane {
+            // With equal weights, a lane that needs almost its share would take many seconds to catch up after a short stall.
+            Lane::Customers(_) if !self.retries.is_overloaded(lane, now) => 2.0,
+            Lane::Customers(_) => 1.0,
+            Lane::Logins => 1.0 / 2.0,
+            // Every slip that is served in an overload leaves a customer unchecked.
+            Lane::Slips => 1.0 / 32.0,
+        }
+    }
+
     fn decay(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.decayed_at);
         let kept = (-passed.div_duration_f64(limits::LANE_HALF_LIFE)).exp2();
         self.decayed_at = now;
         for lane in self.lanes.values_mut() {
             lane.usage *= kept;
-            if lane.waiting == 0 && now >= lane.unread_until {
-                lane.excess = lane.excess.mul_f64(kept);
-            }
         }
     }
 
-    fn charge(&mut self, lane: Lane) {
-        self.lane(lane).usage += lane.weight().recip();
+    fn charge(&mut self, lane: Lane, now: Duration) {
+        self.lane(lane).usage += self.weight(lane, now).recip();
     }
 
     fn lane(&mut self, lane: Lane) -> &mut LaneCalls<T> {
@@ -212,14 +212,16 @@ impl<T> Policy<T> {
             beginning: FairQueue::new(),
             waiting: 0,
             usage: 0.0,
-            excess: Duration::ZERO,
-            unread_until: Duration::ZERO,
+            late: 0,
         })
     }
 }
 
 impl<T> LaneCalls<T> {
-    fn is_overloaded(&self) -> bool {
-        self.excess > limits::RETRY_AFTER_OVERLOADED
+    /// A few late calls are served, because there can be more than the gateway could ever reject.
+    fn is_too_late(&mut self, caller: Caller) -> bool {
+        let is_late = caller.unread > limits::UNREAD_MAX;
+        self.late += u64::from(is_late);
+        is_late && !self.late.is_multiple_of(limits::LATE_CALLS_PER_SERVED)
     }
 }

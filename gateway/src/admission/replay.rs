@@ -41,9 +41,7 @@ fn is_served_well(seen: &Seen) -> bool {
 #[test]
 fn more_load_never_gives_fewer_sales_and_pharmacies_are_served() {
     for (seed, limit) in (1..).zip(Limit::ALL) {
-        // On a shared processor, the aim of 0.9 is missed by a hundredth: both rejections and smaller batches take time from sales.
-        let at_twice = if limit == Limit::Together { 0.88 } else { 0.9 };
-        for (load, least) in [(2.0, at_twice), (5.0, 0.8)] {
+        for (load, least) in [(2.0, 0.9), (5.0, 0.8)] {
             let stage = Stage {
                 seed,
                 ..stage(limit)
@@ -90,7 +88,7 @@ fn terminals_with_a_short_time_limit_get_their_turns() {
 
 #[test]
 fn customers_are_checked_again_soon_after_a_storm() {
-    for (plain_one_in, storm, after) in [(10, 40, 25), (1, 10, 10)] {
+    for (plain_one_in, storm, after) in [(10, 40, 45), (1, 10, 10)] {
         let (mut crowd, mut stage) = (post_offices(0.7), stage(Limit::Together));
         (crowd.plain_one_in, crowd.storm) = (plain_one_in, Some((storm * SECOND, 5.0)));
         stage.measured = (storm + after) * SECOND..(storm + after + 5) * SECOND;

@@ -18,6 +18,8 @@ struct Terminal {
     sold: u8,
     /// Monotonic time.
     away_until: Duration,
+    /// See [`Terminals::hold_until`].
+    held_until: Duration,
 }
 
 impl Terminals {
@@ -40,11 +42,35 @@ impl Terminals {
         std::mem::replace(visits, visits.saturating_sub(1)) > 0
     }
 
-    /// Notes a retry-after delay. Returns whether an earlier one has not passed yet.
-    pub(super) fn send_away(&mut self, caller: Caller, delay: Duration, now: Duration) -> bool {
+    /// Notes the end of a retry-after delay.
+    pub(super) fn send_away(&mut self, caller: Caller, until: Duration) {
         // Anybody can make logins, and so could push the terminals out.
-        caller.kind != Kind::Login
-            && std::mem::replace(&mut self.of(caller).away_until, now + delay) > now
+        if caller.kind != Kind::Login {
+            self.of(caller).away_until = until;
+        }
+    }
+
+    /// Until when a rejection may be held back whose call can wait for this `time`. A terminal probably has one deadline for all its
+    /// attempts, even if it states none, and closes its connection when that passes.
+    pub(super) fn hold_until(
+        &mut self,
+        caller: Caller,
+        arrived_at: Duration,
+        time: Duration,
+    ) -> Duration {
+        let Some(terminal) = self.0.get_mut(&caller.source) else {
+            return arrived_at;
+        };
+        if arrived_at >= terminal.held_until {
+            terminal.held_until = arrived_at + time;
+        }
+        terminal.held_until.min(arrived_at + time)
+    }
+
+    /// `None`: no delay applies to this call. An upload of slips goes on when a customer is rejected.
+    pub(super) fn delay_left(&self, caller: Caller, now: Duration) -> Option<Duration> {
+        let left = self.0.get(&caller.source)?.away_until.saturating_sub(now);
+        (!left.is_zero() && caller.kind != Kind::Slip).then_some(left)
     }
 
     fn of(&mut self, caller: Caller) -> &mut Terminal {

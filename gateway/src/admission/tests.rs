@@ -68,6 +68,23 @@ fn a_waiting_call_gets_the_permit_of_a_stalled_one() {
 }
 
 #[test]
+fn all_attempts_of_a_terminal_that_ignores_its_delay_end_within_one_deadline() {
+    let ((admission, pass), time) = (with_clock(), limits::CALL_TIMEOUT_DEFAULT);
+    fill(&admission).pop().unwrap().answered();
+    let late = Caller {
+        unread: time,
+        ..pharmacy(Kind::Check)
+    };
+    let attempt = || admission.admit(late, time).boxed();
+    assert!(matches!(attempt().now_or_never(), Some(Err(_))));
+    pass(time / 2);
+    let mut second = attempt();
+    assert!((&mut second).now_or_never().is_none());
+    pass(time / 2 - limits::HELD_REJECTION_MARGIN);
+    assert!(matches!(second.now_or_never(), Some(Err(_))));
+}
+
+#[test]
 fn uploads_are_few_only_while_customers_wait() {
     let (admission, pass) = with_clock();
     let _sales = fill(&admission);
@@ -77,13 +94,13 @@ fn uploads_are_few_only_while_customers_wait() {
         pass(time);
         assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
     }
-    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_ok());
+    assert!(admission.admit_slip_stream().is_ok());
     admission
         .state()
-        .reject(pharmacy(Kind::Sale), Duration::ZERO);
-    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_err());
+        .reject(pharmacy(Kind::Sale), Duration::ZERO, 0.0);
+    assert!(admission.admit_slip_stream().is_err());
     drop(slips);
-    assert!(admission.admit_slip_stream(pharmacy(Kind::Slip)).is_ok());
+    assert!(admission.admit_slip_stream().is_ok());
 }
 
 #[test]
@@ -92,12 +109,12 @@ fn a_few_terminals_may_wait_for_the_end_of_an_overload() {
     let (sales, took) = (fill(&admission), Duration::from_millis(100));
     pass(took);
     sales.into_iter().for_each(Permit::answered);
-    (0..10_000).for_each(|_| _ = admission.state().reject(caller, took));
+    (0..10_000).for_each(|_| _ = admission.state().reject(caller, took, 0.0));
     let wait = |()| admission.wait_for_capacity(caller, Duration::MAX).boxed();
     let mut waits = [(); limits::CAPACITY_WAITS_MAX].map(wait);
     assert!(waits.iter_mut().all(|it| it.now_or_never().is_none()));
     assert!(matches!(wait(()).now_or_never(), Some(Err(_))));
-    pass(10 * limits::LANE_HALF_LIFE);
+    pass(limits::BUSY_TIME);
     assert!(
         waits
             .iter_mut()

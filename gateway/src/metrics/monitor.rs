@@ -49,6 +49,7 @@ impl Monitored for Monitor {
             nodes: members.map(|it| (it.id, nodes.is_open(it.id))).collect(),
             shards_unreachable: view.as_ref().map(|map| self.shards_unreachable(map)),
             admission: self.admission.as_ref().map(|it| it.counts()),
+            connections: self.admission.as_ref().map(|it| it.connections.in_use()),
             last_backup_ms: self.last_backup.read(),
             has_restorable_archive: activity.map(|it| it.has_restorable_archive()),
             serves_public: self.public_data_age.is_some(),

@@ -29,11 +29,7 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Services;
-use crate::{
-    admission::{self, Caller, Kind},
-    auth::Session,
-    errors, limits,
-};
+use crate::{admission, auth::Session, errors, limits};
 use ahead::run_ahead;
 use record::Recorder;
 
@@ -85,8 +81,7 @@ impl Services {
         deadline: Option<Duration>,
         slips: BoxStream<'static, Result<Option<Slip>, Status>>,
     ) -> Result<Response<Answers>, Status> {
-        let caller = Caller::new(&session, Kind::Slip);
-        let permit = self.shared.admission.admit_slip_stream(caller)?;
+        let permit = self.shared.admission.admit_slip_stream()?;
         let recorder = Arc::new(Recorder::new(self.shared.clone(), session, deadline));
         recorder.check_access().await?;
         let admitted = slips.and_then(move |slip| recorder.clone().admit(slip));

@@ -25,6 +25,8 @@ pub(crate) struct Backlog {
     /// Oldest first.
     waiting: VecDeque<Accepted>,
     intake: Option<Arc<Intake>>,
+    /// Handshakes that the intake has allowed, and that have not begun.
+    allowed: u32,
 }
 
 impl Backlog {
@@ -38,6 +40,7 @@ impl Backlog {
             connections,
             waiting: VecDeque::new(),
             intake,
+            allowed: 0,
         }
     }
 
@@ -45,7 +48,8 @@ impl Backlog {
     pub(crate) async fn next(&mut self) -> io::Result<Accepted> {
         // Open connections go first.
         match &self.intake {
-            Some(intake) => intake.handshake_turn().await,
+            Some(_) if self.allowed > 0 => self.allowed -= 1,
+            Some(intake) => self.allowed = intake.handshake_turn().await - 1,
             None => tokio::task::yield_now().await,
         }
         for _ in 0..limits::ACCEPTS_PER_HANDSHAKE {

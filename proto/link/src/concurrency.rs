@@ -13,7 +13,9 @@ mod tests;
 use std::{collections::VecDeque, time::Duration};
 
 /// The limit before any call has ended. A lower one returns to it while calls are fast.
-const PLACES_FIRST: f64 = 256.0;
+const PLACES_FIRST: f64 = 160.0;
+/// Below this limit, a delay that no load causes is looked for.
+const PLACES_LOW: f64 = 256.0;
 /// The lowest limit: a few calls for each shard of a small cluster.
 const PLACES_MIN: f64 = 16.0;
 /// The highest limit: each call needs about 4 KiB.
@@ -211,7 +213,7 @@ impl ConcurrencyLimit {
         let is_same_time = (SAME_TIME.recip()..SAME_TIME).contains(&slowdown);
         let has_halved = load <= earlier_load / 2.0;
         // Other processes may have taken the load over, so this is believed only where it saves the limit from closing.
-        let is_closing = load > 0.0 && self.places < PLACES_FIRST && self.typical > self.target();
+        let is_closing = load > 0.0 && self.places < PLACES_LOW && self.typical > self.target();
         self.fixed_delay = if is_same_time && has_halved && is_closing {
             self.typical
         } else {

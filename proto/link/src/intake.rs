@@ -2,9 +2,11 @@
 //!
 //! Reading a call costs almost as much as serving it. A server that read whatever has arrived would, under overload, only read, and
 //! its calls in progress would wait behind all new ones. So only some reads begin in each round of the runtime's tasks, as many as
-//! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads.
+//! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads, and
+//! one that is overloaded gets half a share.
 //!
-//! A class is read in the order of arrival. If it falls so far behind that its clients give up, the newest go first: they still wait.
+//! A class is read in the order of arrival. If it falls so far behind that its clients give up, the newest go first: they still wait
+//! for an answer, and can be told to stay away.
 
 #[cfg(test)]
 mod tests;
@@ -37,9 +39,18 @@ pub struct Inlet {
     reader: Arc<Mutex<Reader>>,
 }
 
+/// How late a read has begun.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ReadWait {
+    /// The time for which its bytes have waited.
+    pub own: Duration,
+    /// The same for the oldest bytes of its class.
+    pub class: Duration,
+}
+
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
-    Handshakes,
+    /// Handshakes wait here too, so they slow down while the connections that they have made are not read.
     #[default]
     Unknown,
     Known(u64),
@@ -47,7 +58,9 @@ enum Class {
 
 /// Invariant: readers wait only while `credit` is 0.
 struct State {
-    /// Reads that may still begin in this round.
+    /// The reads of this round.
+    reads: u32,
+    /// Those that may still begin.
     credit: u32,
     queues: BTreeMap<Class, Queue>,
     /// The `served` of the queue that had the last turn. A class that was idle starts from here.
@@ -60,6 +73,8 @@ struct State {
 struct Queue {
     /// Each with its cost in reads, and the monotonic time since which it waits.
     readers: VecDeque<(Arc<Mutex<Reader>>, u32, Duration)>,
+    /// So many of them have gone ahead. The others are in the order of arrival.
+    ahead: usize,
     served: u64,
 }
 
@@ -67,8 +82,12 @@ struct Queue {
 struct Reader {
     class: Class,
     turn: Turn,
-    /// When it last got a turn after waiting, by the monotonic clock, and how long it had waited.
-    last_wait: (Duration, Duration),
+    /// When it last got a turn after waiting, by the monotonic clock.
+    last_wait: (Duration, ReadWait),
+    /// Whether its next read goes ahead of the others of its class.
+    goes_first: bool,
+    /// Whether its last one did.
+    went_first: bool,
 }
 
 #[derive(Default)]
@@ -84,6 +103,7 @@ impl Intake {
     #[must_use]
     pub fn new(env: Env) -> Arc<Self> {
         let state = State {
+            reads: limits::READS_PER_ROUND_MIN,
             credit: limits::READS_PER_ROUND_MIN,
             queues: BTreeMap::new(),
             level: 0,
@@ -129,16 +149,17 @@ impl Intake {
     #[must_use]
     pub fn longest_wait(&self) -> Duration {
         let state = lock(&self.state);
-        let oldest = state.queues.values().filter_map(|it| it.readers.front());
-        let waits = oldest.map(|(_, _, since)| state.last_round_at.saturating_sub(*since));
+        let oldest = state.queues.values().filter_map(Queue::oldest);
+        let waits = oldest.map(|since| state.last_round_at.saturating_sub(since));
         waits.max().unwrap_or_default()
     }
 
-    /// Waits until a TLS handshake may begin.
-    pub(crate) async fn handshake_turn(self: &Arc<Self>) {
+    /// Waits until TLS handshakes may begin, and returns how many.
+    pub(crate) async fn handshake_turn(self: &Arc<Self>) -> u32 {
         let inlet = self.inlet();
-        lock(&inlet.reader).class = Class::Handshakes;
-        poll_fn(|cx| inlet.poll_turn(limits::READS_PER_HANDSHAKE, cx)).await;
+        let handshakes = lock(&self.state).reads / limits::READS_PER_ROUND_MIN;
+        poll_fn(|cx| inlet.poll_turn(handshakes * limits::READS_PER_HANDSHAKE, cx)).await;
+        handshakes
     }
 }
 
@@ -156,12 +177,18 @@ impl Inlet {
         lock(&self.reader).class = Class::Known(class);
     }
 
+    /// Lets its next read go ahead of the others of its class, because it continues work that has begun. Never two reads in a row.
+    pub fn go_first(&self) {
+        let mut reader = lock(&self.reader);
+        reader.goes_first = !reader.went_first;
+    }
+
     /// How long the bytes that were just read have waited for their turn.
     #[must_use]
-    pub fn waited(&self) -> Duration {
+    pub fn waited(&self) -> ReadWait {
         let (ended_at, waited) = lock(&self.reader).last_wait;
         if self.intake.env.monotonic() > ended_at + limits::READ_WAIT_KEPT {
-            return Duration::ZERO;
+            return ReadWait::default();
         }
         waited
     }
@@ -169,6 +196,9 @@ impl Inlet {
     fn poll_turn(&self, cost: u32, cx: &Context<'_>) -> Poll<()> {
         // In the same order as a round locks them.
         let (mut state, mut reader) = (lock(&self.intake.state), lock(&self.reader));
+        if matches!(reader.turn, Turn::Idle) {
+            reader.went_first = std::mem::take(&mut reader.goes_first);
+        }
         match std::mem::take(&mut reader.turn) {
             Turn::Granted => return Poll::Ready(()),
             Turn::Idle if state.credit > 0 => {
@@ -182,7 +212,15 @@ impl Inlet {
                 let (level, now) = (state.level, self.intake.env.monotonic());
                 let queue = state.queues.entry(reader.class).or_default();
                 queue.served = queue.served.max(level);
-                queue.readers.push_back((self.reader.clone(), cost, now));
+                let place = if reader.went_first {
+                    queue.ahead += 1;
+                    queue.ahead - 1
+                } else {
+                    queue.readers.len()
+                };
+                queue
+                    .readers
+                    .insert(place, (self.reader.clone(), cost, now));
             }
             Turn::Waiting(_) => {}
         }
@@ -193,7 +231,8 @@ impl Inlet {
 
 impl State {
     fn begin_round(&mut self, reads: u32, now: Duration) {
-        self.credit = reads;
+        (self.reads, self.credit) = (reads, reads);
+        self.queues.values_mut().for_each(Queue::forget_closed);
         while self.credit > 0 && self.grant_next(now).is_some() {}
         self.last_round_at = now;
     }
@@ -202,21 +241,44 @@ impl State {
     fn grant_next(&mut self, now: Duration) -> Option<()> {
         let waiting = self.queues.iter_mut().filter(|it| !it.1.readers.is_empty());
         let (class, queue) = waiting.min_by_key(|it| it.1.served)?;
-        let is_fresh = |(_, _, since): &mut (_, _, Duration)| now < *since + limits::READ_WAIT_MAX;
-        let oldest = queue.readers.pop_front_if(is_fresh);
-        let (reader, cost, since) = oldest.or_else(|| queue.readers.pop_back())?;
+        let oldest = queue.oldest().unwrap_or(now);
+        let (reader, cost, since) = if queue.ahead > 0 || now < oldest + limits::READ_WAIT_MAX {
+            queue.readers.pop_front()?
+        } else {
+            queue.readers.pop_back()?
+        };
+        queue.ahead = queue.ahead.saturating_sub(1);
         self.credit = self.credit.saturating_sub(cost);
         self.level = queue.served;
         queue.served += u64::from(match class {
-            Class::Known(_) => cost,
-            Class::Handshakes | Class::Unknown => cost * limits::UNKNOWN_CLIENTS_PART,
+            Class::Known(_) if now < oldest + limits::READ_WAIT_OVERLOADED => cost,
+            Class::Known(_) => 2 * cost,
+            Class::Unknown => cost * limits::UNKNOWN_CLIENTS_PART,
         });
         let mut reader = lock(&reader);
-        reader.last_wait = (now, self.last_round_at.saturating_sub(since));
+        let [own, class] = [since, oldest].map(|it| self.last_round_at.saturating_sub(it));
+        reader.last_wait = (now, ReadWait { own, class });
         if let Turn::Waiting(waker) = std::mem::replace(&mut reader.turn, Turn::Granted) {
             waker.wake();
         }
         Some(())
+    }
+}
+
+impl Queue {
+    /// While the newest go first, the oldest never get a turn.
+    fn forget_closed(&mut self) {
+        while self
+            .readers
+            .get(self.ahead)
+            .is_some_and(|it| Arc::strong_count(&it.0) == 1)
+        {
+            self.readers.remove(self.ahead);
+        }
+    }
+
+    fn oldest(&self) -> Option<Duration> {
+        self.readers.get(self.ahead).map(|(_, _, since)| *since)
     }
 }
 

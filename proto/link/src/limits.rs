@@ -59,10 +59,12 @@ pub(crate) const READS_PER_ROUND_MIN: u32 = 8;
 pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
 /// A TLS handshake costs as much as reading and serving so many calls.
 pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
-/// Handshakes, and connections without a class, each get one read for so many of each class.
+/// Handshakes and connections without a class together get one read for so many of each class.
 pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
-/// A client whose bytes have waited for longer is about to give up: ours allows a ping 2 s.
-pub(crate) const READ_WAIT_MAX: Duration = Duration::from_millis(1500);
+/// A class whose oldest bytes have waited this long asks for more than its share.
+pub(crate) const READ_WAIT_OVERLOADED: Duration = Duration::from_millis(500);
+/// A client whose bytes have waited for longer is about to give up: ours then tests its connection.
+pub(crate) const READ_WAIT_MAX: Duration = Duration::from_millis(2800);
 /// A call that begins within this time of a read is taken to have arrived with it: several rounds.
 pub(crate) const READ_WAIT_KEPT: Duration = Duration::from_millis(300);
 

@@ -77,6 +77,12 @@ impl Shares {
         })
     }
 
+    /// The places that are taken now.
+    #[must_use]
+    pub fn in_use(&self) -> usize {
+        self.taken().all
+    }
+
     /// How often a client has got no place.
     #[must_use]
     pub fn refused(&self) -> u64 {

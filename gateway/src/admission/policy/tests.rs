@@ -8,7 +8,6 @@ use super::*;
 use crate::admission::caller::{Class, Kind, Origin, Source};
 
 const NOW: Duration = Duration::ZERO;
-const PHARMACIES: Lane = Lane::Customers(SiteType::PHARMACY);
 
 /// A policy whose permits are all taken. Each waiting call has a letter.
 struct Full {
@@ -21,6 +20,11 @@ impl Full {
         let mut policy = Policy::new();
         let permits = from_fn(|| policy.limit.start(NOW)).collect();
         Self { policy, permits }
+    }
+
+    fn overload(&mut self, caller: Caller) {
+        self.policy.retries.note_answer(NOW);
+        self.policy.retries.add(caller, NOW);
     }
 
     fn queue(&mut self, caller: Caller, letters: &str) {
@@ -87,7 +91,7 @@ fn under_overload_a_site_that_was_just_served_waits_for_the_others() {
     for (is_overloaded, order) in [(false, "ab"), (true, "ba")] {
         let mut it = Full::new();
         if is_overloaded {
-            it.policy.lane(PHARMACIES).excess = limits::RETRY_AFTER_MAX;
+            it.overload(pharmacy(1, 1, Kind::Sale));
         }
         it.queue(pharmacy(1, 1, Kind::Sale), "a");
         it.serve();
@@ -100,14 +104,15 @@ fn under_overload_a_site_that_was_just_served_waits_for_the_others() {
 #[test]
 fn lanes_share_the_permits_by_weight() {
     let mut it = Full::new();
+    it.overload(post_office());
     it.queue(pharmacy(1, 1, Kind::Slip), &"s".repeat(100));
     it.queue(Caller::login(None), &"l".repeat(100));
     it.queue(post_office(), &"o".repeat(1000));
     it.queue(pharmacy(1, 1, Kind::Check), &"p".repeat(100));
-    let first = &it.serve()[..146];
+    let first = &it.serve()[..113];
     assert_eq!(
         ["p", "o", "l", "s"].map(|it| first.matches(it).count()),
-        [64, 64, 16, 2]
+        [64, 32, 16, 1]
     );
 }
 
@@ -156,30 +161,18 @@ fn a_full_lane_leaves_room_in_the_others() {
 }
 
 #[test]
-fn delays_grow_with_an_overload_but_not_with_an_outage() {
-    let (mut policy, now) = (Policy::<()>::new(), Duration::from_secs(1));
-    let delays = |policy: &mut Policy<()>| {
-        Vec::from_iter(
-            (0..3000).map(|site| 2 * policy.reject(pharmacy(site, 1, Kind::Sale), now).delay_min),
-        )
-    };
-    assert_eq!(
-        delays(&mut policy).pop(),
-        Some(limits::RETRY_AFTER_OVERLOADED)
-    );
-
-    let mut policy = Policy::new();
-    for started in Vec::from_iter(from_fn(|| policy.limit.start(NOW))) {
-        policy.end(post_office(), started, true, now);
-    }
-    let delays = delays(&mut policy);
-    assert!(delays.is_sorted());
-    assert_eq!(
-        (delays[0], delays[2999]),
-        (limits::RETRY_AFTER_OVERLOADED, limits::RETRY_AFTER_MAX)
-    );
-    let repeated = (0..3000).filter(|_| policy.reject(post_office(), now).is_repeated);
-    assert!(repeated.count() >= 2999);
-    assert!(!policy.is_overloaded(post_office().lane(), now));
-    assert!(policy.is_overloaded(PHARMACIES, now) && !policy.is_overloaded(PHARMACIES, 5 * now));
+fn a_terminal_that_returns_early_is_served_only_while_nobody_waits() {
+    let (mut it, early) = (Full::new(), pharmacy(1, 1, Kind::Check));
+    it.policy.retries.note_answer(NOW);
+    let first = it.policy.reject(early, NOW, 0.0);
+    it.queue(early, "a");
+    assert!(matches!(
+        it.policy.arrive(early, NOW, || 'b'),
+        Decision::Reject
+    ));
+    let second = it.policy.reject(early, NOW, 0.0);
+    assert!(second.is_repeated && !first.is_repeated);
+    assert!(second.delay > first.delay);
+    let in_time = it.policy.arrive(early, second.delay, || 'c');
+    assert!(matches!(in_time, Decision::Wait(_)));
 }

@@ -55,7 +55,7 @@ fn a_slow_cluster_gets_few_calls_and_keeps_its_batches() {
 fn a_delay_that_no_load_causes_does_not_close_the_limit() {
     let limits = &mut [ConcurrencyLimit::new(TARGET)];
     let (per_second, _) = overload(limits, (300 * MS, MS / 10), 60);
-    // The first limit alone allows 400.
+    // The first limit alone allows 260.
     assert!(per_second > 500, "{per_second}");
 }
 

@@ -1,4 +1,4 @@
-use futures_util::future::join_all;
+use futures_util::{FutureExt as _, future::join_all};
 
 use super::*;
 
@@ -51,10 +51,34 @@ fn a_class_that_is_far_behind_is_read_newest_first() {
     let (intake, hour) = (Intake::new(Env::system()), Duration::from_secs(3600));
     let inlets = waiting(&intake, Class::Unknown, 2);
     lock(&intake.state).begin_round(1, intake.env.monotonic() + hour);
-    assert!(has_turn(&inlets[1]) && inlets[1].waited().is_zero());
+    assert!(has_turn(&inlets[1]) && inlets[1].waited().own.is_zero());
     assert!(intake.longest_wait() >= hour);
     lock(&intake.state).begin_round(1, intake.env.monotonic() + hour);
-    assert!(has_turn(&inlets[0]) && inlets[0].waited() >= hour);
+    assert!(has_turn(&inlets[0]) && inlets[0].waited().own >= hour);
+}
+
+#[test]
+fn a_read_may_go_ahead_but_not_twice_in_a_row() {
+    let intake = Intake::new(Env::system());
+    let (_others, inlet) = (waiting(&intake, Class::Unknown, 10), intake.inlet());
+    for is_first in [true, false] {
+        inlet.go_first();
+        assert!(!has_turn(&inlet));
+        lock(&intake.state).begin_round(1, Duration::ZERO);
+        assert_eq!(has_turn(&inlet), is_first);
+    }
+}
+
+#[test]
+fn handshakes_wait_behind_the_connections_that_they_have_made() {
+    let intake = Intake::new(Env::system());
+    let _new = waiting(&intake, Class::Unknown, 10);
+    let mut handshake = intake.handshake_turn().boxed();
+    for _ in 0..2 {
+        assert_eq!((&mut handshake).now_or_never(), None);
+        lock(&intake.state).begin_round(10, Duration::ZERO);
+    }
+    assert_eq!(handshake.now_or_never(), Some(1));
 }
 
 #[tokio::test]

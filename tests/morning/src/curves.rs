@@ -96,7 +96,7 @@ async fn measure(
             Some(capacity) => capacity,
             None => {
                 let mut load = Load::begin(stage, &mut crowd, confinement).await?;
-                let capacity = step::search(&mut load, options.search_from).await?;
+                let capacity = step::search(&mut load, options.search_from, setup.timing).await?;
                 load.end(slips).await?;
                 capacity
             }

@@ -79,6 +79,8 @@ impl Stage {
         let options = ClusterOptions {
             directory,
             serves_tills: true,
+            // They share a machine with gateways, as under the systemd units.
+            nodes_have_low_priority: true,
             shards: size.shards,
             variables: vec![("QUORATE_THREADS".to_owned(), size.threads.to_string())],
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,

@@ -1,4 +1,4 @@
-//! Measures one rate of customers. The search for the capacity is a series of short steps.
+//! Measures one rate of customers. The search for the capacity is a series of such steps.
 
 use std::{
     fmt,
@@ -25,7 +25,9 @@ const SEARCH_TIMING: Timing = Timing {
 };
 /// Each step of the search offers this much of the previous one.
 const SEARCH_GROWTH_PERCENT: u32 = 130;
-/// The search ends when less than this part of the offered load is sold.
+/// The same for the long steps. They go on while a lower load could sell more, so losses under overload do not lower the capacity.
+const SEARCH_DESCENT_PERCENT: u32 = 90;
+/// The short steps end when less than this part of the offered load is sold.
 const SUSTAINED_PART_MIN: f64 = 0.9;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -61,8 +63,24 @@ pub(super) struct Step {
     pub(super) generator_delay_p99: Duration,
 }
 
-/// Raises the load until the cluster falls behind, and returns its best rate.
-pub(super) async fn search(load: &mut Load<'_>, first_rate: u32) -> anyhow::Result<u32> {
+/// Returns the best rate over a whole measurement. A short step can pass without any flush or compaction, so it only says where to begin.
+pub(super) async fn search(
+    load: &mut Load<'_>,
+    first_rate: u32,
+    timing: Timing,
+) -> anyhow::Result<u32> {
+    let (mut rate, mut best) = (short_term_rate(load, first_rate).await?, 0);
+    while rate > best {
+        let step = measure(load, Demand::of(rate, 100), timing).await?;
+        println!("search: {step}");
+        best = best.max(rate.min(step.sales_per_second as u32));
+        rate = rate * SEARCH_DESCENT_PERCENT / 100;
+    }
+    Ok(best)
+}
+
+/// Raises the load in short steps until the cluster falls behind, and returns its best rate.
+async fn short_term_rate(load: &mut Load<'_>, first_rate: u32) -> anyhow::Result<u32> {
     let (mut rate, mut best) = (first_rate, 0);
     loop {
         let step = measure(load, Demand::of(rate, 100), SEARCH_TIMING).await?;

@@ -9,6 +9,10 @@ use std::{
 };
 
 use anyhow::Context as _;
+use rustix::{
+    process::Pid,
+    thread::{CpuSet, sched_getaffinity, sched_setaffinity},
+};
 
 const MOUNT_V1: &str = "/sys/fs/cgroup/cpu";
 const MOUNT_V2: &str = "/sys/fs/cgroup";
@@ -59,7 +63,8 @@ impl Cgroups {
                 format!("{} {period_us}", quota_us.as_deref().unwrap_or("max")),
             )?;
         }
-        write(&group, "cgroup.procs", pid)
+        write(&group, "cgroup.procs", pid)?;
+        pin(pid, cores)
     }
 
     fn create() -> anyhow::Result<Self> {
@@ -130,6 +135,22 @@ impl Drop for Cgroups {
         }
         eprintln!("morning: {} cannot be removed", self.root.display());
     }
+}
+
+/// Keeps a process with less than a core on one processor. Priorities only order the threads of a processor, so on another one, a
+/// compaction could use up the whole share. That cannot happen on a slow machine.
+fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
+    let mut processors = sched_getaffinity(None)?;
+    if cores.is_some_and(|it| it < 1.0) {
+        let last = (0..CpuSet::MAX_CPU).rfind(|it| processors.is_set(*it));
+        processors = CpuSet::new();
+        processors.set(last.context("no processor")?);
+    }
+    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
+        let thread = Pid::from_raw(thread?.file_name().to_string_lossy().parse()?);
+        let _has_ended = sched_setaffinity(thread, &processors);
+    }
+    Ok(())
 }
 
 fn write(group: &Path, file: &str, value: impl Display) -> anyhow::Result<()> {

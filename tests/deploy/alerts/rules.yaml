@@ -21,13 +21,15 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
 
-  - name: a tenth of rejected sales fires, and a hundredth does not
+  - name: a tenth of rejected sales or checks fires, and a hundredth does not
     interval: 1m
     input_series:
       - {series: 'quorate_gateway_sales_total{cluster="a", result="decided"}', values: 0+900x9}
       - {series: 'quorate_gateway_sales_total{cluster="b", result="decided"}', values: 0+990x9}
       - {series: 'quorate_gateway_sales_total{cluster="a", result="rejected"}', values: 0+100x9}
       - {series: 'quorate_gateway_sales_total{cluster="b", result="rejected"}', values: 0+10x9}
+      - {series: 'quorate_gateway_calls_total{cluster="c", method="Ration/Check"}', values: 0+1000x9}
+      - {series: 'quorate_gateway_call_errors_total{cluster="c", method="Ration/Check", reason="OVERLOADED"}', values: 0+100x9}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateSalesRejected", alertstate="firing"}
         eval_time: 4m
@@ -36,6 +38,7 @@ tests:
         eval_time: 7m
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
+          - {labels: '{cluster="c"}', value: 1}
 
   - name: slow sales fire
     interval: 1m

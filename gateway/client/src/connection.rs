@@ -35,7 +35,7 @@ pub(crate) const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
 pub struct ConnectionOptions {
     /// Pauses between attempts.
     pub retry: RetryPolicy,
-    /// Timeouts and windows of the channels.
+    /// Timeouts and windows of the channels. Without `keepalive_while_idle`, a terminal tests a silent gateway with a call, not with pings.
     pub channel: ChannelOptions,
 }
 

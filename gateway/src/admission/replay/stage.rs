@@ -189,7 +189,11 @@ impl Terminal {
             if at >= deadline {
                 return false;
             }
-            env.sleep(at - env.monotonic()).await;
+            if at > env.monotonic() {
+                env.sleep(at - env.monotonic()).await;
+                // As in our clients, the longest delay that any call has got holds for all.
+                continue;
+            }
             let caller = Caller {
                 kind: *kind,
                 ..self.caller
@@ -200,7 +204,9 @@ impl Terminal {
             {
                 Ok(()) => kinds = later,
                 Err(_) if self.is_plain => env.sleep(PLAIN_PAUSE).await,
-                Err(delay) => self.waits_until.set(env.monotonic() + delay),
+                Err(delay) => self
+                    .waits_until
+                    .update(|it| it.max(env.monotonic() + delay)),
             }
         }
         true

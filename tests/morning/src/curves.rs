@@ -56,13 +56,12 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
 }
 
 async fn prepare(options: &Options, binary: Binary, path: &Path) -> anyhow::Result<Stage> {
-    let has_slow_disk = options.limits.contains(&Limit::Disks);
     let mut stage = Stage::prepare(
         path,
         options.data_dir.clone(),
         Ration::Masks,
         options.size(),
-        has_slow_disk,
+        &options.limits,
     )
     .await?;
     if binary == Binary::Control {

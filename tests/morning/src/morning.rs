@@ -66,11 +66,8 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
     let mut report = Report::load(&options.report_dir)?;
     for &ration in &options.ration {
         println!("== {ration}: {size}");
-        let (directory, has_slow_disk) = (
-            options.data_dir.clone(),
-            options.limit == Some(Limit::Disks),
-        );
-        let mut stage = Stage::prepare(&program, directory, ration, size, has_slow_disk).await?;
+        let (directory, limits) = (options.data_dir.clone(), options.limit.as_slice());
+        let mut stage = Stage::prepare(&program, directory, ration, size, limits).await?;
         let played = play_and_audit(&mut stage, options, confinement, &mut report).await;
         played.inspect_err(|_| stage.print_logs())?;
     }

@@ -24,7 +24,7 @@ use quorate_workload::Holders;
 use crate::{
     books::Books,
     country::Country,
-    limit::SlowDisk,
+    limit::{Limit, SlowDisk},
     messages::Visit,
     past,
     ration::Ration,
@@ -68,7 +68,7 @@ impl Stage {
         directory: Option<PathBuf>,
         ration: Ration,
         size: Size,
-        has_slow_disk: bool,
+        limits: &[Limit],
     ) -> anyhow::Result<Self> {
         let (env, holders) = (Env::system(), ration.holders()?);
         ensure!(
@@ -79,8 +79,8 @@ impl Stage {
         let options = ClusterOptions {
             directory,
             serves_tills: true,
-            // They share a machine with gateways, as under the systemd units.
-            nodes_have_low_priority: true,
+            // As under the systemd units. Without a share of their own, they would also give way to the generators.
+            nodes_have_low_priority: !limits.is_empty(),
             shards: size.shards,
             variables: vec![("QUORATE_THREADS".to_owned(), size.threads.to_string())],
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,
@@ -88,7 +88,8 @@ impl Stage {
         };
         let founded = async {
             let mut cluster = Cluster::lay_out(options).await?;
-            let slow_disk = has_slow_disk
+            let slow_disk = limits
+                .contains(&Limit::Disks)
                 .then(|| SlowDisk::install(&mut cluster))
                 .transpose()?;
             cluster.found().await?;

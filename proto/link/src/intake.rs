@@ -41,6 +41,7 @@ pub struct Inlet {
 
 /// How late a read has begun.
 #[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
 pub struct ReadWait {
     /// The time for which its bytes have waited.
     pub own: Duration,

@@ -151,8 +151,8 @@ function onHeader(header) {
   aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
 }
 
-/** The last overload, and until when it forbids calls, by `performance.now()`. Slips wait twice as long, so that customers go first. */
-let overload = { error: null, until: -Infinity, slipsUntil: -Infinity };
+/** The last overload, and until when it forbids all calls, by `performance.now()`. */
+let overload = { error: null, until: -Infinity };
 let reportBusy = () => {};
 
 /** @param {(isBusy: boolean) => void} listener is called after each attempt */
@@ -187,9 +187,8 @@ export async function call(name, method, request, options = {}) {
   let [failure, attempts, retryAt, isUnknown, wasSessionRefused] = [null, 0, 0, false, false];
   for (;;) {
     const now = performance.now();
-    const until = name === "Slips" ? overload.slipsUntil : overload.until;
-    const startAt = Math.max(now, retryAt, until);
-    if (now < until) failure = overload.error;
+    const startAt = Math.max(now, retryAt, overload.until);
+    if (now < overload.until) failure = overload.error;
     if (failure && (!isWanted(attempts) || startAt > deadline - ATTEMPT_MIN_MS)) break;
     if (startAt > now) {
       await new Promise((resolve) => setTimeout(resolve, Math.ceil(startAt - now)));
@@ -223,9 +222,7 @@ export async function call(name, method, request, options = {}) {
       retryAt = performance.now() + pauseMs(error, attempts++);
       // A login has noted its own delay.
       const isOwn = used || !needsSession;
-      if (isOwn && isOverload(error) && retryAt > overload.until) {
-        overload = { error, until: retryAt, slipsUntil: 2 * retryAt - performance.now() };
-      }
+      if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };
       if (!isOwn && isOverload(error)) retryAt = overload.until;
     } finally {
       reportBusy();

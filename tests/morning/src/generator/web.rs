@@ -40,8 +40,6 @@ pub(super) struct WebClient {
     token: Mutex<Option<String>>,
     /// A till sends nothing before this time.
     retry_at: Mutex<Duration>,
-    /// Its slips wait twice as long.
-    upload_at: Mutex<Duration>,
     shared: Arc<Shared>,
 }
 
@@ -60,7 +58,6 @@ impl WebClient {
             terminals: Pool::with_tls(listeners.terminals, shared)?,
             token: Mutex::default(),
             retry_at: Mutex::default(),
-            upload_at: Mutex::default(),
             shared: shared.clone(),
         })
     }
@@ -84,9 +81,8 @@ impl WebClient {
             self.token().await?,
             v1::HandInSlipsRequest { slips }.encode_to_vec(),
         );
-        if self.shared.clock.now() < *self.upload_at.lock() {
-            return Err(CallError::Unavailable);
-        }
+        let retry_at = *self.retry_at.lock();
+        self.shared.clock.until(retry_at).await;
         let deadline = self.shared.clock.now() + HAND_IN_TIME_LIMIT;
         let answers = self
             .attempt(HAND_IN, &request, Some(&token), deadline)
@@ -219,7 +215,6 @@ impl WebClient {
     fn refused(&self, (_, method): Method, refusal: &Refusal) -> CallError {
         if let Some(delay) = refusal.retry_after.filter(|_| self.is_till()) {
             *self.retry_at.lock() = self.shared.clock.now() + delay;
-            *self.upload_at.lock() = self.shared.clock.now() + 2 * delay;
         }
         match refusal.reason {
             None | Some(ErrorReason::OutcomeUnknown | ErrorReason::Internal) => CallError::Unknown,

@@ -3,6 +3,7 @@
 import json
 import os
 import pickle
+import select
 import socket
 import sqlite3
 import subprocess
@@ -109,6 +110,32 @@ def test_a_process_may_fork_while_a_thread_sells(context, gateways):
     sold = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=120).stdout.split()
     with quorate.PointOfSale.open(context) as till:
         assert len(sold) > 8 and sorted(str(it.request_id) for it in till.slips()) == sorted(sold)
+
+
+FORKS_DURING_A_CALL = """
+import os, sys, threading
+import quorate
+
+terminal = quorate.Terminal.open(sys.argv[1], timeout=30)
+threading.Thread(target=terminal.check, args=[sys.argv[2]]).start()
+input()
+if not os.fork():
+    os._exit(0)
+print("forked", flush=True)
+"""
+
+
+def test_a_fork_waits_for_the_call_of_another_thread(context, gateways):
+    arrived, released = threading.Event(), threading.Event()
+    for gateway in gateways:
+        gateway.script["Check"] = [lambda *_: (arrived.set(), released.wait(60))]
+    command = [sys.executable, "-c", FORKS_DURING_A_CALL, context, CITIZEN]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+        assert arrived.wait(60)
+        print(file=process.stdin, flush=True)
+        has_forked_early = bool(select.select([process.stdout], [], [], 0.5)[0])
+        released.set()
+        assert not has_forked_early and process.stdout.read() == "forked\n"
 
 
 def test_a_call_that_waits_holds_up_no_other_customer(till, gateway):

@@ -22,6 +22,7 @@ from quorate._channels import Channels
 from quorate._context import proxy_address
 from quorate._errors import UnavailableError
 from quorate._failure import Failure, judge, unreachable
+from quorate._forks import CALLS
 from quorate._names import NoAddressError
 from quorate._per_process import PerProcess
 
@@ -65,8 +66,8 @@ class Connection:
         """
         with self._lock.get():
             self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
-        channels, attempts = self._channels.get(), itertools.count(1)
-        with ExitStack() as links:
+        with CALLS.running(), ExitStack() as links:
+            channels, attempts = self._channels.get(), itertools.count(1)
             while True:
                 attempt = next(attempts)
                 has_untried = attempt < len(self._gateways)
@@ -89,7 +90,8 @@ class Connection:
 
     def close(self) -> None:
         """Closes the channel, once the calls that use it have ended. A later call opens a new one."""
-        self._channels.get().close()
+        with CALLS.running():
+            self._channels.get().close()
 
     def _pause_before_retry(self, call: Call, failure: Failure, attempt: int) -> float:
         """Raises the failure's error if there may be no retry."""

@@ -33,8 +33,8 @@ class Database:
         self._connected_by = 0
         self._depth = 0
         self._is_closed = False
-        with _ALL.lock:
-            _ALL.databases.add(self)
+        with DATABASES.lock:
+            DATABASES.databases.add(self)
         try:
             with self._errors():
                 path.parent.mkdir(parents=True, exist_ok=True)
@@ -155,6 +155,4 @@ def _number(connection: sqlite3.Connection, query: str) -> int:
     return int(connection.execute(query).fetchone()[0])
 
 
-_ALL = _Databases()
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=_ALL.pause, after_in_parent=_ALL.resume, after_in_child=_ALL.resume_in_child)
+DATABASES = _Databases()

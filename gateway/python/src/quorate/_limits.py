@@ -12,6 +12,10 @@ ATTEMPT_SECONDS_MAX = 5.0
 CONNECT_SECONDS = 2.0
 # A new channel waits this long for a look-up before it uses the last known addresses. A name server that works is faster.
 LOOKUP_GRACE_SECONDS = 0.1
+# The longest time for which a fork waits for the calls of other threads: an upload of slips ends sooner.
+FORK_WAITS_SECONDS = 60.0
+# A new call waits this long for such a fork. Calls that a gateway answers at once have ended by then.
+CALL_YIELDS_TO_FORK_SECONDS = 0.25
 
 # The pause between attempts doubles from the first to the longest.
 BACKOFF_SECONDS_FIRST = 0.05

@@ -24,11 +24,13 @@ groups:
             / sum by (cluster) (rate(quorate_gateway_sales_total[2m])) > 0.05
           or sum by (cluster) (rate(quorate_gateway_call_errors_total{method="Ration/Check", reason="OVERLOADED"}[2m]))
             / sum by (cluster) (rate(quorate_gateway_calls_total{method="Ration/Check"}[2m])) > 0.05
+          or sum by (cluster) (rate(quorate_gateway_pauses_total[2m]))
+            / sum by (cluster) (rate(quorate_gateway_sales_total[2m])) > 0.05
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value | humanizePercentage }} of the checks or of the attempts to sell are rejected as overload.'
+          summary: '{{ $value | humanizePercentage }} of the checks or of the attempts to sell are rejected as overload, or pause their terminal.'
           runbook: docs/operating/runbooks.md#quoratesalesrejected
 
       - alert: QuorateSalesSlow

@@ -99,7 +99,7 @@ pub(crate) struct OperatorPlace {
 struct State {
     policy: Policy<oneshot::Sender<Started>>,
     counts: BTreeMap<Class, SiteTypeAdmission>,
-    /// When a terminal was last rejected, or found waiting for a long time.
+    /// When a terminal was last rejected or paused, or found waiting for a long time.
     busy_at: Option<Duration>,
     reads: HolderReads,
 }
@@ -170,10 +170,7 @@ impl Admission {
     }
 
     async fn reject(&self, caller: Caller, arrived_at: Duration, time_left: Duration) -> Status {
-        let (now, jitter) = (
-            self.env.monotonic(),
-            self.env.random_u64() as f64 / u64::MAX as f64,
-        );
+        let (now, jitter) = (self.env.monotonic(), self.jitter());
         let Rejection { delay, is_repeated } = self.state().reject(caller, now, jitter);
         let time = time_left
             .min(limits::CALL_TIMEOUT_DEFAULT)
@@ -301,6 +298,26 @@ impl Admission {
         self.or_overloaded(self.slip_streams.clone().try_acquire_owned())
     }
 
+    /// Delays the rejection of an upload until shortly before its deadline, if its terminal ignores a delay. It would try again at once.
+    pub(crate) async fn hold_upload(&self, caller: Caller, deadline: Option<Duration>) {
+        let now = self.env.monotonic();
+        let is_early = self.state().policy.terminals.is_early(
+            Caller {
+                kind: Kind::Check,
+                ..caller
+            },
+            now,
+        );
+        if let Some(deadline) = deadline.filter(|_| is_early)
+            && let Ok(_held) = self.held_rejections.try_acquire()
+        {
+            let time = deadline.saturating_sub(now).min(limits::CALL_TIMEOUT_MAX);
+            self.env
+                .sleep(time.saturating_sub(2 * limits::HELD_REJECTION_MARGIN))
+                .await;
+        }
+    }
+
     /// When the answer must be sent, by the monotonic clock.
     pub(crate) fn deadline<T>(
         &self,
@@ -366,6 +383,11 @@ impl Admission {
             || self.state().is_busy(self.env.monotonic())
     }
 
+    /// A random number from 0 to 1.
+    fn jitter(&self) -> f64 {
+        self.env.random_u64() as f64 / u64::MAX as f64
+    }
+
     fn or_overloaded<T>(&self, permit: Result<T, TryAcquireError>) -> Result<T, Status> {
         permit.map_err(|_| errors::too_many(&self.env))
     }
@@ -402,6 +424,17 @@ impl State {
 }
 
 impl Permit {
+    /// The pause that the answer to this call asks for. See [`Policy::pause`].
+    pub(crate) fn pause(&self) -> Option<Duration> {
+        let admission = &self.admission;
+        let (mut state, now) = (admission.state(), admission.env.monotonic());
+        let pause = state
+            .policy
+            .pause(self.caller, now, || admission.jitter())?;
+        state.busy_at = Some(now);
+        Some(pause)
+    }
+
     /// Ends a call that has succeeded.
     pub(crate) fn answered(mut self) {
         self.is_answered = true;

@@ -74,8 +74,10 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 /// How long a call waits for a permit, but at most for half of its time. Its sale must still end within a clerk's 5 s.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 
+/// While calls of its type of site wait for longer to be read, a terminal is asked to pause after its sale.
+pub(crate) const UNREAD_BEFORE_PAUSE: Duration = Duration::from_millis(300);
 /// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and older clients allow them 2 s.
-pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(700);
+pub(crate) const UNREAD_MAX: Duration = Duration::from_secs(1);
 /// One in so many of those calls is served all the same.
 pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 /// A gateway that keeps up reads a call within this time: two rounds.
@@ -97,6 +99,9 @@ pub(crate) const ANSWER_RATE_SECONDS: usize = 5;
 /// A rejection during a terminal's delay lengthens it as so many other rejected terminals would. With less, a few busy terminals keep a
 /// gateway rejecting; with more, they leave it idle.
 pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 4;
+
+/// While a lane sends no terminal away, its next delay halves in this time. A lasting overload has such gaps of a few seconds.
+pub(crate) const DELAY_HALF_LIFE: Duration = Duration::from_secs(5);
 
 /// Longest retry-after delay. All terminals ask again within this time of the end of an overload.
 pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
@@ -295,8 +300,8 @@ pub(crate) const CONNECTION_AGES: u32 = 15;
 /// A connection that was idle for this long is pinged: many firewalls drop idle connections after a minute or more. Pings to
 /// many idle terminals take time from sales.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(55);
-/// A connection that does not answer a ping within this time is closed.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// A connection that does not answer a ping within this time is closed. Under overload, the answer may wait 45 s to be read.
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An idle HTTP/1.1 connection of a terminal or till is closed after this time. A counter has a customer about every minute.
 pub(crate) const TERMINAL_IDLE_MAX: Duration = Duration::from_secs(300);

@@ -44,6 +44,7 @@ pub(crate) struct Metrics {
     pub(crate) slip_rejections: Tally,
     /// Look-ups that were refused because the device had used up its budget.
     pub(crate) lookups_refused: Counter,
+    pub(crate) pauses: Counter,
     /// By reader and result. Only the cluster's authority makes new names of readers.
     holder_reads: Mutex<BTreeMap<(String, &'static str), u64>>,
     /// Whether changed files of keys cannot be used.
@@ -81,6 +82,7 @@ impl Metrics {
             slip_outcomes: Tally::of(v1::SlipOutcome::as_str_name),
             slip_rejections: Tally::of(v1::SlipRejection::as_str_name),
             lookups_refused: Counter::default(),
+            pauses: Counter::default(),
             holder_reads: Mutex::default(),
             key_files_refused: Gauge::default(),
         }
@@ -177,6 +179,11 @@ impl Metrics {
             "rejections_total",
             "Calls that were rejected as OVERLOADED, by `site_type`",
             self.calls.rejections(),
+        );
+        page.counter(
+            "pauses_total",
+            "Answers to sales that asked their terminal to pause, because the gateway lacked processor time",
+            self.pauses.get(),
         );
         page.gauge(
             "admission_limit",

@@ -269,6 +269,28 @@ test("a till says that the ledger is busy, and sends nothing until the delay has
   await page.context().close();
 });
 
+test("after a sale whose answer asks for a pause, a till sells on a slip until that has passed", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  const withPause = async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, headers: { ...response.headers(), "quorate-pause-ms": "60000" } });
+  };
+  await page.route("**/Record", withPause, { times: 1 });
+  await sell(page, customer(140));
+  await page.locator(".state", { hasText: "busy" }).waitFor();
+  await sell(page, customer(141), "paper");
+  assert.equal(quorate("history", customer(141)).purchases.length, 0);
+  await page.evaluate(() => {
+    const now = performance.now.bind(performance);
+    performance.now = () => now() + 240_000;
+  });
+  await roundNow(page);
+  await page.locator(".state.good").waitFor();
+  assert.equal(quorate("history", customer(141)).purchases.length, 1);
+  await page.context().close();
+});
+
 test("a sale is repeated with its id, and stays unknown if the repetition is refused", async () => {
   const page = await open({ serviceWorkers: "block", locale: "en-US" });
   await enrol(page, site);

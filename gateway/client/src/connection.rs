@@ -40,8 +40,8 @@ pub struct ConnectionOptions {
 }
 
 impl Default for ConnectionOptions {
-    /// For a terminal: a gateway that disappears during a call is noticed within 4 s, or within 20 s if it has lately
-    /// reported an overload. An idle terminal sends nothing, so that tens of thousands of them cost a gateway nothing.
+    /// For a terminal: a gateway that disappears during a call is noticed within 4 s, unless it has deferred the
+    /// connection in an overload. An idle terminal sends nothing, so that tens of thousands of them cost a gateway nothing.
     fn default() -> Self {
         Self {
             retry: RetryPolicy::default(),
@@ -159,14 +159,20 @@ impl Connection {
         let mut maybe_done = false;
         let mut dialling = Duration::ZERO;
         loop {
+            let (index, address, link) = self.link();
+            let is_read = link.wait_until_read(deadline.left(env)).await;
+            is_read.map_err(|failed| Failed {
+                attempts,
+                maybe_done,
+                ..failed
+            })?;
             let left = deadline.left(env);
             if left.is_zero() {
                 return Err(Failed::late(attempts, maybe_done));
             }
-            let (index, address, link) = self.link();
             attempts += 1;
             let answer = pin!(attempt(link.channel.clone(), left));
-            let status = match env.timeout(left, link.run(answer)).await {
+            let status = match env.timeout(left, link.run(answer, left)).await {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(status)) => status,
                 Err(_elapsed) => {
@@ -179,7 +185,9 @@ impl Connection {
             };
             let judged = Attempt::judge(&status);
             maybe_done |= judged.maybe_done;
-            if judged.unreachable {
+            // The channel has a timer of its own for the deadline, which may end first.
+            let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && link.is_busy();
+            if judged.unreachable && !is_only_late {
                 self.leave(index);
             }
             // Only another attempt can find out whether the request was carried out.

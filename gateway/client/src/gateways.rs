@@ -8,6 +8,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use bytes::Bytes;
@@ -15,12 +16,19 @@ use futures_util::{FutureExt as _, future::BoxFuture};
 use http::{Request, header::CONTENT_TYPE};
 use http_body_util::Full;
 use parking_lot::Mutex;
-use quorate_link::{ChannelOptions, Env, TlsClient, certs::GATEWAY_SERVER_NAME};
-use quorate_proto::status::{ErrorReason, reason_of, retry_after_of};
+use quorate_link::{
+    ChannelOptions, Env, TlsClient, certs::GATEWAY_SERVER_NAME, deferral::Deferral,
+};
 use tokio::runtime::Handle;
 use tonic::{Status, body::Body, codegen::Service as _, transport::Channel};
 
-use crate::liveness::{Liveness, Probe};
+use crate::{
+    error::Failed,
+    liveness::{Liveness, Probe},
+};
+
+/// The end of a deferral is not known in advance, but asking again sends nothing.
+const DEFERRED_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Who makes the calls of a channel.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -104,8 +112,11 @@ impl Gateways {
         let (_runtime, mut options) = (self.runtime.enter(), self.options);
         let is_probed = role == Role::Terminal && !options.keepalive_while_idle;
         let interval = options.keepalive_interval.take_if(|_| is_probed);
-        let channel = self
-            .tls
+        let (mut tls, deferral) = (self.tls.clone(), Deferral::new(self.env.clone()));
+        if interval.is_some() {
+            tls = tls.deferrable(deferral.clone());
+        }
+        let channel = tls
             .connect_lazy(&self.addresses[index], GATEWAY_SERVER_NAME, options)
             .expect("the name of gateways is a host name");
         let (probed, gateways) = (channel.clone(), Arc::downgrade(self));
@@ -119,7 +130,7 @@ impl Gateways {
                 None => ready(true).boxed(),
             }),
         });
-        let liveness = probe.map(|probe| Liveness::new(probe, &self.env));
+        let liveness = probe.map(|probe| Liveness::new(probe, deferral, &self.env));
         Arc::new(Link { channel, liveness })
     }
 
@@ -150,24 +161,30 @@ impl Gateways {
 }
 
 impl Link {
-    /// Runs a call on this channel. It fails as on a broken connection if the gateway is gone.
+    /// Runs a call on this channel. It fails as on a broken connection if the gateway is gone. The caller enforces `time_limit`.
     pub(crate) async fn run<T>(
         &self,
         call: impl Future<Output = Result<T, Status>> + Unpin,
+        time_limit: Duration,
     ) -> Result<T, Status> {
         let Some(liveness) = &self.liveness else {
             return call.await;
         };
-        let answer = liveness.during(call).await;
-        let answer = answer.ok_or_else(|| Status::unavailable("it has stopped answering"))?;
-        answer.inspect_err(|status| {
-            if reason_of(status) == Some(ErrorReason::Overloaded) {
-                liveness.note_overload(retry_after_of(status).unwrap_or_default());
-            }
-        })
+        let answer = liveness.during(call, time_limit).await;
+        answer.ok_or_else(|| Status::unavailable("it has stopped answering"))?
     }
 
-    /// Whether an overload explains a missing answer. The other gateways are then probably as busy.
+    /// Fails if the gateway has deferred the connection, and does not read it again soon. The other gateways are probably as busy.
+    pub(crate) async fn wait_until_read(&self, time_limit: Duration) -> Result<(), Failed> {
+        match &self.liveness {
+            Some(liveness) if !liveness.is_read_within(time_limit / 2).await => {
+                Err(Failed::sent_back(DEFERRED_RETRY_AFTER))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether a missing answer is no reason to leave the gateway: the connection is deferred, or a probe will decide.
     pub(crate) fn is_busy(&self) -> bool {
         self.liveness.as_ref().is_some_and(Liveness::is_busy)
     }

@@ -49,6 +49,9 @@ impl Terminal {
             let session = session.inspect_err(|error| self.turn().login_failed(error, env));
             let session = session.map_err(ReadError::Session)?;
             let (gateway, address, link) = connection.link();
+            link.wait_until_read(patience)
+                .await
+                .map_err(Failed::into_read)?;
             let address = address.to_owned();
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
@@ -62,11 +65,12 @@ impl Terminal {
                 let mut client = SlipsClient::new(link.channel.clone());
                 let late = |_| Status::unavailable("no answer in time");
                 let opened = pin!(client.upload_slips(request));
-                let stream = env.timeout(patience, link.run(opened)).await;
+                let stream = env.timeout(patience, link.run(opened, patience)).await;
+                is_busy = stream.is_err() && link.is_busy();
                 let mut stream = stream.map_err(late)??.into_inner();
                 while !open.is_empty() {
                     let next = pin!(stream.message());
-                    let answer = env.timeout(patience, link.run(next)).await;
+                    let answer = env.timeout(patience, link.run(next, patience)).await;
                     // Slips wait behind customers. A gateway that is gone would have failed a probe.
                     is_busy = answer.is_err();
                     let answer = answer.map_err(late)??;

@@ -56,6 +56,7 @@ mod order;
 mod outcome;
 mod pages;
 mod paper_list_key;
+mod pause;
 mod programs;
 pub mod public;
 mod register;

@@ -2,19 +2,18 @@
 //!
 //! HTTP/2 pings cannot do that: one is sent with nearly every call of a counter, and a late answer closes the connection, so a busy
 //! gateway gets new handshakes on top of its load. Here, a gateway is probed only after it has left a call unanswered, and its
-//! connection is given up only for one that has answered sooner. That also holds on a slow line.
+//! connection is given up only for one that has answered sooner. That also holds on a slow line. A connection that its gateway
+//! has [deferred](quorate_link::deferral) is not probed.
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use quorate_link::{Env, TaskHandle};
+use quorate_link::{Env, TaskHandle, deferral::Deferral};
 use tokio::sync::{Notify, watch};
 
-/// A gateway counts as busy for this long after the end of its retry-after delay.
-const BUSY_TIME: Duration = Duration::from_secs(60);
-/// It may then be silent for so many times as long.
-const BUSY_FACTOR: u32 = 5;
+/// A deferral after a short stall ends within this time. No customer waits for a longer one.
+const SHORT_DEFERRAL: Duration = Duration::from_secs(3);
 
 /// If no gateway answers, a connection is given up after so many replacements were tried.
 const REPLACEMENTS_MAX: u32 = 4;
@@ -27,7 +26,7 @@ pub(crate) struct Liveness {
 
 /// How a silent connection is tested.
 pub(crate) struct Probe {
-    /// The silence after which it is sent.
+    /// The silence after which it is sent. A call with a short time limit can halve it.
     pub(crate) after: Duration,
     /// The time for its answer before a replacement is tried. It doubles after each that fails.
     pub(crate) head_start: Duration,
@@ -43,6 +42,7 @@ struct Shared {
     calls: Mutex<Calls>,
     call_began: Notify,
     is_lost: watch::Sender<bool>,
+    deferral: Deferral,
     env: Env,
 }
 
@@ -50,19 +50,23 @@ struct Shared {
 #[derive(Default)]
 struct Calls {
     open: u32,
+    /// That of the newest call.
+    time_limit: Duration,
     /// A call that is given up leaves this set, so that calls with short deadlines also lead to a probe.
     silent_since: Option<Duration>,
-    busy_until: Duration,
+    /// Whether a new connection has been tried during this silence.
+    is_being_replaced: bool,
 }
 
 struct OpenCall<'a>(&'a Shared);
 
 impl Liveness {
-    pub(crate) fn new(probe: Probe, env: &Env) -> Self {
+    pub(crate) fn new(probe: Probe, deferral: Deferral, env: &Env) -> Self {
         let shared = Arc::new(Shared {
             calls: Mutex::default(),
             call_began: Notify::new(),
             is_lost: watch::Sender::new(false),
+            deferral,
             env: env.clone(),
         });
         let task = env.spawn("liveness", shared.clone().watch(probe));
@@ -70,8 +74,15 @@ impl Liveness {
     }
 
     /// Runs a call. `None`: the connection is lost.
-    pub(crate) async fn during<T>(&self, call: impl Future<Output = T> + Unpin) -> Option<T> {
-        let (open, mut is_lost) = (OpenCall::new(&self.shared), self.shared.is_lost.subscribe());
+    pub(crate) async fn during<T>(
+        &self,
+        call: impl Future<Output = T> + Unpin,
+        time_limit: Duration,
+    ) -> Option<T> {
+        let (open, mut is_lost) = (
+            OpenCall::new(&self.shared, time_limit),
+            self.shared.is_lost.subscribe(),
+        );
         let answer = tokio::select! {
             biased;
             answer = call => answer,
@@ -82,12 +93,18 @@ impl Liveness {
         Some(answer)
     }
 
-    pub(crate) fn note_overload(&self, delay: Duration) {
-        self.shared.note_overload(delay);
+    /// Waits for the end of a short deferral. Returns whether the connection is read.
+    pub(crate) async fn is_read_within(&self, time: Duration) -> bool {
+        let Shared { deferral, env, .. } = &*self.shared;
+        let Some(age) = deferral.age() else {
+            return true;
+        };
+        let time = time.min(SHORT_DEFERRAL.saturating_sub(age));
+        env.timeout(time, Box::pin(deferral.end())).await.is_ok()
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        self.shared.is_busy()
+        self.shared.deferral.age().is_some() || self.shared.calls.lock().is_being_replaced
     }
 
     pub(crate) fn is_lost(&self) -> bool {
@@ -108,11 +125,19 @@ impl Shared {
                 self.call_began.notified().await;
                 continue;
             };
-            let factor = if self.is_busy() { BUSY_FACTOR } else { 1 };
+            if self.deferral.has_ended_after(since) {
+                self.note_answer();
+                continue;
+            }
+            if self.deferral.age().is_some() {
+                let _is_asked_again = self.env.timeout(SHORT_DEFERRAL, self.deferral.end()).await;
+                continue;
+            }
             let silence = self.env.monotonic().saturating_sub(since);
-            let left = probe.after.saturating_mul(factor).saturating_sub(silence);
+            let left = self.silence_max(&probe).saturating_sub(silence);
             if !left.is_zero() {
-                self.env.sleep(left).await;
+                // The next call may have less time.
+                self.env.sleep(left.min(probe.after / 2)).await;
                 continue;
             }
             let is_lost = tokio::select! {
@@ -134,11 +159,10 @@ impl Shared {
             self.env
                 .sleep(probe.head_start.saturating_mul(1 << (attempt - 1)))
                 .await;
-            if self.silent_since() != Some(silent_since) {
+            if self.silent_since() != Some(silent_since) || self.deferral.age().is_some() {
                 return false;
             }
-            // If it outlives this, it was busy.
-            self.note_overload(Duration::ZERO);
+            self.calls.lock().is_being_replaced = true;
             if (probe.replace)(attempt).await {
                 break;
             }
@@ -146,28 +170,29 @@ impl Shared {
         true
     }
 
-    fn silent_since(&self) -> Option<Duration> {
-        self.calls.lock().silent_since
+    fn silence_max(&self, probe: &Probe) -> Duration {
+        // The probe's head start, and as long each for a new connection and for another attempt.
+        let failover = probe.head_start.saturating_mul(3);
+        let spare = self.calls.lock().time_limit.saturating_sub(failover);
+        spare.clamp(probe.after / 2, probe.after)
     }
 
-    fn note_overload(&self, delay: Duration) {
-        self.calls.lock().busy_until = (self.env.monotonic() + BUSY_TIME).saturating_add(delay);
+    fn silent_since(&self) -> Option<Duration> {
+        self.calls.lock().silent_since
     }
 
     fn note_answer(&self) {
         let mut calls = self.calls.lock();
         calls.silent_since = (calls.open > 0).then(|| self.env.monotonic());
-    }
-
-    fn is_busy(&self) -> bool {
-        self.env.monotonic() < self.calls.lock().busy_until
+        calls.is_being_replaced = false;
     }
 }
 
 impl<'a> OpenCall<'a> {
-    fn new(shared: &'a Shared) -> Self {
+    fn new(shared: &'a Shared, time_limit: Duration) -> Self {
         let mut calls = shared.calls.lock();
         calls.open += 1;
+        calls.time_limit = time_limit;
         calls
             .silent_since
             .get_or_insert_with(|| shared.env.monotonic());
@@ -214,20 +239,24 @@ mod tests {
             send,
             replace,
         };
-        (Liveness::new(probe, &Env::system()), probes)
+        let env = Env::system();
+        (
+            Liveness::new(probe, Deferral::new(env.clone()), &env),
+            probes,
+        )
     }
 
     #[tokio::test]
     async fn only_a_call_without_an_answer_leads_to_a_probe_even_if_it_was_given_up() {
         let (liveness, mut probes) = watched(None);
-        assert_eq!(liveness.during(ready(7)).await, Some(7));
+        assert_eq!(liveness.during(ready(7), NEVER).await, Some(7));
         assert!(
             Env::system()
                 .timeout(10 * TICK, probes.recv())
                 .await
                 .is_err()
         );
-        assert_eq!(liveness.during(pending::<()>()).now_or_never(), None);
+        assert_eq!(liveness.during(pending::<()>(), NEVER).now_or_never(), None);
         assert!(probes.recv().await.is_some());
     }
 
@@ -241,24 +270,42 @@ mod tests {
                 probe.send(()).unwrap();
             }
         };
-        assert_eq!(liveness.during(call.boxed()).await, Some(()));
+        assert_eq!(liveness.during(call.boxed(), NEVER).await, Some(()));
     }
 
     #[tokio::test]
     async fn a_silent_connection_is_lost_when_another_answers_or_all_have_failed() {
         for works_from in [2, u32::MAX] {
             let (liveness, _probes) = watched(Some(works_from));
-            assert_eq!(liveness.during(pending::<()>()).await, None);
+            assert_eq!(liveness.during(pending::<()>(), NEVER).await, None);
             assert!(liveness.is_lost());
         }
     }
 
     #[tokio::test]
-    async fn a_gateway_that_has_reported_an_overload_may_be_silent_for_longer() {
-        let ((liveness, _probes), env) = (watched(Some(1)), Env::system());
-        liveness.note_overload(NEVER);
-        let began_at = env.monotonic();
-        assert_eq!(liveness.during(pending::<()>()).await, None);
-        assert!(env.monotonic() >= began_at + BUSY_FACTOR * TICK);
+    async fn a_short_call_keeps_time_for_another_gateway() {
+        let (liveness, _probes) = watched(None);
+        let probe = Probe {
+            after: 6 * TICK,
+            head_start: TICK,
+            send: Box::new(|| pending().boxed()),
+            replace: Box::new(|_| pending().boxed()),
+        };
+        for (time_limit, silence) in [(1, 3), (6, 3), (8, 5), (60, 6)] {
+            liveness.during(ready(()), time_limit * TICK).await;
+            assert_eq!(liveness.shared.silence_max(&probe), silence * TICK);
+        }
+    }
+
+    #[tokio::test]
+    async fn a_deferred_connection_gets_neither_calls_nor_probes() {
+        let ((liveness, mut probes), env) = (watched(Some(1)), Env::system());
+        liveness.shared.deferral.set(true);
+        let mut call = liveness.during(pending::<()>(), NEVER).boxed();
+        assert!(env.timeout(10 * TICK, &mut call).await.is_err());
+        assert!(probes.try_recv().is_err() && !liveness.is_read_within(TICK).await);
+        liveness.shared.deferral.set(false);
+        assert!(liveness.is_read_within(TICK).await);
+        assert_eq!(call.await, None);
     }
 }

@@ -5,7 +5,7 @@
 
 use std::{future::Future, sync::Arc, time::Duration};
 
-use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use futures_util::{TryFutureExt as _, future::BoxFuture};
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     ids::{DeviceId, ProgramId, RequestId, SiteCode},
@@ -21,6 +21,7 @@ use crate::{
     order::{Order, SaleLine},
     pages::Pages,
     paper_list_key::PaperListKey,
+    pause::{self, Recorded},
     programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
     sale::{RecordedSale, SaleRequest},
@@ -186,12 +187,19 @@ impl Terminal {
         request: v1::CheckRequest,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
-        let answer = self.read(request, RationClient::check, time_limit);
         // Boxed, so that it is compiled once, and optimised whatever the caller's settings are.
-        Box::pin(answer.map(|answer| {
+        Box::pin(async move {
+            let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
+            let answer = self
+                .read(
+                    request,
+                    RationClient::check,
+                    time_left.map_err(Failed::into_read)?,
+                )
+                .await;
             let verdict = answer?.verdict.filter(v1::Verdict::is_decided);
             verdict.ok_or(ReadError::Malformed(MalformedAnswer("no decision")))
-        }))
+        })
     }
 
     /// Decides and records a sale. The caller keeps `request_id` until it knows the outcome.
@@ -204,8 +212,7 @@ impl Terminal {
         sale: &SaleRequest,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        let request = sale.to_record(request_id);
-        Box::pin(self.write(request_id, request, RationClient::record, time_limit))
+        self.send_record(request_id, sale.to_record(request_id), time_limit)
     }
 
     /// As [`Terminal::record`]. With `or_less`, hand over no more than the quantity in the verdict's `lines`.
@@ -218,8 +225,26 @@ impl Terminal {
         order: &Order,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        let request = order.to_record(request_id);
-        Box::pin(self.write(request_id, request, RationClient::record, time_limit))
+        self.send_record(request_id, order.to_record(request_id), time_limit)
+    }
+
+    fn send_record(
+        &self,
+        request_id: RequestId,
+        request: v1::RecordRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
+        Box::pin(async move {
+            let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
+            let time_left = time_left.map_err(|it| it.into_write(request_id))?;
+            let Recorded { answer, pause } = self
+                .write(request_id, request, pause::record, time_left)
+                .await?;
+            if let Some(pause) = pause {
+                self.turn.pause(pause, self.env());
+            }
+            Ok(answer)
+        })
     }
 
     /// Undoes a sale of this site on the day of that sale. The caller keeps `request_id`, which is the void's own,

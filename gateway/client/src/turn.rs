@@ -21,12 +21,17 @@ use crate::{
 const SILENCE_PAUSE_FIRST: Duration = Duration::from_millis(500);
 const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 
+/// Uploads wait so many times as long as customers, so that a terminal uses its turn for customers.
+const UPLOAD_WAIT_FACTOR: u32 = 4;
+
 /// Holds back a terminal's calls until a gateway's retry-after delay has passed.
 #[derive(Debug, Default)]
 pub(crate) struct Turn {
     /// Monotonic time. It stays set until a call after that time is answered.
     until: RwLock<Option<Duration>>,
-    /// The same for uploads of slips. They wait twice as long, so that a terminal uses its turn for customers.
+    /// The end of a pause that the answer to a sale has asked for. It holds back only checks and sales.
+    customers_until: RwLock<Duration>,
+    /// The same for uploads of slips, after a pause or a delay.
     uploads_until: RwLock<Duration>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Line,
@@ -75,16 +80,26 @@ impl Turn {
         deadline: Deadline,
         env: &Env,
     ) -> Result<(), Failed> {
-        loop {
-            let wait = self.uploads_until.read().saturating_sub(env.monotonic());
-            if wait.is_zero() {
-                return Ok(());
-            }
-            if wait > deadline.left(env) {
-                return Err(Failed::sent_back(wait));
-            }
-            env.sleep(wait).await;
-        }
+        wait_until(&self.uploads_until, deadline, env).await
+    }
+
+    /// Waits for the end of a pause, and returns what is left of the time limit. Fails if too little would be.
+    pub(crate) async fn wait_for_customer(
+        &self,
+        time_limit: Duration,
+        env: &Env,
+    ) -> Result<Duration, Failed> {
+        let deadline = Deadline::after(env, time_limit);
+        wait_until(&self.customers_until, deadline, env).await?;
+        Ok(deadline.left(env))
+    }
+
+    pub(crate) fn pause(&self, time: Duration, env: &Env) {
+        postpone(&self.customers_until, env.monotonic() + time);
+        postpone(
+            &self.uploads_until,
+            env.monotonic() + UPLOAD_WAIT_FACTOR * time,
+        );
     }
 
     fn time_to_wait(&self, env: &Env) -> Duration {
@@ -108,8 +123,10 @@ impl Turn {
     fn sent_back(&self, wait: Duration, env: &Env) {
         let mut until = self.until.write();
         *until = (*until).max(Some(env.monotonic() + wait));
-        let mut uploads_until = self.uploads_until.write();
-        *uploads_until = (*uploads_until).max(env.monotonic() + 2 * wait);
+        postpone(
+            &self.uploads_until,
+            env.monotonic() + UPLOAD_WAIT_FACTOR * wait,
+        );
     }
 
     /// Notes why a login failed.
@@ -135,6 +152,25 @@ impl Turn {
         let before = self.unanswered.fetch_add(1, Ordering::Relaxed);
         let longest = (SILENCE_PAUSE_FIRST * 2_u32.saturating_pow(before)).min(SILENCE_PAUSE_MAX);
         self.sent_back(longest / 2 + env.random_up_to(longest / 2), env);
+    }
+}
+
+fn postpone(end: &RwLock<Duration>, to: Duration) {
+    let mut end = end.write();
+    *end = to.max(*end);
+}
+
+/// The end may be postponed meanwhile.
+async fn wait_until(end: &RwLock<Duration>, deadline: Deadline, env: &Env) -> Result<(), Failed> {
+    loop {
+        let wait = end.read().saturating_sub(env.monotonic());
+        if wait.is_zero() {
+            return Ok(());
+        }
+        if wait + ATTEMPT_TIME_MIN > deadline.left(env) {
+            return Err(Failed::sent_back(wait));
+        }
+        env.sleep(wait).await;
     }
 }
 

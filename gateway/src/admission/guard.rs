@@ -14,8 +14,8 @@ use std::{
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use http::{Request, Response};
 use quorate_link::{
-    Env, PeerInfo,
-    intake::Inlet,
+    Env, PeerInfo, deferral,
+    intake::{Inlet, PAUSE_HEADER},
     trace::{Span, SpanKind, Tracer},
 };
 use quorate_proto::status::{ErrorReason, reason_of};
@@ -131,11 +131,17 @@ where
                 }
             };
             let response = service.call(request).await.map(response_with_reason)?;
-            let response = gate.with_readiness(response);
+            let mut response = gate.with_readiness(response);
             // An error has its status in the headers.
             if (permit.is_some() || matches!(owner, Owner::HolderApp(_)))
                 && !response.headers().contains_key(Status::GRPC_STATUS)
             {
+                if let Some(pause) = permit.as_ref().and_then(Permit::pause) {
+                    gate.metrics.pauses.inc();
+                    response
+                        .headers_mut()
+                        .insert(PAUSE_HEADER, (pause.as_millis() as u64).into());
+                }
                 permit.into_iter().for_each(Permit::answered);
                 counted.served();
                 expects_sale.iter().for_each(Inlet::go_first);
@@ -164,6 +170,9 @@ impl Gate {
             if let Some(inlet) = inlet_of(request) {
                 let hasher = BuildHasherDefault::<DefaultHasher>::new();
                 inlet.set_class(hasher.hash_one(session.site.site_type));
+                if is_deferrable(request) {
+                    inlet.allow_deferral();
+                }
             }
         }
         let peer = request.extensions().get::<PeerInfo>();
@@ -301,6 +310,14 @@ fn inlet_of(request: &Request<Body>) -> Option<&Inlet> {
     extensions
         .get()
         .or_else(|| extensions.get::<PeerInfo>()?.inlet())
+}
+
+/// Whether the client understands deferrals, and has its connection to itself.
+fn is_deferrable(request: &Request<Body>) -> bool {
+    let agent = request.headers().get(http::header::USER_AGENT);
+    request.version() == http::Version::HTTP_2
+        && request.extensions().get::<ClientAddress>().is_none()
+        && agent.is_some_and(|it| it.as_bytes().starts_with(deferral::USER_AGENT.as_bytes()))
 }
 
 /// The connections of a till count as one.

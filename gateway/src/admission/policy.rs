@@ -4,6 +4,7 @@
 //! 2. A free permit goes to the lane that has lately had the fewest for its weight.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
+//! 5. A gateway that is behind with reading sends such a delay with the answer to a sale, as a pause. That saves it a rejection.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
@@ -15,7 +16,7 @@ use std::{collections::BTreeMap, time::Duration};
 use quorate_link::{ConcurrencyLimit, Started};
 
 use super::{
-    caller::{Caller, Lane},
+    caller::{Caller, Kind, Lane},
     fair_queue::FairQueue,
     retry_schedule::RetrySchedule,
     terminals::Terminals,
@@ -49,7 +50,7 @@ pub(super) struct Ticket(u64);
 pub(super) struct Rejection {
     /// Its retry-after delay.
     pub(super) delay: Duration,
-    /// Whether its last delay has not passed yet.
+    /// Whether the delay of its last rejection has not passed yet.
     pub(super) is_repeated: bool,
 }
 
@@ -94,7 +95,7 @@ impl<T> Policy<T> {
         let continues = self.terminals.resume(caller);
         let others_wait =
             self.lane(caller.lane()).waiting > 0 || caller.unread > limits::UNREAD_USUAL;
-        let is_early = others_wait && self.terminals.delay_left(caller, now).is_some();
+        let is_early = others_wait && self.terminals.is_early(caller, now);
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
         }
@@ -162,15 +163,31 @@ impl<T> Policy<T> {
     /// Notes that a call got no permit. `jitter` is random, from 0 to 1: terminals that were rejected together must not return together.
     pub(super) fn reject(&mut self, caller: Caller, now: Duration, jitter: f64) -> Rejection {
         let left = self.terminals.delay_left(caller, now);
+        let is_repeated = left.is_some() && self.terminals.paused_at(caller).is_none();
         let delay = match left {
             None => self.retries.add(caller, now).mul_f64(1.0 + jitter),
-            Some(left) => self.retries.extend(caller, left, now),
+            Some(left) if is_repeated => self.retries.extend(caller, left, now),
+            Some(left) => left,
         };
         self.terminals.send_away(caller, now + delay);
-        Rejection {
-            delay,
-            is_repeated: left.is_some(),
+        Rejection { delay, is_repeated }
+    }
+
+    /// The time for which a terminal should begin no visit after this answered call. `jitter`: see [`Self::reject`].
+    pub(super) fn pause(
+        &mut self,
+        caller: Caller,
+        now: Duration,
+        jitter: impl FnOnce() -> f64,
+    ) -> Option<Duration> {
+        if caller.kind != Kind::Sale || caller.unread <= limits::UNREAD_BEFORE_PAUSE {
+            return None;
         }
+        self.terminals.delay_left(caller, now).or_else(|| {
+            let pause = self.retries.add(caller, now).mul_f64(1.0 + jitter());
+            self.terminals.pause(caller, now, pause);
+            Some(pause)
+        })
     }
 
     /// Whether slips use more than their share beside the busiest lane, or several of them wait.

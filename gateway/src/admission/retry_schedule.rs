@@ -29,7 +29,7 @@ impl RetrySchedule {
         }
     }
 
-    /// Adds a rejected terminal. Its delay is between the result and twice as much.
+    /// Adds a rejected or paused terminal. Its delay is between the result and twice as much.
     pub(super) fn add(&mut self, caller: Caller, now: Duration) -> Duration {
         let (lane, mean_max) = (caller.lane(), limits::RETRY_AFTER_MAX * 3 / 4);
         let mean = mean_max.min(self.length(lane, now) + self.spacing(caller, now));
@@ -50,14 +50,18 @@ impl RetrySchedule {
 
     /// Whether the lane rejects terminals faster than they may return.
     pub(super) fn is_overloaded(&self, lane: Lane, now: Duration) -> bool {
-        self.length(lane, now) > limits::RETRY_AFTER_OVERLOADED
+        self.lanes.get(&lane).is_some_and(|it| {
+            now < it.last_rejection_at + limits::BUSY_TIME
+                && now + limits::RETRY_AFTER_OVERLOADED < it.last_return_at
+        })
     }
 
     fn length(&self, lane: Lane, now: Duration) -> Duration {
-        self.lanes
-            .get(&lane)
-            .filter(|it| now < it.last_rejection_at + limits::BUSY_TIME)
-            .map_or(Duration::ZERO, |it| it.last_return_at.saturating_sub(now))
+        self.lanes.get(&lane).map_or(Duration::ZERO, |it| {
+            let quiet = now.saturating_sub(it.last_rejection_at + limits::BUSY_TIME);
+            let kept = (-quiet.div_duration_f64(limits::DELAY_HALF_LIFE)).exp2();
+            it.last_return_at.saturating_sub(now).mul_f64(kept)
+        })
     }
 
     /// The time between two returns. It is zero in an outage, so that terminals are back as soon as that ends.

@@ -18,6 +18,8 @@ struct Terminal {
     sold: u8,
     /// Monotonic time.
     away_until: Duration,
+    /// When it has got that delay, if only as a pause, which clients need not understand.
+    paused_at: Option<Duration>,
     /// See [`Terminals::hold_until`].
     held_until: Duration,
 }
@@ -46,8 +48,27 @@ impl Terminals {
     pub(super) fn send_away(&mut self, caller: Caller, until: Duration) {
         // Anybody can make logins, and so could push the terminals out.
         if caller.kind != Kind::Login {
-            self.of(caller).away_until = until;
+            let terminal = self.of(caller);
+            (terminal.away_until, terminal.paused_at) = (until, None);
         }
+    }
+
+    pub(super) fn pause(&mut self, caller: Caller, now: Duration, time: Duration) {
+        let terminal = self.of(caller);
+        (terminal.away_until, terminal.paused_at) = (now + time, Some(now));
+    }
+
+    /// `None`: it has had no pause since its last rejection.
+    pub(super) fn paused_at(&self, caller: Caller) -> Option<Duration> {
+        self.0.get(&caller.source)?.paused_at
+    }
+
+    /// Whether this call ignores a delay. Calls that were sent before a pause may still be unread.
+    pub(super) fn is_early(&self, caller: Caller, now: Duration) -> bool {
+        self.delay_left(caller, now).is_some()
+            && self
+                .paused_at(caller)
+                .is_none_or(|at| now > at + limits::WAIT_MAX)
     }
 
     /// Until when a rejection may be held back whose call can wait for this `time`. A terminal probably has one deadline for all its

@@ -104,6 +104,25 @@ fn uploads_are_few_only_while_customers_wait() {
 }
 
 #[test]
+fn a_rejected_upload_is_held_only_if_it_ignores_a_delay_and_states_its_deadline() {
+    let ((admission, pass), deadline) = (with_clock(), limits::CALL_TIMEOUT_MAX);
+    let hold = |deadline| {
+        admission
+            .hold_upload(pharmacy(Kind::Slip), deadline)
+            .boxed()
+    };
+    assert!(hold(Some(deadline)).now_or_never().is_some());
+    admission
+        .state()
+        .reject(pharmacy(Kind::Check), Duration::ZERO, 0.0);
+    assert!(hold(None).now_or_never().is_some());
+    let mut held = hold(Some(deadline));
+    assert!((&mut held).now_or_never().is_none());
+    pass(deadline - limits::HELD_REJECTION_MARGIN);
+    assert!(held.now_or_never().is_some());
+}
+
+#[test]
 fn a_few_terminals_may_wait_for_the_end_of_an_overload() {
     let ((admission, pass), caller) = (with_clock(), Caller::login(None));
     let (sales, took) = (fill(&admission), Duration::from_millis(100));

@@ -149,7 +149,18 @@ export let aheadOfGatewayMs = Number.NaN;
 
 function onHeader(header) {
   aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
+  const ms = Math.min(Number(header.get("quorate-pause-ms")), DELAY_MAX_MS);
+  if (ms > 0) pause = { since: performance.now(), ms };
 }
+
+/** The last pause that a gateway has asked for in the answer to a sale. */
+let pause = { since: -Infinity, ms: 0 };
+/** The methods that a pause holds back, and for how many times its length. Slips wait longer, so that the next turn goes to customers. */
+const PAUSE_FACTORS = { check: 1, record: 1, handInSlips: 4 };
+/** The rejection that a call would get during a pause. Its detail is field 1, with ten bytes. */
+const PAUSED = Object.assign(new ConnectError("the gateway is overloaded", Code.ResourceExhausted), {
+  details: [{ type: "google.rpc.ErrorInfo", value: new TextEncoder().encode("\x0a\x0aOVERLOADED") }],
+});
 
 /** The last overload, and until when it forbids all calls, by `performance.now()`. */
 let overload = { error: null, until: -Infinity };
@@ -157,7 +168,7 @@ let reportBusy = () => {};
 
 /** @param {(isBusy: boolean) => void} listener is called after each attempt */
 export function watchBusy(listener) {
-  reportBusy = () => listener(performance.now() < overload.until);
+  reportBusy = () => listener(performance.now() < Math.max(overload.until, pause.since + pause.ms));
 }
 
 /**
@@ -187,7 +198,9 @@ export async function call(name, method, request, options = {}) {
   let [failure, attempts, retryAt, isUnknown, wasSessionRefused] = [null, 0, 0, false, false];
   for (;;) {
     const now = performance.now();
-    const startAt = Math.max(now, retryAt, overload.until);
+    const pausedUntil = pause.since + pause.ms * (PAUSE_FACTORS[method] ?? 0);
+    const startAt = Math.max(now, retryAt, overload.until, pausedUntil);
+    if (now < pausedUntil) failure = PAUSED;
     if (now < overload.until) failure = overload.error;
     if (failure && (!isWanted(attempts) || startAt > deadline - ATTEMPT_MIN_MS)) break;
     if (startAt > now) {

@@ -29,6 +29,7 @@ use names::Names;
 pub use tunnel::{HttpProxy, NotAProxy};
 
 use crate::{
+    deferral::{self, Deferral},
     env::Env,
     limits,
     tls::{ALPN_HTTP2, CertificateTime, TlsError, TlsMaterial, provider},
@@ -91,6 +92,7 @@ pub struct TlsClient {
     config: watch::Receiver<Arc<ClientConfig>>,
     names: Arc<Names>,
     proxy: Option<HttpProxy>,
+    deferral: Option<Deferral>,
     env: Env,
 }
 
@@ -121,11 +123,19 @@ impl TlsClient {
         TlsClient { proxy, ..self }
     }
 
+    /// The same client, for one channel that an overloaded server may defer.
+    #[must_use]
+    pub fn deferrable(self, deferral: Deferral) -> TlsClient {
+        let deferral = Some(deferral);
+        TlsClient { deferral, ..self }
+    }
+
     pub(crate) fn with_config(config: watch::Receiver<Arc<ClientConfig>>, env: &Env) -> TlsClient {
         TlsClient {
             config,
             names: Arc::new(Names::system(env)),
             proxy: None,
+            deferral: None,
             env: env.clone(),
         }
     }
@@ -194,6 +204,11 @@ impl TlsClient {
         if let Some(interval) = options.keepalive_interval {
             endpoint = endpoint.http2_keep_alive_interval(interval);
         }
+        if self.deferral.is_some() {
+            endpoint = endpoint
+                .user_agent(deferral::USER_AGENT)
+                .expect("it is a valid header");
+        }
         let connector = Connector {
             config: self.config.clone(),
             address: self
@@ -202,6 +217,7 @@ impl TlsClient {
             tunnel: self.proxy.clone().map(|proxy| (proxy, address.to_owned())),
             name,
             timeout: options.connect_timeout,
+            deferral: self.deferral.clone(),
             env: self.env.clone(),
         };
         Ok((endpoint, connector))

@@ -33,6 +33,10 @@ impl<S> Gathered<S> {
         &self.stream
     }
 
+    pub(crate) fn get_mut(&mut self) -> &mut S {
+        &mut self.stream
+    }
+
     fn wait_for_others(&mut self, cx: &Context<'_>) -> Poll<()> {
         if mem::replace(&mut self.waited, true) {
             return Poll::Ready(());

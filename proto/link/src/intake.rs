@@ -4,15 +4,13 @@
 //! its calls in progress would wait behind all new ones. So only some reads begin in each round of the runtime's tasks, as many as
 //! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads, and
 //! one that is overloaded gets half a share.
-//!
-//! A class is read in the order of arrival. If it falls so far behind that its clients give up, the newest go first: they still wait
-//! for an answer, and can be told to stay away.
 
+mod queue;
 #[cfg(test)]
 mod tests;
 
 use std::{
-    collections::{BTreeMap, VecDeque},
+    collections::BTreeMap,
     fmt,
     future::poll_fn,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -23,6 +21,10 @@ use std::{
 use tokio::{net::TcpStream, sync::Notify};
 
 use crate::{env::Env, limits};
+use queue::{Queue, Waiting};
+
+/// In the answer to a sale, from an overloaded gateway: the milliseconds for which the terminal should begin no visit.
+pub const PAUSE_HEADER: &str = "quorate-pause-ms";
 
 /// Gives turns to the connections of one process. [`Intake::run`] must run for as long as they do.
 pub struct Intake {
@@ -71,15 +73,6 @@ struct State {
 }
 
 #[derive(Default)]
-struct Queue {
-    /// Each with its cost in reads, and the monotonic time since which it waits.
-    readers: VecDeque<(Arc<Mutex<Reader>>, u32, Duration)>,
-    /// So many of them have gone ahead. The others are in the order of arrival.
-    ahead: usize,
-    served: u64,
-}
-
-#[derive(Default)]
 struct Reader {
     class: Class,
     turn: Turn,
@@ -89,6 +82,8 @@ struct Reader {
     goes_first: bool,
     /// Whether its last one did.
     went_first: bool,
+    is_deferrable: bool,
+    is_deferred: bool,
 }
 
 #[derive(Default)]
@@ -128,17 +123,17 @@ impl Intake {
 
     /// Begins the rounds. Never returns.
     pub async fn run(self: Arc<Self>) {
-        let mut reads = limits::READS_PER_ROUND_MIN;
         loop {
             self.exhausted.notified().await;
             let began_at = self.env.monotonic();
             tokio::task::yield_now().await;
             let (mut state, now) = (lock(&self.state), self.env.monotonic());
-            if now > began_at + limits::ROUND_TIME_TARGET {
-                reads = limits::READS_PER_ROUND_MIN.max(reads * 3 / 4);
-            } else if state.queues.values().any(|it| !it.readers.is_empty()) {
-                reads = limits::READS_PER_ROUND_MAX.min(reads + 1);
-            }
+            let reads = if now > began_at + limits::ROUND_TIME_TARGET {
+                limits::READS_PER_ROUND_MIN.max(state.reads * 3 / 4)
+            } else {
+                let readers_wait = state.queues.values().any(Queue::has_readers);
+                limits::READS_PER_ROUND_MAX.min(state.reads + u32::from(readers_wait))
+            };
             state.begin_round(reads, now);
             if state.credit == 0 {
                 self.exhausted.notify_one();
@@ -184,6 +179,15 @@ impl Inlet {
         reader.goes_first = !reader.went_first;
     }
 
+    /// Notes that its client understands [deferrals](crate::deferral). Only for HTTP/2.
+    pub fn allow_deferral(&self) {
+        lock(&self.reader).is_deferrable = true;
+    }
+
+    pub(crate) fn is_deferred(&self) -> bool {
+        lock(&self.reader).is_deferred
+    }
+
     /// How long the bytes that were just read have waited for their turn.
     #[must_use]
     pub fn waited(&self) -> ReadWait {
@@ -213,15 +217,12 @@ impl Inlet {
                 let (level, now) = (state.level, self.intake.env.monotonic());
                 let queue = state.queues.entry(reader.class).or_default();
                 queue.served = queue.served.max(level);
-                let place = if reader.went_first {
-                    queue.ahead += 1;
-                    queue.ahead - 1
-                } else {
-                    queue.readers.len()
+                let waiting = Waiting {
+                    reader: self.reader.clone(),
+                    cost,
+                    since: now,
                 };
-                queue
-                    .readers
-                    .insert(place, (self.reader.clone(), cost, now));
+                queue.push(waiting, &reader);
             }
             Turn::Waiting(_) => {}
         }
@@ -233,31 +234,42 @@ impl Inlet {
 impl State {
     fn begin_round(&mut self, reads: u32, now: Duration) {
         (self.reads, self.credit) = (reads, reads);
-        self.queues.values_mut().for_each(Queue::forget_closed);
-        while self.credit > 0 && self.grant_next(now).is_some() {}
+        for queue in self.queues.values_mut() {
+            queue.forget_closed();
+            queue.defer_late(self.last_round_at);
+        }
+        // A class that has only stalled beside an overloaded one keeps its share, or it could not catch up.
+        let longest = self
+            .queues
+            .range(Class::Known(0)..)
+            .map(|it| it.1.lag(now))
+            .max();
+        let overloaded_from = limits::READ_WAIT_OVERLOADED.max(longest.unwrap_or_default() / 2);
+        while self.credit > 0 && self.grant_next(overloaded_from, now).is_some() {}
         self.last_round_at = now;
     }
 
-    /// `None`: no reader waits.
-    fn grant_next(&mut self, now: Duration) -> Option<()> {
-        let waiting = self.queues.iter_mut().filter(|it| !it.1.readers.is_empty());
+    /// `None`: no reader waits. A class with a lag of `overloaded_from` gets half a share.
+    fn grant_next(&mut self, overloaded_from: Duration, now: Duration) -> Option<()> {
+        let waiting = self.queues.iter_mut().filter(|it| it.1.has_readers());
         let (class, queue) = waiting.min_by_key(|it| it.1.served)?;
         let oldest = queue.oldest().unwrap_or(now);
-        let (reader, cost, since) = if queue.ahead > 0 || now < oldest + limits::READ_WAIT_MAX {
-            queue.readers.pop_front()?
-        } else {
-            queue.readers.pop_back()?
-        };
-        queue.ahead = queue.ahead.saturating_sub(1);
+        let is_overloaded = queue.lag(now) >= overloaded_from;
+        let Waiting {
+            reader,
+            cost,
+            since,
+        } = queue.pop(now)?;
         self.credit = self.credit.saturating_sub(cost);
         self.level = queue.served;
         queue.served += u64::from(match class {
-            Class::Known(_) if now < oldest + limits::READ_WAIT_OVERLOADED => cost,
+            Class::Known(_) if !is_overloaded => cost,
             Class::Known(_) => 2 * cost,
             Class::Unknown => cost * limits::UNKNOWN_CLIENTS_PART,
         });
         let mut reader = lock(&reader);
         let [own, class] = [since, oldest].map(|it| self.last_round_at.saturating_sub(it));
+        reader.is_deferred = false;
         reader.last_wait = (now, ReadWait { own, class });
         if let Turn::Waiting(waker) = std::mem::replace(&mut reader.turn, Turn::Granted) {
             waker.wake();
@@ -266,20 +278,13 @@ impl State {
     }
 }
 
-impl Queue {
-    /// While the newest go first, the oldest never get a turn.
-    fn forget_closed(&mut self) {
-        while self
-            .readers
-            .get(self.ahead)
-            .is_some_and(|it| Arc::strong_count(&it.0) == 1)
-        {
-            self.readers.remove(self.ahead);
+impl Reader {
+    /// Wakes its task, which sends the notice.
+    fn defer(&mut self) {
+        self.is_deferred = true;
+        if let Turn::Waiting(waker) = &self.turn {
+            waker.wake_by_ref();
         }
-    }
-
-    fn oldest(&self) -> Option<Duration> {
-        self.readers.get(self.ahead).map(|(_, _, since)| *since)
     }
 }
 

@@ -7,6 +7,7 @@
 //! * [`certs`]: a certificate authority: it issues, renews and revokes certificates.
 //! * [`staff`]: the person on whose behalf a console calls.
 //! * [`concurrency`]: how many calls a process serves at once.
+//! * [`intake`]: in which order a busy server reads its connections; [`deferral`]: how it tells a client to wait.
 //! * [`aging`]: connections that end after some time, so that clients spread over new servers.
 //! * [`shares`]: places that clients share, such as connections, so that one address cannot take all of them.
 //! * [`proxies`]: the addresses of clients behind load balancers.
@@ -30,6 +31,7 @@ pub mod client;
 pub mod concurrency;
 #[doc(hidden)]
 pub mod decoders;
+pub mod deferral;
 pub mod durable;
 pub mod env;
 mod gathered;

@@ -62,7 +62,15 @@ pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
 /// Handshakes and connections without a class together get one read for so many of each class.
 pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
 /// A class whose oldest bytes have waited this long asks for more than its share.
-pub(crate) const READ_WAIT_OVERLOADED: Duration = Duration::from_millis(500);
+pub(crate) const READ_WAIT_OVERLOADED: Duration = Duration::from_millis(250);
+/// A connection that has waited this long is deferred, if its client allows that. A gateway rejects calls that are read much later.
+pub(crate) const READ_WAIT_BEFORE_DEFERRAL: Duration = Duration::from_millis(700);
+/// Deferred connections get one in so many turns of their class, and those that no other connection wants.
+pub(crate) const TURNS_PER_DEFERRED_READ: u64 = 8;
+/// A deferred connection is read after this time, however many others wait.
+pub(crate) const DEFERRAL_MAX: Duration = Duration::from_secs(45);
+/// After this time, its client tests it like any silent connection.
+pub(crate) const DEFERRAL_BELIEVED: Duration = Duration::from_secs(60);
 /// A client whose bytes have waited for longer is about to give up: ours then tests its connection.
 pub(crate) const READ_WAIT_MAX: Duration = Duration::from_millis(2800);
 /// A call that begins within this time of a read is taken to have arrived with it: several rounds.

@@ -39,6 +39,7 @@ use zeroize::Zeroizing;
 
 use crate::{
     certs::Trust,
+    deferral,
     env::{BoxFuture, Clock, Env},
     gathered::Gathered,
     identity::{Identity, IdentityError, Role, role_of},
@@ -449,6 +450,8 @@ pub struct TlsStream {
     stream: Gathered<tokio_rustls::server::TlsStream<TcpStream>>,
     peer: PeerInfo,
     is_http2: bool,
+    /// What the client was last told.
+    is_deferred: bool,
     /// Counts towards `connections_max` until the connection closes.
     _share: Share,
     /// Ends the task that waits for a revocation, when it is dropped.
@@ -483,6 +486,7 @@ impl TlsStream {
             stream: Gathered::new(stream),
             peer,
             is_http2,
+            is_deferred: false,
             _share: share,
             revocation_watch: None,
         }
@@ -557,6 +561,14 @@ impl AsyncWrite for TlsStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(Pin::new(&mut self.stream).poll_flush(cx))?;
+        // HTTP/2 flushes whenever its task is woken, and only between frames.
+        let is_deferred = self.peer.inlet().is_some_and(Inlet::is_deferred);
+        if std::mem::replace(&mut self.is_deferred, is_deferred) == is_deferred {
+            return Poll::Ready(Ok(()));
+        }
+        let (_, session) = self.stream.get_mut().get_mut();
+        io::Write::write_all(&mut session.writer(), deferral::notice(is_deferred))?;
         Pin::new(&mut self.stream).poll_flush(cx)
     }
 

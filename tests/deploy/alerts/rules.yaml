@@ -30,6 +30,8 @@ tests:
       - {series: 'quorate_gateway_sales_total{cluster="b", result="rejected"}', values: 0+10x9}
       - {series: 'quorate_gateway_calls_total{cluster="c", method="Ration/Check"}', values: 0+1000x9}
       - {series: 'quorate_gateway_call_errors_total{cluster="c", method="Ration/Check", reason="OVERLOADED"}', values: 0+100x9}
+      - {series: 'quorate_gateway_sales_total{cluster="d", result="decided"}', values: 0+1000x9}
+      - {series: 'quorate_gateway_pauses_total{cluster="d"}', values: 0+100x9}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateSalesRejected", alertstate="firing"}
         eval_time: 4m
@@ -39,6 +41,7 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
           - {labels: '{cluster="c"}', value: 1}
+          - {labels: '{cluster="d"}', value: 1}
 
   - name: slow sales fire
     interval: 1m

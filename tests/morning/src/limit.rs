@@ -114,6 +114,11 @@ impl Confinement<'_> {
             .iter()
             .take(stage.country.size.gateways.into());
         let gateways = gateways.map(|it| (it, matches!(limit, Limit::Gateways | Limit::Together)));
+        let groups = match limit {
+            Limit::Nodes | Limit::Disks => nodes.len(),
+            Limit::Gateways => gateways.len(),
+            Limit::Together => 1,
+        };
         for (server, is_limited) in nodes.chain(gateways) {
             let group = if limit == Limit::Together {
                 "servers"
@@ -121,8 +126,9 @@ impl Confinement<'_> {
                 &server.name
             };
             if let Some(pid) = server.pid() {
-                self.cgroups
-                    .confine(group, pid, cores.filter(|_| is_limited))?;
+                let cores = cores.filter(|_| is_limited);
+                self.cgroups.confine(group, pid, cores)?;
+                cgroups::pin(pid, cores.map(|it| it * groups as f64))?;
             }
         }
         stage

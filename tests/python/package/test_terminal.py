@@ -128,6 +128,17 @@ def test_a_long_overload_holds_back_later_calls(terminal, gateways):
     assert [it.method for it in gateways[0].received + gateways[1].received] == ["GetChallenge", "OpenSession", "Record"]
 
 
+def test_a_pause_holds_back_customers_and_uploads_but_no_other_call(terminal, gateway):
+    gateway.script["Record"] = [lambda context, _: context.send_initial_metadata([("quorate-pause-ms", "999999")])]
+    assert terminal.sell(CITIZEN)
+    for call in (terminal.sell, terminal.check, lambda _: terminal.upload([], print)):
+        with pytest.raises(quorate.UnavailableError) as raised:
+            call(CITIZEN)
+        assert raised.value.reason == "OVERLOADED" and raised.value.retry_after <= 240
+    terminal.rules()
+    assert [it.method for it in gateway.received][2:] == ["Record", "GetRules"]
+
+
 def test_retries_are_limited_by_a_budget(terminal, gateway, monkeypatch):
     monkeypatch.setattr(limits, "BACKOFF_SECONDS_MAX", 0)
     gateway.script["Check"] = [error("SHARD_UNAVAILABLE", 0)] * 100

@@ -60,6 +60,8 @@ struct Shared {
     history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
+    /// The answer to each sale asks for it.
+    pause: Mutex<Option<Duration>>,
     device_key: [u8; 32],
     env: Env,
 }
@@ -91,6 +93,7 @@ impl Testbed {
                 logins: AtomicU32::new(0),
                 history_id: Mutex::default(),
                 logins_delayed: Mutex::default(),
+                pause: Mutex::default(),
                 device_key: self.key.public(),
                 env: self.env.clone(),
             }),
@@ -170,6 +173,10 @@ impl Gateway {
     /// Rejects all logins, and asks their terminals to return after this long.
     pub(crate) fn delay_logins(&self, wait: Duration) {
         *self.shared.logins_delayed.lock().expect("not poisoned") = Some(wait);
+    }
+
+    pub(crate) fn ask_for_pauses(&self, pause: Duration) {
+        *self.shared.pause.lock().expect("not poisoned") = Some(pause);
     }
 
     /// Logins, with those that were rejected.
@@ -295,12 +302,18 @@ impl Ration for Gateway {
             bearer(&request),
         )
         .await?;
-        Ok(Response::new(v1::RecordResponse {
+        let mut response = Response::new(v1::RecordResponse {
             verdict: granted(&sent.lines),
             request_id,
             repeated_answer: false,
             ..v1::RecordResponse::default()
-        }))
+        });
+        if let Some(pause) = *self.shared.pause.lock().expect("not poisoned") {
+            response
+                .metadata_mut()
+                .insert("quorate-pause-ms", (pause.as_millis() as u64).into());
+        }
+        Ok(response)
     }
 
     async fn void(

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, future::join_all, stream};
 use quorate_client::{
-    AdminClient, AdminError, IMPORT_BATCH_SITES, NationalId, ReadError, SaleRequest, SessionError,
-    Terminal, WriteError, new_request_id, retry::Budget,
+    AdminClient, AdminError, IMPORT_BATCH_SITES, NationalId, Order, ReadError, SaleRequest,
+    SessionError, Terminal, WriteError, new_request_id, retry::Budget,
 };
 use quorate_link::Role;
 use quorate_proto::{
@@ -319,6 +319,31 @@ async fn calls_that_waited_are_not_sent_after_the_first_of_them_was_rejected() {
         assert!(matches!(answer, Err(WriteError::Unavailable(_))));
     }
     assert_eq!(gateway.seen().len(), 2);
+}
+
+#[tokio::test]
+async fn a_pause_holds_back_customers_and_uploads_but_no_settlement() {
+    let testbed = Testbed::new();
+    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    gateway.ask_for_pauses(HOUR);
+    let (sale_id, first) = record(&testbed, &terminal, TIME_LIMIT).await;
+    assert!(first.unwrap().is_granted());
+
+    let (_, second) = record(&testbed, &terminal, TIME_LIMIT).await;
+    assert!(
+        matches!(second, Err(WriteError::Unavailable(outage)) if outage.retry_after <= Some(HOUR / 60))
+    );
+    terminal.check(&sale(), TIME_LIMIT).await.unwrap_err();
+    let upload = terminal.hand_in(&[], TIME_LIMIT, |_, _| {}).await;
+    assert!(matches!(upload, Err(ReadError::Unavailable(outage)) if outage.attempts == 0));
+    assert_eq!(gateway.seen().len(), 1);
+
+    let sold = Order::from(sale()).recorded_as(sale_id);
+    terminal
+        .settle(terminal.new_request_id(), &sold, &[], TIME_LIMIT)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]

@@ -2,14 +2,16 @@
 
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
-from typing import Protocol, TypeVar
+from typing import Protocol, TypeVar, cast
 from uuid import UUID
 
 import grpc
 
 from quorate._connection import Answer, Call
 from quorate._errors import OutcomeUnknownError, RefusedError, UnavailableError
+from quorate._pause import Pause
 from quorate._session import Metadata, Sessions
+from quorate.v1.ration_pb2 import CheckRequest, RecordRequest
 
 
 class _HasRequestId(Protocol):
@@ -28,6 +30,7 @@ class Caller:
     def __init__(self, sessions: Sessions, timeout: Callable[[], float]) -> None:
         self.sessions = sessions
         self.timeout = timeout
+        self.pause = Pause()
 
     def read(
         self,
@@ -41,6 +44,8 @@ class Caller:
         would turn every refusal into a sale on paper.
         """
         call = call or Call.within(self.timeout())
+        if isinstance(request, CheckRequest | RecordRequest):
+            self.pause.wait_for_customer(call)
         attempts: list[grpc.Future[Answer]] = []
         ended: SimpleQueue[grpc.Future[Answer]] = SimpleQueue()
 
@@ -54,7 +59,9 @@ class Caller:
                 except Empty:
                     raise TimeoutError from None
                 if attempt is attempts[-1] or attempt.exception() is None:
-                    return attempt.result()
+                    answer = attempt.result()
+                    self.pause.note(cast(grpc.Call, attempt).initial_metadata())
+                    return answer
 
         try:
             return self.sessions.call(call, send)

@@ -47,6 +47,15 @@ class Call:
     def seconds_left(self) -> float:
         return self.deadline - time.monotonic()
 
+    def wait_out_overload(self, until: Callable[[], float]) -> None:
+        """Waits until a monotonic time that may move. Raises `UnavailableError` if that leaves no time for an attempt."""
+        while (wait := until() - time.monotonic()) > 0:
+            if wait + limits.ATTEMPT_SECONDS_MIN > self.seconds_left():
+                raise UnavailableError("the gateways are overloaded", "OVERLOADED", wait)
+            time.sleep(wait)
+        if self.seconds_left() <= 0:
+            raise UnavailableError("no answer before the deadline")
+
 
 class Connection:
     """The connection to one of the gateways. Nothing is dialled before the first call. Threads and forks may share it."""
@@ -71,7 +80,7 @@ class Connection:
             while True:
                 attempt = next(attempts)
                 has_untried = attempt < len(self._gateways)
-                self._wait_out_overload(call)
+                call.wait_out_overload(lambda: self._overloaded_until)
                 link = links.enter_context(channels.current())
                 gateway = link.gateway + self._through
                 try:
@@ -104,14 +113,6 @@ class Connection:
             raise failure.error
         _log.debug("retrying in %.2f s: %s", pause, failure.error)
         return pause
-
-    def _wait_out_overload(self, call: Call) -> None:
-        while (wait := self._overloaded_until - time.monotonic()) > 0:
-            if wait + limits.ATTEMPT_SECONDS_MIN > call.seconds_left():
-                raise UnavailableError("the gateways are overloaded", "OVERLOADED", wait)
-            time.sleep(wait)
-        if call.seconds_left() <= 0:
-            raise UnavailableError("no answer before the deadline")
 
     def _note_overload(self, failure: Failure) -> None:
         if failure.error.reason == "OVERLOADED":

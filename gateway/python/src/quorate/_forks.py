@@ -1,7 +1,7 @@
 """Makes a fork wait for a moment at which no thread is in a call or a transaction.
 
-gRPC skips its fork handlers while another thread is in a call. The child then inherits held locks and live sockets: it may hang or
-crash, or read its parent's answers.
+gRPC skips its fork handlers while another thread is in a call. The child then inherits held locks and live sockets: it may
+hang or crash, or read its parent's answers.
 """
 
 import os
@@ -27,7 +27,7 @@ class _Calls:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Keeps forks out of the block. It gives way to a fork that waits already, but only briefly, because a customer waits too."""
+        """Keeps forks out of the block. It gives way to a waiting fork, but only briefly, because a customer waits too."""
         call = object()
         with self._changed:
             self._changed.wait_for(lambda: self._forks == 0, limits.CALL_YIELDS_TO_FORK_SECONDS)

@@ -188,6 +188,7 @@ class Terminal:
                     answered(answer)
 
         seconds = self.timeout + len(slips) * limits.SLIP_SECONDS
+        self._caller.pause.wait_for_upload(Call.within(self.timeout))
         self._sessions.call(Call.within(seconds, attempt_seconds_max=seconds), send, for_slips=True)
 
     def close(self) -> None:

@@ -176,3 +176,30 @@ fn a_terminal_that_returns_early_is_served_only_while_nobody_waits() {
     let in_time = it.policy.arrive(early, second.delay, || 'c');
     assert!(matches!(in_time, Decision::Wait(_)));
 }
+
+#[test]
+fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_delay() {
+    let (mut policy, sale) = (Policy::new(), pharmacy(1, 1, Kind::Sale));
+    let late = |kind| Caller {
+        kind,
+        unread: 2 * limits::UNREAD_BEFORE_PAUSE,
+        ..sale
+    };
+    policy.retries.note_answer(NOW);
+    assert_eq!(policy.pause(sale, NOW, || 0.0), None);
+    assert_eq!(policy.pause(late(Kind::Check), NOW, || 0.0), None);
+    let pause = policy.pause(late(Kind::Sale), NOW, || 0.0).unwrap();
+    let sent_before = policy.arrive(late(Kind::Check), NOW, || ());
+    assert!(matches!(sent_before, Decision::Start(_)));
+
+    let later = NOW + pause / 2;
+    assert!(matches!(
+        policy.arrive(late(Kind::Check), later, || ()),
+        Decision::Reject
+    ));
+    let [first, second] = [(); 2].map(|()| policy.reject(late(Kind::Check), later, 0.0));
+    assert_eq!(
+        (first.delay, first.is_repeated, second.is_repeated),
+        (pause / 2, false, true)
+    );
+}

@@ -23,6 +23,8 @@ const SHARDS: usize = 3;
 
 /// The processor time that a gateway spends on new calls before it returns to those in progress.
 const READING_TIME: Duration = Duration::from_millis(20);
+const READING_PERCENT: u32 = 70;
+const NEWEST_FIRST_FROM: Duration = Duration::from_millis(2800);
 const IDLE_PAUSE: Duration = Duration::from_millis(5);
 
 /// Dropping a sender lets its call go on.
@@ -50,15 +52,23 @@ pub(super) struct Cluster {
     costs: Costs,
     outage: Outage,
     gateways: [Arc<Admission>; GATEWAYS],
-    unread: [RefCell<BTreeMap<Class, Calls>>; GATEWAYS],
+    unread: [RefCell<BTreeMap<Class, Unread>>; GATEWAYS],
     shards: [RefCell<Calls>; SHARDS],
     /// When the processors of the gateways, and then those of the shards, have done their work.
     free_at: [Cell<Duration>; GATEWAYS + SHARDS],
     env: Env,
 }
 
+/// The calls of one class that a gateway has not read. Each is sent the wait of the oldest.
+#[derive(Default)]
+struct Unread {
+    after_checks: VecDeque<oneshot::Sender<Duration>>,
+    /// With their times of arrival.
+    others: VecDeque<(oneshot::Sender<Duration>, Duration)>,
+}
+
 struct Costs {
-    /// Of a served call. A rejected one costs a third of it.
+    /// Of a served call. Reading it costs [`READING_PERCENT`] of that, and so does a rejection.
     gateway: Duration,
     command: Duration,
     entry: Duration,
@@ -119,24 +129,27 @@ impl Cluster {
         join(gateways, join_all((0..SHARDS).map(decide))).await;
     }
 
-    /// A rejection has its retry-after delay.
+    /// An answer may have a pause, and a rejection has its retry-after delay.
     pub(super) async fn call(
         &self,
         gateway: usize,
         caller: Caller,
+        follows_check: bool,
         holder: usize,
         time: Duration,
-    ) -> Result<(), Duration> {
-        let step = self.costs.gateway / 3;
+    ) -> Result<Option<Duration>, Duration> {
+        let step = self.costs.gateway * (100 - READING_PERCENT) / 200;
         let ((call, read), sent_at) = (oneshot::channel(), self.env.monotonic());
         self.unread[gateway]
             .borrow_mut()
             .entry(caller.class)
             .or_default()
-            .push_back(call);
-        let _dropped = read.await;
-        let unread = self.env.monotonic() - sent_at;
-        let (caller, time) = (Caller { unread, ..caller }, time.saturating_sub(unread));
+            .push(call, follows_check, sent_at);
+        let unread = read.await.expect("every call is read");
+        let (caller, time) = (
+            Caller { unread, ..caller },
+            time.saturating_sub(self.env.monotonic() - sent_at),
+        );
         let admitted = self.gateways[gateway].admit(caller, time).await;
         let permit =
             admitted.map_err(|it| retry_after_of(&it).expect("a rejection has a delay"))?;
@@ -145,25 +158,29 @@ impl Cluster {
         self.shards[holder % SHARDS].borrow_mut().push_back(call);
         let _dropped = answered.await;
         self.work(gateway, step).await;
+        let pause = permit.pause();
         permit.answered();
-        Ok(())
+        Ok(pause)
     }
 
     /// Reads calls in rounds, and as many of each class, as [`quorate_link::intake`] does.
     async fn read(&self, gateway: usize) {
         loop {
-            let (mut calls, mut time) = (Calls::new(), Duration::ZERO);
+            let (mut calls, mut time) = (Vec::new(), Duration::ZERO);
             while time < READING_TIME && !self.unread[gateway].borrow().is_empty() {
                 self.unread[gateway].borrow_mut().retain(|_, unread| {
-                    calls.extend(unread.pop_front());
-                    time += self.costs.gateway / 3;
-                    !unread.is_empty()
+                    let call = unread.pop(self.env.monotonic());
+                    call.map(|it| calls.push(it)).is_some()
                 });
+                time = self.costs.gateway * READING_PERCENT / 100 * calls.len() as u32;
             }
             if calls.is_empty() {
                 self.env.sleep(IDLE_PAUSE).await;
             } else {
                 self.work(gateway, time).await;
+            }
+            for (call, wait) in calls {
+                let _was_given_up = call.send(wait);
             }
         }
     }
@@ -177,5 +194,25 @@ impl Cluster {
         );
         free_at.update(|at| at.max(now) + time);
         self.env.sleep(free_at.get() - now).await;
+    }
+}
+
+impl Unread {
+    fn push(&mut self, call: oneshot::Sender<Duration>, follows_check: bool, now: Duration) {
+        if follows_check {
+            self.after_checks.push_back(call);
+        } else {
+            self.others.push_back((call, now));
+        }
+    }
+
+    fn pop(&mut self, now: Duration) -> Option<(oneshot::Sender<Duration>, Duration)> {
+        let wait = self.others.front().map_or(Duration::ZERO, |it| now - it.1);
+        let call = match self.after_checks.pop_front() {
+            Some(call) => call,
+            None if wait < NEWEST_FIRST_FROM => self.others.pop_front()?.0,
+            None => self.others.pop_back()?.0,
+        };
+        Some((call, wait))
     }
 }

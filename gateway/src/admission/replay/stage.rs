@@ -183,7 +183,7 @@ impl Terminal {
         cluster: &Cluster,
         env: &Env,
     ) -> bool {
-        let holder = env.random_u64() as usize;
+        let (holder, mut follows_check) = (env.random_u64() as usize, false);
         while let [kind, later @ ..] = kinds {
             let at = self.waits_until.get().max(env.monotonic());
             if at >= deadline {
@@ -198,15 +198,18 @@ impl Terminal {
                 kind: *kind,
                 ..self.caller
             };
-            match cluster
-                .call(self.gateway, caller, holder, deadline - at)
-                .await
-            {
-                Ok(()) => kinds = later,
-                Err(_) if self.is_plain => env.sleep(PLAIN_PAUSE).await,
-                Err(delay) => self
-                    .waits_until
-                    .update(|it| it.max(env.monotonic() + delay)),
+            let answer = cluster
+                .call(self.gateway, caller, follows_check, holder, deadline - at)
+                .await;
+            follows_check = answer.is_ok() && *kind == Kind::Check;
+            if let (Ok(Some(delay)) | Err(delay), false) = (answer, self.is_plain) {
+                self.waits_until
+                    .update(|it| it.max(env.monotonic() + delay));
+            }
+            if answer.is_ok() {
+                kinds = later;
+            } else if self.is_plain {
+                env.sleep(PLAIN_PAUSE).await;
             }
         }
         true

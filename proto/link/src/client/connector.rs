@@ -13,6 +13,7 @@ use hyper_util::rt::TokioIo;
 use rustls::{ClientConfig, pki_types::ServerName};
 use tokio::{net::TcpStream, sync::watch};
 use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_util::io::InspectReader;
 use tonic::codegen::http::Uri;
 use tower::Service;
 
@@ -23,11 +24,13 @@ use super::{
     tunnel::HttpProxy,
 };
 use crate::{
+    deferral::{Deferral, NoticeReader},
     env::{BoxFuture, Elapsed, Env},
     gathered::Gathered,
 };
 
-type Stream = Gathered<Accepted<TlsStream<TcpStream>>>;
+type Stream = Gathered<InspectReader<Accepted<TlsStream<TcpStream>>, Inspector>>;
+type Inspector = Box<dyn FnMut(&[u8]) + Send>;
 
 /// Dials a fixed `host:port` and verifies a fixed server name.
 #[derive(Clone)]
@@ -38,6 +41,7 @@ pub(super) struct Connector {
     pub(super) tunnel: Option<(HttpProxy, String)>,
     pub(super) name: ServerName<'static>,
     pub(super) timeout: Duration,
+    pub(super) deferral: Option<Deferral>,
     pub(super) env: Env,
 }
 
@@ -81,11 +85,15 @@ impl Connector {
         let has_certificate = config.client_auth_cert_resolver.has_certs();
         let handshake = TlsConnector::from(config).connect(self.name.clone(), socket);
         let stream = handshake.await?;
-        Ok(Gathered::new(if has_certificate {
+        let stream = if has_certificate {
             Accepted::wait(stream).await?
         } else {
             Accepted::at_once(stream)
-        }))
+        };
+        let notices = self.deferral.clone().map(NoticeReader);
+        let inspector: Inspector =
+            Box::new(move |bytes| notices.iter().for_each(|it| it.read(bytes)));
+        Ok(Gathered::new(InspectReader::new(stream, inspector)))
     }
 }
 

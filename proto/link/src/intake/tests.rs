@@ -1,6 +1,16 @@
-use futures_util::{FutureExt as _, future::join_all};
+#![allow(clippy::unwrap_used, reason = "tests")]
+
+use futures_util::{FutureExt as _, TryStreamExt as _, future::join_all};
+use tokio::net::TcpListener;
+use tonic::transport::{Server, server::Connected as _};
+use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
 use super::*;
+use crate::{
+    ChannelOptions, ClientAuth, Role, TlsClient, TlsServer,
+    certs::{CertificateAuthority, GATEWAY_SERVER_NAME},
+    deferral::Deferral,
+};
 
 fn has_turn(inlet: &Inlet) -> bool {
     inlet
@@ -58,6 +68,22 @@ fn a_class_that_is_far_behind_is_read_newest_first() {
 }
 
 #[test]
+fn a_deferred_connection_is_read_when_no_other_waits_or_when_it_is_overdue() {
+    for (later, is_read_first) in [(Duration::ZERO, false), (limits::DEFERRAL_MAX, true)] {
+        let intake = Intake::new(Env::system());
+        let inlets = waiting(&intake, Class::Known(1), 2);
+        inlets[0].allow_deferral();
+        let late = intake.env.monotonic() + limits::READ_WAIT_BEFORE_DEFERRAL;
+        lock(&intake.state).begin_round(0, late);
+        lock(&intake.state).begin_round(1, late + later);
+        assert_eq!(inlets[0].is_deferred(), !is_read_first);
+        assert_eq!(has_turn(&inlets[1]), !is_read_first);
+        lock(&intake.state).begin_round(1, late + later);
+        assert!(has_turn(&inlets[0]) && !inlets.iter().any(Inlet::is_deferred));
+    }
+}
+
+#[test]
 fn a_read_may_go_ahead_but_not_twice_in_a_row() {
     let intake = Intake::new(Env::system());
     let (_others, inlet) = (waiting(&intake, Class::Unknown, 10), intake.inlet());
@@ -89,4 +115,91 @@ async fn all_get_their_turns_also_behind_connections_that_have_closed() {
     env.spawn("intake", intake.clone().run());
     let all = join_all((0..1000).map(|_| intake.handshake_turn()));
     assert!(env.timeout(Duration::from_secs(60), all).await.is_ok());
+}
+
+#[test]
+fn a_class_that_has_stalled_keeps_its_share_beside_one_that_is_far_behind() {
+    let (intake, second) = (Intake::new(Env::system()), Duration::from_secs(1));
+    let mut state = lock(&intake.state);
+    let classes = [(1, Duration::ZERO), (2, 9 * second)].map(|(class, since)| {
+        let inlets = Vec::from_iter((0..100).map(|_| intake.inlet()));
+        let queue = state.queues.entry(Class::Known(class)).or_default();
+        for reader in inlets.iter().map(|it| it.reader.clone()) {
+            queue.push(
+                Waiting {
+                    reader,
+                    cost: 1,
+                    since,
+                },
+                &Reader::default(),
+            );
+        }
+        inlets
+    });
+    state.begin_round(30, 10 * second);
+    drop(state);
+    assert_eq!(classes.map(|it| turns(&it)), [10, 20]);
+}
+
+#[tokio::test]
+async fn a_client_learns_of_a_deferral_and_of_its_end_and_its_call_goes_on() {
+    let (env, intake, minute) = (
+        Env::system(),
+        Intake::new(Env::system()),
+        Duration::from_secs(60),
+    );
+    let authority = CertificateAuthority::new("test").unwrap();
+    let material = authority.material(
+        &authority
+            .issue(&Role::Gateway("one".to_owned()), &[])
+            .unwrap(),
+    );
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let tls = TlsServer::new(&material, ClientAuth::Optional, &env)
+        .unwrap()
+        .with_intake(intake.clone());
+    let incoming = tls
+        .incoming(listener)
+        .inspect_ok(|it| it.connect_info().inlet().unwrap().allow_deferral());
+    let server = Server::builder().add_service(tonic_health::server::health_reporter().1);
+    env.spawn(
+        "server",
+        server.serve_with_incoming(incoming).map(Result::unwrap),
+    );
+
+    let deferral = Deferral::new(env.clone());
+    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &env)
+        .unwrap()
+        .deferrable(deferral.clone());
+    let options = ChannelOptions {
+        connect_timeout: minute,
+        keepalive_interval: None,
+        ..ChannelOptions::default()
+    };
+    let mut health = HealthClient::new(
+        client
+            .connect_lazy(&address, GATEWAY_SERVER_NAME, options)
+            .unwrap(),
+    );
+    let round = |reads| lock(&intake.state).begin_round(reads, env.monotonic() + minute);
+    lock(&intake.state).credit = 1000;
+    health.check(HealthCheckRequest::default()).await.unwrap();
+
+    round(0);
+    let mut call = Box::pin(health.check(HealthCheckRequest::default()));
+    let deferred = async {
+        while deferral.age().is_none() {
+            assert!(
+                env.timeout(Duration::from_millis(5), &mut call)
+                    .await
+                    .is_err()
+            );
+            round(0);
+        }
+    };
+    env.timeout(minute, deferred).await.unwrap();
+    round(1000);
+    call.await.unwrap();
+    env.timeout(minute, deferral.end()).await.unwrap();
 }

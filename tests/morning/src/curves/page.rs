@@ -30,11 +30,13 @@ const ROWS: [Row; 22] = [
     ("their p99, s", 2, |it| {
         it.pharmacies_on_fast_lines.time.p99.as_secs_f64()
     }),
-    ("at post offices with our library, %", 0, |it| {
-        it.post_offices[0].percent()
-    }),
-    ("with tills, %", 0, |it| it.post_offices[1].percent()),
-    ("with JSON, %", 0, |it| it.post_offices[2].percent()),
+    (
+        "sales a minute at a post office's terminal with our library",
+        1,
+        |it| it.post_office_sales[0],
+    ),
+    ("at a till", 1, |it| it.post_office_sales[1]),
+    ("with JSON", 1, |it| it.post_office_sales[2]),
     ("rejected calls", 0, |it| {
         it.rejections.map_or(f64::NAN, |it| it as f64)
     }),

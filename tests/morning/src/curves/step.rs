@@ -10,7 +10,10 @@ use anyhow::{Context as _, ensure};
 use quorate_harness::http;
 use serde::{Deserialize, Serialize};
 
-use super::load::{Demand, Load};
+use super::{
+    load::{Demand, Load},
+    recovery::CHECKED_PERCENT_MIN,
+};
 use crate::{
     messages::{End, Visit},
     mix::{self, Software},
@@ -25,7 +28,8 @@ const SEARCH_TIMING: Timing = Timing {
 };
 /// Each step of the search offers this much of the previous one.
 const SEARCH_GROWTH_PERCENT: u32 = 130;
-/// The same for the long steps. They go on while a lower load could sell more, so losses under overload do not lower the capacity.
+/// Long steps rise by the inverse of this while their customers are checked. They then fall while a lower load could sell more, so
+/// losses under overload do not lower the capacity.
 const SEARCH_DESCENT_PERCENT: u32 = 90;
 /// The short steps end when less than this part of the offered load is sold.
 const SUSTAINED_PART_MIN: f64 = 0.9;
@@ -45,8 +49,9 @@ pub(super) struct Step {
     pub(super) all: Service,
     pub(super) pharmacies: Service,
     pub(super) pharmacies_on_fast_lines: Service,
-    /// In the order of [`Software::ALL`].
-    pub(super) post_offices: [Service; 3],
+    /// Sales a minute for each terminal of a post office, in the order of [`Software::ALL`]. Shares of customers would not compare: a
+    /// terminal that gives up at once is free for more of them.
+    pub(super) post_office_sales: [f64; 3],
     /// Calls that gateways rejected as overloaded; `None`: one did not serve its metrics.
     pub(super) rejections: Option<u64>,
     pub(super) unknown_outcomes: usize,
@@ -70,11 +75,16 @@ pub(super) async fn search(
     timing: Timing,
 ) -> anyhow::Result<u32> {
     let (mut rate, mut best) = (short_term_rate(load, first_rate).await?, 0);
+    let mut is_rising = true;
     while rate > best {
-        let step = measure(load, Demand::of(rate, 100), timing).await?;
-        println!("search: {step}");
-        best = best.max(rate.min(step.sales_per_second as u32));
-        rate = rate * SEARCH_DESCENT_PERCENT / 100;
+        let step = search_step(load, rate, timing).await?;
+        is_rising &= step.all.percent() >= CHECKED_PERCENT_MIN;
+        if is_rising {
+            (best, rate) = (rate, rate * 100 / SEARCH_DESCENT_PERCENT);
+        } else {
+            best = best.max(rate.min(step.sales_per_second as u32));
+            rate = rate * SEARCH_DESCENT_PERCENT / 100;
+        }
     }
     Ok(best)
 }
@@ -83,12 +93,7 @@ pub(super) async fn search(
 async fn short_term_rate(load: &mut Load<'_>, first_rate: u32) -> anyhow::Result<u32> {
     let (mut rate, mut best) = (first_rate, 0);
     loop {
-        let step = measure(load, Demand::of(rate, 100), SEARCH_TIMING).await?;
-        println!("search: {step}");
-        ensure!(
-            step.is_valid(),
-            "the generators are late before the cluster is full: lower its share"
-        );
+        let step = search_step(load, rate, SEARCH_TIMING).await?;
         best = best.max(rate.min(step.sales_per_second as u32));
         if step.sales_per_second < SUSTAINED_PART_MIN * step.offered_per_second {
             ensure!(
@@ -99,6 +104,16 @@ async fn short_term_rate(load: &mut Load<'_>, first_rate: u32) -> anyhow::Result
         }
         rate = rate * SEARCH_GROWTH_PERCENT / 100;
     }
+}
+
+async fn search_step(load: &mut Load<'_>, rate: u32, timing: Timing) -> anyhow::Result<Step> {
+    let step = measure(load, Demand::of(rate, 100), timing).await?;
+    println!("search: {step}");
+    ensure!(
+        step.is_valid(),
+        "the generators are late before the cluster is full: lower its share"
+    );
+    Ok(step)
 }
 
 pub(super) async fn measure(
@@ -141,10 +156,12 @@ pub(super) async fn measure(
         pharmacies_on_fast_lines: Service::of(&visits, &|it| {
             is_pharmacy(it) && !mix::has_slow_line(it.terminal)
         }),
-        post_offices: Software::ALL.map(|software| {
-            Service::of(&visits, &|it| {
-                !is_pharmacy(it) && Software::of(it.terminal) == software
-            })
+        post_office_sales: Software::ALL.map(|software| {
+            let has_it = |terminal: &u32| {
+                !size.is_pharmacy(*terminal) && Software::of(*terminal) == software
+            };
+            let sales = Service::of(&visits, &|it| has_it(&it.terminal)).served;
+            60.0 * per_second(sales) / (0..size.terminals()).filter(has_it).count() as f64
         }),
         rejections: before
             .zip(after)
@@ -192,15 +209,15 @@ impl Step {
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [library, till, json] = self.post_offices.map(|it| it.percent());
+        let [library, till, json] = self.post_office_sales;
         let [nodes, gateways, generators] =
             [Kind::Nodes, Kind::Gateways, Kind::Generators].map(|it| self.cores.of(it));
         let [pharmacies, fast] = [self.pharmacies, self.pharmacies_on_fast_lines]
             .map(|it| format!("{:.2} % p99 {} ms", it.percent(), it.time.p99.as_millis()));
         write!(
             f,
-            "offered {:.0}/s, sales {:.0}/s | pharmacies {pharmacies} (fast lines {fast}) | post offices: library {library:.0} %, \
-             till {till:.0} %, JSON {json:.0} % | rejections {}, unknown {}, no free terminal {} | slips {} written, {} handed in, \
+            "offered {:.0}/s, sales {:.0}/s | pharmacies {pharmacies} (fast lines {fast}) | post offices: library {library:.1}, \
+             till {till:.1}, JSON {json:.1} a minute | rejections {}, unknown {}, no free terminal {} | slips {} written, {} handed in, \
              second rations {} | connections {:.2} (library {:.2}) | cores: nodes {nodes:.2}, gateways {gateways:.2}, \
              generators {generators:.2}, idle {:.2} | late {} ms, {}",
             self.offered_per_second,

@@ -1,4 +1,4 @@
-//! The session and the retries of a terminal without our library. A till obeys retry-after delays, also in its later calls. A JSON
+//! The session and the retries of a terminal without our library. A till obeys pauses and retry-after delays. A JSON
 //! client tries again one second after each failure.
 
 use std::{sync::Arc, time::Duration};
@@ -9,6 +9,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_client::{ErrorReason, TIME_LIMIT, TerminalIdentity, retry::RetryPolicy, v1};
+use quorate_link::intake::PAUSE_HEADER;
 use tonic::Code;
 
 use super::{
@@ -20,6 +21,8 @@ use super::{
 
 /// After this time a till offers to sell on a slip.
 const TILL_TIME_LIMIT: Duration = Duration::from_secs(4);
+/// With less time left, it makes no attempt.
+const TILL_ATTEMPT_TIME_MIN: Duration = Duration::from_secs(1);
 /// The till's limit for `HandInSlips`.
 const HAND_IN_TIME_LIMIT: Duration = Duration::from_secs(30);
 const JSON_PAUSE: Duration = Duration::from_secs(1);
@@ -40,6 +43,8 @@ pub(super) struct WebClient {
     token: Mutex<Option<String>>,
     /// A till sends nothing before this time.
     retry_at: Mutex<Duration>,
+    /// The start and the length of its last pause.
+    pause: Mutex<(Duration, Duration)>,
     shared: Arc<Shared>,
 }
 
@@ -58,6 +63,7 @@ impl WebClient {
             terminals: Pool::with_tls(listeners.terminals, shared)?,
             token: Mutex::default(),
             retry_at: Mutex::default(),
+            pause: Mutex::default(),
             shared: shared.clone(),
         })
     }
@@ -81,9 +87,13 @@ impl WebClient {
             self.token().await?,
             v1::HandInSlipsRequest { slips }.encode_to_vec(),
         );
-        let retry_at = *self.retry_at.lock();
-        self.shared.clock.until(retry_at).await;
         let deadline = self.shared.clock.now() + HAND_IN_TIME_LIMIT;
+        while self.shared.clock.now() < self.allowed_at(HAND_IN) {
+            if self.allowed_at(HAND_IN) + TILL_ATTEMPT_TIME_MIN > deadline {
+                return Err(CallError::Unavailable);
+            }
+            self.shared.clock.until(self.allowed_at(HAND_IN)).await;
+        }
         let answers = self
             .attempt(HAND_IN, &request, Some(&token), deadline)
             .await?;
@@ -156,8 +166,8 @@ impl WebClient {
                 TIME_LIMIT
             };
         for attempt in 1.. {
-            next = next.max(*self.retry_at.lock());
-            if next >= deadline {
+            next = next.max(self.allowed_at(method));
+            if next >= deadline || (self.is_till() && next + TILL_ATTEMPT_TIME_MIN > deadline) {
                 break;
             }
             clock.until(next).await;
@@ -206,10 +216,32 @@ impl WebClient {
             let request = encoding.request(&described, request, token, left())?;
             let response = env.timeout(left(), pool.send(connection, request)).await;
             let response = response.ok().flatten().ok_or(CallError::Unknown)?;
+            if let Some(pause_ms) = response
+                .headers()
+                .get(PAUSE_HEADER)
+                .filter(|_| self.is_till())
+            {
+                let pause_ms = pause_ms.to_str().ok().and_then(|it| it.parse().ok());
+                *self.pause.lock() = (
+                    clock.now(),
+                    Duration::from_millis(pause_ms.context("a pause is malformed")?),
+                );
+            }
             encoding
                 .answer(&described, response)?
                 .map_err(|refusal| self.refused(method, &refusal))
         })
+    }
+
+    /// The end of its delay and of its pause.
+    fn allowed_at(&self, method: Method) -> Duration {
+        let factor = match method {
+            ("Ration", "Check" | "Record") => 1,
+            HAND_IN => 4,
+            _ => 0,
+        };
+        let (since, length) = *self.pause.lock();
+        (since + factor * length).max(*self.retry_at.lock())
     }
 
     fn refused(&self, (_, method): Method, refusal: &Refusal) -> CallError {

@@ -63,8 +63,7 @@ impl Cgroups {
                 format!("{} {period_us}", quota_us.as_deref().unwrap_or("max")),
             )?;
         }
-        write(&group, "cgroup.procs", pid)?;
-        pin(pid, cores)
+        write(&group, "cgroup.procs", pid)
     }
 
     fn create() -> anyhow::Result<Self> {
@@ -137,9 +136,9 @@ impl Drop for Cgroups {
     }
 }
 
-/// Keeps a process with less than a core on one processor. Priorities only order the threads of a processor, so on another one, a
-/// compaction could use up the whole share. That cannot happen on a slow machine.
-fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
+/// Keeps the servers on one processor if all their shares together, `cores`, fit on it. Priorities only order the threads of a
+/// processor, so on another one, a compaction could use up the whole share. That cannot happen on a slow machine.
+pub(super) fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
     let mut processors = sched_getaffinity(None)?;
     if cores.is_some_and(|it| it < 1.0) {
         let last = (0..CpuSet::MAX_CPU).rfind(|it| processors.is_set(*it));

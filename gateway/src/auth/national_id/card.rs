@@ -7,7 +7,7 @@
 //! Invariant: printed cards last for years, so none of this may change; `proto/vectors/cards.json` pins it.
 
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit as _, aead::Aead as _};
-use ed25519_dalek::{Signature, Signer as _, SigningKey};
+use ed25519_dalek::{Signer as _, SigningKey};
 use hmac::Mac as _;
 use quorate_link::ClearId;
 use quorate_proto::{
@@ -17,6 +17,7 @@ use quorate_proto::{
     limits::{DEFINED_ID_CHARACTERS_MAX, DEFINED_SCHEMES_MAX},
     program::Program,
 };
+use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::NationalId;
@@ -166,14 +167,23 @@ impl Cards {
         }
         let named = || self.keys.iter().filter(|key| key.id() == card.key_id);
         named().next().ok_or(CardError::UnknownKey)?;
-        let (signed, signature) = (card.signed_bytes(), Signature::from_bytes(&card.signature));
+        let signed = card.signed_bytes();
         named()
-            .find(|key| key.signing.verify_strict(&signed, &signature).is_ok())
+            .find(|key| key.has_signed(&signed, &card.signature))
             .ok_or(CardError::Signature)
     }
 }
 
 impl CardKey {
+    /// Ed25519 is deterministic, and signing again is faster than verifying. The right signature must stay secret, as that of a MAC.
+    fn has_signed(&self, message: &[u8], signature: &[u8; 64]) -> bool {
+        self.signing
+            .sign(message)
+            .to_bytes()
+            .ct_eq(signature)
+            .into()
+    }
+
     fn id(&self) -> [u8; 4] {
         let [a, b, c, d, ..] = self.signing.verifying_key().to_bytes();
         [a, b, c, d]

@@ -161,7 +161,7 @@ impl Admission {
             self.state().counts(caller).rejected_total += 1;
             return Err(errors::too_many(&self.env));
         }
-        let wait_max = limits::WAIT_MAX - caller.unread.min(limits::UNREAD_MAX);
+        let wait_max = limits::WAIT_MAX - caller.unread.min(limits::WAIT_MAX / 2);
         let until = now + wait_max.min(time_left / 2);
         if let Some(permit) = self.permit(caller, until).await {
             return Ok(permit);

@@ -75,9 +75,17 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 
 /// While calls of its type of site wait for longer to be read, a terminal is asked to pause after its sale.
-pub(crate) const UNREAD_BEFORE_PAUSE: Duration = Duration::from_millis(300);
+pub(crate) const UNREAD_BEFORE_PAUSE: Duration = Duration::from_millis(200);
+/// They must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
+pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
+/// The same while other terminals of that type are away.
+pub(crate) const BEHIND_BEFORE_PAUSE: Duration = Duration::from_secs(1);
+/// The longest pause. Most terminals then call again before they are pinged.
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(48);
+/// A pause lengthens the delays of its lane as up to so many rejections would. A lane has fewer sales than it could have rejections.
+pub(crate) const PAUSE_WEIGHT_MAX: f64 = 4.0;
 /// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and older clients allow them 2 s.
-pub(crate) const UNREAD_MAX: Duration = Duration::from_secs(1);
+pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(1500);
 /// One in so many of those calls is served all the same.
 pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 /// A gateway that keeps up reads a call within this time: two rounds.

@@ -4,6 +4,7 @@
 
 use std::{
     future::{poll_fn, ready},
+    ops::Range,
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering::Relaxed},
@@ -182,6 +183,11 @@ impl Link {
             }
             _ => Ok(()),
         }
+    }
+
+    /// See [`Deferral::ended`].
+    pub(crate) fn last_deferral(&self) -> Option<Range<Duration>> {
+        self.liveness.as_ref()?.deferral().ended()
     }
 
     /// Whether a missing answer is no reason to leave the gateway: the connection is deferred, or a probe will decide.

@@ -35,6 +35,10 @@ impl Terminal {
     ) -> Result<(), ReadError> {
         let connection = self.connection();
         let env = connection.env();
+        let (_, _, link) = connection.link();
+        if let Some(deferral) = link.last_deferral() {
+            self.turn().was_deferred(deferral);
+        }
         let turn = self
             .turn()
             .wait_for_upload(Deadline::after(env, patience), env);

@@ -103,6 +103,10 @@ impl Liveness {
         env.timeout(time, Box::pin(deferral.end())).await.is_ok()
     }
 
+    pub(crate) fn deferral(&self) -> &Deferral {
+        &self.shared.deferral
+    }
+
     pub(crate) fn is_busy(&self) -> bool {
         self.shared.deferral.age().is_some() || self.shared.calls.lock().is_being_replaced
     }
@@ -125,7 +129,7 @@ impl Shared {
                 self.call_began.notified().await;
                 continue;
             };
-            if self.deferral.has_ended_after(since) {
+            if self.deferral.ended().is_some_and(|it| it.end > since) {
                 self.note_answer();
                 continue;
             }

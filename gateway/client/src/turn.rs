@@ -1,6 +1,7 @@
 //! When a terminal may call again, after the gateways had too much to do.
 
 use std::{
+    ops::Range,
     sync::atomic::{AtomicU32, Ordering},
     time::Duration,
 };
@@ -31,7 +32,7 @@ pub(crate) struct Turn {
     until: RwLock<Option<Duration>>,
     /// The end of a pause that the answer to a sale has asked for. It holds back only checks and sales.
     customers_until: RwLock<Duration>,
-    /// The same for uploads of slips, after a pause or a delay.
+    /// The same for uploads of slips, after a pause, a delay or a deferral.
     uploads_until: RwLock<Duration>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Line,
@@ -99,6 +100,14 @@ impl Turn {
         postpone(
             &self.uploads_until,
             env.monotonic() + UPLOAD_WAIT_FACTOR * time,
+        );
+    }
+
+    /// Notes the monotonic times between which a gateway has not read the connection.
+    pub(crate) fn was_deferred(&self, Range { start, end }: Range<Duration>) {
+        postpone(
+            &self.uploads_until,
+            start + UPLOAD_WAIT_FACTOR * end.saturating_sub(start),
         );
     }
 

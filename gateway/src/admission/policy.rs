@@ -4,7 +4,7 @@
 //! 2. A free permit goes to the lane that has lately had the fewest for its weight.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
-//! 5. A gateway that is behind with reading sends such a delay with the answer to a sale, as a pause. That saves it a rejection.
+//! 5. A gateway that stays behind with reading sends such a delay with the answer to a sale, as a pause. That saves it a rejection.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
@@ -64,6 +64,8 @@ struct LaneCalls<T> {
     usage: f64,
     /// Counts the calls that were read late.
     late: u64,
+    /// Since when none of its calls was read in the usual time.
+    behind_since: Option<Duration>,
 }
 
 impl<T> Policy<T> {
@@ -93,8 +95,10 @@ impl<T> Policy<T> {
     ) -> Decision {
         self.decay(now);
         let continues = self.terminals.resume(caller);
-        let others_wait =
-            self.lane(caller.lane()).waiting > 0 || caller.unread > limits::UNREAD_USUAL;
+        let lane = self.lane(caller.lane());
+        lane.behind_since =
+            (caller.unread > limits::UNREAD_USUAL).then_some(lane.behind_since.unwrap_or(now));
+        let others_wait = lane.waiting > 0 || lane.behind_since.is_some();
         let is_early = others_wait && self.terminals.is_early(caller, now);
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
@@ -165,7 +169,7 @@ impl<T> Policy<T> {
         let left = self.terminals.delay_left(caller, now);
         let is_repeated = left.is_some() && self.terminals.paused_at(caller).is_none();
         let delay = match left {
-            None => self.retries.add(caller, now).mul_f64(1.0 + jitter),
+            None => self.retries.add(caller, 1.0, now).mul_f64(1.0 + jitter),
             Some(left) if is_repeated => self.retries.extend(caller, left, now),
             Some(left) => left,
         };
@@ -180,11 +184,16 @@ impl<T> Policy<T> {
         now: Duration,
         jitter: impl FnOnce() -> f64,
     ) -> Option<Duration> {
-        if caller.kind != Kind::Sale || caller.unread <= limits::UNREAD_BEFORE_PAUSE {
+        let lateness = caller.unread.div_duration_f64(limits::UNREAD_BEFORE_PAUSE);
+        if caller.kind != Kind::Sale || lateness <= 1.0 || !self.stays_behind(caller.lane(), now) {
             return None;
         }
         self.terminals.delay_left(caller, now).or_else(|| {
-            let pause = self.retries.add(caller, now).mul_f64(1.0 + jitter());
+            let pause = self
+                .retries
+                .add(caller, lateness.min(limits::PAUSE_WEIGHT_MAX), now)
+                .min(limits::PAUSE_MAX / 2)
+                .mul_f64(1.0 + jitter());
             self.terminals.pause(caller, now, pause);
             Some(pause)
         })
@@ -210,6 +219,17 @@ impl<T> Policy<T> {
         }
     }
 
+    fn stays_behind(&mut self, lane: Lane, now: Duration) -> bool {
+        let time = if self.retries.has_absentees(lane, now) {
+            limits::BEHIND_BEFORE_PAUSE
+        } else {
+            limits::BEHIND_BEFORE_FIRST_PAUSE
+        };
+        self.lane(lane)
+            .behind_since
+            .is_some_and(|since| now >= since + time)
+    }
+
     fn decay(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.decayed_at);
         let kept = (-passed.div_duration_f64(limits::LANE_HALF_LIFE)).exp2();
@@ -230,6 +250,7 @@ impl<T> Policy<T> {
             waiting: 0,
             usage: 0.0,
             late: 0,
+            behind_since: None,
         })
     }
 }

@@ -29,10 +29,10 @@ impl RetrySchedule {
         }
     }
 
-    /// Adds a rejected or paused terminal. Its delay is between the result and twice as much.
-    pub(super) fn add(&mut self, caller: Caller, now: Duration) -> Duration {
+    /// Adds a terminal that counts as `weight` rejected ones. Its delay is between the result and twice as much.
+    pub(super) fn add(&mut self, caller: Caller, weight: f64, now: Duration) -> Duration {
         let (lane, mean_max) = (caller.lane(), limits::RETRY_AFTER_MAX * 3 / 4);
-        let mean = mean_max.min(self.length(lane, now) + self.spacing(caller, now));
+        let mean = mean_max.min(self.length(lane, now) + self.spacing(caller, now).mul_f64(weight));
         let overload = Overload {
             last_rejection_at: now,
             last_return_at: now + mean,
@@ -54,6 +54,11 @@ impl RetrySchedule {
             now < it.last_rejection_at + limits::BUSY_TIME
                 && now + limits::RETRY_AFTER_OVERLOADED < it.last_return_at
         })
+    }
+
+    /// Whether terminals of the lane have yet to return.
+    pub(super) fn has_absentees(&self, lane: Lane, now: Duration) -> bool {
+        !self.length(lane, now).is_zero()
     }
 
     fn length(&self, lane: Lane, now: Duration) -> Duration {
@@ -90,7 +95,7 @@ mod tests {
     }
 
     fn longest_delay(schedule: &mut RetrySchedule, terminals: u32, now: Duration) -> Duration {
-        let delays = (0..terminals).map(|_| 2 * schedule.add(Caller::login(None), now));
+        let delays = (0..terminals).map(|_| 2 * schedule.add(Caller::login(None), 1.0, now));
         delays.max().unwrap_or_default()
     }
 

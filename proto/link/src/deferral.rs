@@ -4,7 +4,7 @@
 //! be an answer, because no call was read. It is an extension frame of HTTP/2 (RFC 9113, section 5.5), which the client's HTTP/2 library
 //! ignores. Only clients that ask for it are deferred.
 
-use std::time::Duration;
+use std::{ops::Range, time::Duration};
 
 use tokio::sync::watch;
 
@@ -17,11 +17,13 @@ pub const USER_AGENT: &str = "quorate-deferrable";
 const BEGIN: &[u8; 17] = b"\0\0\x08\xf5\0\0\0\0\0quorate1";
 const END: &[u8; 17] = b"\0\0\x08\xf5\0\0\0\0\0quorate0";
 
+const OPEN: Duration = Duration::MAX;
+
 /// What a server has said about the connection of one channel. Clones share it.
 #[derive(Clone)]
 pub struct Deferral {
-    /// Whether it is deferred, and when that was said, by the monotonic clock.
-    last_notice: watch::Sender<(bool, Duration)>,
+    /// The latest one, by the monotonic clock. While it lasts, its end is [`OPEN`].
+    latest: watch::Sender<Range<Duration>>,
     env: Env,
 }
 
@@ -32,36 +34,40 @@ impl Deferral {
     /// For a new channel.
     #[must_use]
     pub fn new(env: Env) -> Self {
-        let last_notice = watch::Sender::new((false, Duration::ZERO));
-        Self { last_notice, env }
+        let latest = watch::Sender::new(Duration::ZERO..Duration::ZERO);
+        Self { latest, env }
     }
 
     /// For how long the connection has been deferred. `None`: it is not, or the server should have read it by now.
     #[must_use]
     pub fn age(&self) -> Option<Duration> {
-        let (is_deferred, since) = *self.last_notice.borrow();
-        let age = is_deferred.then(|| self.env.monotonic().saturating_sub(since));
+        let Range { start, end } = *self.latest.borrow();
+        let age = (end == OPEN).then(|| self.env.monotonic().saturating_sub(start));
         age.filter(|it| *it < limits::DEFERRAL_BELIEVED)
     }
 
-    /// Whether a deferral has ended after this monotonic time.
+    /// The monotonic times of the latest one, if it has ended.
     #[must_use]
-    pub fn has_ended_after(&self, time: Duration) -> bool {
-        matches!(*self.last_notice.borrow(), (false, at) if at > time)
+    pub fn ended(&self) -> Option<Range<Duration>> {
+        Some(self.latest.borrow().clone()).filter(|it| it.end != OPEN && !it.is_empty())
     }
 
     /// Waits until the server reads the connection again.
     pub async fn end(&self) {
-        let mut notices = self.last_notice.subscribe();
-        let _has_a_sender = notices.wait_for(|it| !it.0).await;
+        let mut notices = self.latest.subscribe();
+        let _has_a_sender = notices.wait_for(|it| it.end != OPEN).await;
     }
 
     /// Notes that a deferral begins or ends.
     pub fn set(&self, is_deferred: bool) {
-        if self.last_notice.borrow().0 != is_deferred {
-            self.last_notice
-                .send_replace((is_deferred, self.env.monotonic()));
-        }
+        let now = self.env.monotonic();
+        self.latest.send_modify(|it| {
+            *it = if is_deferred {
+                now..OPEN
+            } else {
+                it.start..it.end.min(now)
+            }
+        });
     }
 }
 

@@ -24,7 +24,7 @@ impl Full {
 
     fn overload(&mut self, caller: Caller) {
         self.policy.retries.note_answer(NOW);
-        self.policy.retries.add(caller, NOW);
+        self.policy.retries.add(caller, 1.0, NOW);
     }
 
     fn queue(&mut self, caller: Caller, letters: &str) {
@@ -186,13 +186,16 @@ fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_de
         ..sale
     };
     policy.retries.note_answer(NOW);
-    assert_eq!(policy.pause(sale, NOW, || 0.0), None);
-    assert_eq!(policy.pause(late(Kind::Check), NOW, || 0.0), None);
-    let pause = policy.pause(late(Kind::Sale), NOW, || 0.0).unwrap();
-    let sent_before = policy.arrive(late(Kind::Check), NOW, || ());
+    policy.arrive(late(Kind::Sale), NOW, || ());
+    assert_eq!(policy.pause(late(Kind::Sale), NOW, || 0.0), None, "a stall");
+    let now = NOW + limits::BEHIND_BEFORE_FIRST_PAUSE;
+    assert_eq!(policy.pause(sale, now, || 0.0), None);
+    assert_eq!(policy.pause(late(Kind::Check), now, || 0.0), None);
+    let pause = policy.pause(late(Kind::Sale), now, || 0.0).unwrap();
+    let sent_before = policy.arrive(late(Kind::Check), now, || ());
     assert!(matches!(sent_before, Decision::Start(_)));
 
-    let later = NOW + pause / 2;
+    let later = now + pause / 2;
     assert!(matches!(
         policy.arrive(late(Kind::Check), later, || ()),
         Decision::Reject

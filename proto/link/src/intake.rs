@@ -47,7 +47,7 @@ pub struct Inlet {
 pub struct ReadWait {
     /// The time for which its bytes have waited.
     pub own: Duration,
-    /// The same for the oldest bytes of its class.
+    /// The same for the oldest bytes of its class. Deferred ones count with their wait until then.
     pub class: Duration,
 }
 
@@ -254,6 +254,10 @@ impl State {
         let waiting = self.queues.iter_mut().filter(|it| it.1.has_readers());
         let (class, queue) = waiting.min_by_key(|it| it.1.served)?;
         let oldest = queue.oldest().unwrap_or(now);
+        // While some connections are deferred, the others must not look timely, or they would keep the whole share.
+        let least = queue
+            .lag(self.last_round_at)
+            .min(limits::READ_WAIT_BEFORE_DEFERRAL);
         let is_overloaded = queue.lag(now) >= overloaded_from;
         let Waiting {
             reader,
@@ -269,6 +273,7 @@ impl State {
         });
         let mut reader = lock(&reader);
         let [own, class] = [since, oldest].map(|it| self.last_round_at.saturating_sub(it));
+        let class = class.max(least);
         reader.is_deferred = false;
         reader.last_wait = (now, ReadWait { own, class });
         if let Turn::Waiting(waker) = std::mem::replace(&mut reader.turn, Turn::Granted) {

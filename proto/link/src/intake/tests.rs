@@ -71,8 +71,10 @@ fn a_class_that_is_far_behind_is_read_newest_first() {
 fn a_deferred_connection_is_read_when_no_other_waits_or_when_it_is_overdue() {
     for (later, is_read_first) in [(Duration::ZERO, false), (limits::DEFERRAL_MAX, true)] {
         let intake = Intake::new(Env::system());
-        let inlets = waiting(&intake, Class::Known(1), 2);
+        let inlets = [intake.inlet(), intake.inlet()];
         inlets[0].allow_deferral();
+        lock(&intake.state).credit = 0;
+        assert_eq!(turns(&inlets), 0);
         let late = intake.env.monotonic() + limits::READ_WAIT_BEFORE_DEFERRAL;
         lock(&intake.state).begin_round(0, late);
         lock(&intake.state).begin_round(1, late + later);
@@ -81,6 +83,29 @@ fn a_deferred_connection_is_read_when_no_other_waits_or_when_it_is_overdue() {
         lock(&intake.state).begin_round(1, late + later);
         assert!(has_turn(&inlets[0]) && !inlets.iter().any(Inlet::is_deferred));
     }
+}
+
+#[test]
+fn a_class_is_behind_for_as_long_as_any_connection_is_deferred() {
+    let (intake, hour) = (Intake::new(Env::system()), Duration::from_secs(3600));
+    let (deferred, timely) = (intake.inlet(), intake.inlet());
+    deferred.allow_deferral();
+    let mut state = lock(&intake.state);
+    for (inlet, since) in [(&deferred, hour - limits::READ_WAIT_MAX), (&timely, hour)] {
+        let waiting = Waiting {
+            reader: inlet.reader.clone(),
+            cost: 1,
+            since,
+        };
+        state
+            .queues
+            .entry(Class::Known(1))
+            .or_default()
+            .push(waiting, &lock(&inlet.reader));
+    }
+    state.begin_round(0, hour);
+    state.begin_round(1, hour);
+    assert_eq!(timely.waited().class, limits::READ_WAIT_BEFORE_DEFERRAL);
 }
 
 #[test]

@@ -11,7 +11,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use quorate_link::{ConcurrencyLimit, Started};
 
@@ -64,8 +64,8 @@ struct LaneCalls<T> {
     usage: f64,
     /// Counts the calls that were read late.
     late: u64,
-    /// Since when none of its calls was read in the usual time.
-    behind_since: Option<Duration>,
+    /// From the first to the last of its latest calls that were not read in the usual time.
+    behind: Option<Range<Duration>>,
 }
 
 impl<T> Policy<T> {
@@ -96,9 +96,8 @@ impl<T> Policy<T> {
         self.decay(now);
         let continues = self.terminals.resume(caller);
         let lane = self.lane(caller.lane());
-        lane.behind_since =
-            (caller.unread > limits::UNREAD_USUAL).then_some(lane.behind_since.unwrap_or(now));
-        let others_wait = lane.waiting > 0 || lane.behind_since.is_some();
+        lane.note_read(caller.unread, now);
+        let others_wait = lane.waiting > 0 || caller.unread > limits::UNREAD_USUAL;
         let is_early = others_wait && self.terminals.is_early(caller, now);
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
@@ -226,8 +225,9 @@ impl<T> Policy<T> {
             limits::BEHIND_BEFORE_FIRST_PAUSE
         };
         self.lane(lane)
-            .behind_since
-            .is_some_and(|since| now >= since + time)
+            .behind
+            .as_ref()
+            .is_some_and(|it| now >= it.start + time)
     }
 
     fn decay(&mut self, now: Duration) {
@@ -250,12 +250,21 @@ impl<T> Policy<T> {
             waiting: 0,
             usage: 0.0,
             late: 0,
-            behind_since: None,
+            behind: None,
         })
     }
 }
 
 impl<T> LaneCalls<T> {
+    /// One timely call does not show that the lane has caught up: the first of a connection waits in another queue.
+    fn note_read(&mut self, unread: Duration, now: Duration) {
+        if unread > limits::UNREAD_USUAL {
+            self.behind.get_or_insert(now..now).end = now;
+        }
+        self.behind
+            .take_if(|it| now > it.end + limits::UNREAD_BEFORE_PAUSE);
+    }
+
     /// A few late calls are served, because there can be more than the gateway could ever reject.
     fn is_too_late(&mut self, caller: Caller) -> bool {
         let is_late = caller.unread > limits::UNREAD_MAX;

@@ -189,6 +189,9 @@ fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_de
     policy.arrive(late(Kind::Sale), NOW, || ());
     assert_eq!(policy.pause(late(Kind::Sale), NOW, || 0.0), None, "a stall");
     let now = NOW + limits::BEHIND_BEFORE_FIRST_PAUSE;
+    policy.arrive(late(Kind::Sale), now, || ());
+    // As on a new connection.
+    policy.arrive(sale, now, || ());
     assert_eq!(policy.pause(sale, now, || 0.0), None);
     assert_eq!(policy.pause(late(Kind::Check), now, || 0.0), None);
     let pause = policy.pause(late(Kind::Sale), now, || 0.0).unwrap();

@@ -80,8 +80,8 @@ struct Reader {
     last_wait: (Duration, ReadWait),
     /// Whether its next read goes ahead of the others of its class.
     goes_first: bool,
-    /// Whether its last one did.
-    went_first: bool,
+    /// Its latest reads in a row that did.
+    reads_ahead: u8,
     is_deferrable: bool,
     is_deferred: bool,
 }
@@ -173,10 +173,10 @@ impl Inlet {
         lock(&self.reader).class = Class::Known(class);
     }
 
-    /// Lets its next read go ahead of the others of its class, because it continues work that has begun. Never two reads in a row.
+    /// Lets its next read go ahead of the others of its class, because it continues work that has begun. Only a few reads in a row do.
     pub fn go_first(&self) {
         let mut reader = lock(&self.reader);
-        reader.goes_first = !reader.went_first;
+        reader.goes_first = reader.reads_ahead < limits::READS_AHEAD_MAX;
     }
 
     /// Notes that its client understands [deferrals](crate::deferral). Only for HTTP/2.
@@ -202,7 +202,12 @@ impl Inlet {
         // In the same order as a round locks them.
         let (mut state, mut reader) = (lock(&self.intake.state), lock(&self.reader));
         if matches!(reader.turn, Turn::Idle) {
-            reader.went_first = std::mem::take(&mut reader.goes_first);
+            let goes_first = std::mem::take(&mut reader.goes_first);
+            reader.reads_ahead = if goes_first {
+                reader.reads_ahead + 1
+            } else {
+                0
+            };
         }
         match std::mem::take(&mut reader.turn) {
             Turn::Granted => return Poll::Ready(()),

@@ -61,6 +61,8 @@ pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
 pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
 /// Handshakes and connections without a class together get one read for so many of each class.
 pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
+/// Reads of a connection that may go ahead in a row. After a check without a sale, the next check takes one, and its sale needs another.
+pub(crate) const READS_AHEAD_MAX: u8 = 2;
 /// A class whose oldest bytes have waited this long asks for more than its share.
 pub(crate) const READ_WAIT_OVERLOADED: Duration = Duration::from_millis(250);
 /// A connection that has waited this long is deferred, if its client allows that. A gateway rejects calls that are read much later.

@@ -35,7 +35,7 @@ pub(super) struct Waiting {
 impl Queue {
     /// `reader` is that of `waiting`, which the caller has locked.
     pub(super) fn push(&mut self, waiting: Waiting, reader: &Reader) {
-        if reader.went_first {
+        if reader.reads_ahead > 0 {
             self.ahead.push_back(waiting);
         } else if reader.is_deferrable {
             self.deferrable.push_back(waiting);

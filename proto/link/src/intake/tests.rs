@@ -109,10 +109,10 @@ fn a_class_is_behind_for_as_long_as_any_connection_is_deferred() {
 }
 
 #[test]
-fn a_read_may_go_ahead_but_not_twice_in_a_row() {
+fn a_read_may_go_ahead_but_not_three_times_in_a_row() {
     let intake = Intake::new(Env::system());
     let (_others, inlet) = (waiting(&intake, Class::Unknown, 10), intake.inlet());
-    for is_first in [true, false] {
+    for is_first in [true, true, false] {
         inlet.go_first();
         assert!(!has_turn(&inlet));
         lock(&intake.state).begin_round(1, Duration::ZERO);

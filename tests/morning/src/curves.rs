@@ -18,7 +18,7 @@ use crate::{
     audit,
     crowd::Crowd,
     limit::{Cgroups, Confinement, Limit},
-    messages::{Command, SlipMode},
+    messages::SlipMode,
     ration::Ration,
     stage::{self, Stage},
 };
@@ -94,9 +94,9 @@ async fn measure(
         let capacity = match options.capacity.or(results.capacity(limit, &setup)) {
             Some(capacity) => capacity,
             None => {
-                let mut load = Load::begin(stage, &mut crowd, confinement).await?;
+                let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
                 let capacity = step::search(&mut load, options.search_from, setup.timing).await?;
-                load.end(slips).await?;
+                load.end().await?;
                 capacity
             }
         };
@@ -104,7 +104,7 @@ async fn measure(
         results.begin(limit, setup, capacity);
         let mut series = Series::default();
         for run in (1..=options.runs).filter(|_| !options.multiples.is_empty()) {
-            let mut load = Load::begin(stage, &mut crowd, confinement).await?;
+            let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
             for percent in options.percents() {
                 let step =
                     step::measure(&mut load, Demand::of(capacity, percent), setup.timing).await?;
@@ -115,17 +115,16 @@ async fn measure(
                 series.steps.entry(percent).or_default().push(step);
                 results.save(limit, binary, &series)?;
             }
-            load.end(slips).await?;
+            load.end().await?;
         }
         for &fault in &options.recoveries {
             for run in 1..=options.runs {
-                let mut load = Load::begin(stage, &mut crowd, confinement).await?;
+                let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
                 let recovery = recovery::measure(&mut load, fault, capacity, options).await?;
                 println!("{binary} {limit} run {run}, {fault}: {recovery}");
                 series.recoveries.entry(fault).or_default().push(recovery);
                 results.save(limit, binary, &series)?;
-                load.end(slips).await?;
-                crowd.complete(Command::Close).await?;
+                load.end().await?;
             }
         }
         if let Some(disk) = stage.slow_disk.as_ref().filter(|_| limit == Limit::Disks) {

@@ -53,6 +53,8 @@ pub(super) struct Load<'a> {
     due: Vec<Duration>,
     /// The start of the first second that is not announced.
     next: Duration,
+    /// How the outboxes are emptied at the end.
+    slips: SlipMode,
 }
 
 impl<'a> Load<'a> {
@@ -61,25 +63,27 @@ impl<'a> Load<'a> {
         stage: &'a mut Stage,
         crowd: &'a mut Crowd,
         confinement: Confinement<'a>,
+        slips: SlipMode,
     ) -> anyhow::Result<Self> {
-        stage.await_ready().await?;
-        step(
-            &stage.cluster.env,
-            "a call from each terminal",
-            crowd.complete(Command::Open),
-        )
-        .await?;
-        await_even_leaders(&stage.cluster).await?;
-        confinement.impose(stage)?;
-        Ok(Self {
-            next: crowd.clock.now() + NOTICE,
+        let mut load = Self {
             stage,
             crowd,
             confinement,
             meter: Meter::default(),
             visits: Vec::new(),
             due: Vec::new(),
-        })
+            next: Duration::ZERO,
+            slips,
+        };
+        load.open().await?;
+        Ok(load)
+    }
+
+    /// Ends the load and begins it again, so that an overload does not affect the next measurement.
+    pub(super) async fn restart(&mut self) -> anyhow::Result<()> {
+        self.end().await?;
+        self.meter = Meter::default();
+        self.open().await
     }
 
     /// Returns the window in which these customers come, shortly before it ends.
@@ -132,16 +136,28 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Lifts the limit, and empties the outboxes in this way.
-    pub(super) async fn end(mut self, slips: SlipMode) -> anyhow::Result<()> {
+    /// Lifts the limit, and empties the outboxes. Terminals and gateways start anew, because they remember delays for a minute.
+    pub(super) async fn end(&mut self) -> anyhow::Result<()> {
         self.confinement.lift(self.stage)?;
         step(
             &self.stage.cluster.env,
             "clearing the remaining slips",
-            self.crowd.clear_slips(slips),
+            self.crowd.clear_slips(self.slips),
         )
         .await?;
         self.collect();
+        self.crowd.complete(Command::Close).await?;
+        self.stage.restart_gateways().await?;
+        self.stage.await_ready().await
+    }
+
+    async fn open(&mut self) -> anyhow::Result<()> {
+        self.stage.await_ready().await?;
+        let opened = self.crowd.complete(Command::Open);
+        step(&self.stage.cluster.env, "a call from each terminal", opened).await?;
+        await_even_leaders(&self.stage.cluster).await?;
+        self.confinement.impose(self.stage)?;
+        self.next = self.crowd.clock.now() + NOTICE;
         Ok(())
     }
 

@@ -77,6 +77,10 @@ pub(super) async fn search(
     let (mut rate, mut best) = (short_term_rate(load, first_rate).await?, 0);
     let mut is_rising = true;
     while rate > best {
+        // Otherwise the last step was no overload.
+        if best == 0 || !is_rising {
+            load.restart().await?;
+        }
         let step = search_step(load, rate, timing).await?;
         is_rising &= step.all.percent() >= CHECKED_PERCENT_MIN;
         if is_rising {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_gateway::TillsConfig;
 use quorate_proto::{
     admin::GetStatusRequest,
     status::{ErrorReason, METADATA_GATEWAY_NOT_READY, metadata_of, reason_of},
@@ -91,6 +92,42 @@ async fn a_gateway_that_stays_unready_ends_its_connections_and_still_takes_new_o
     cluster
         .until("an answer on a new connection", answers)
         .await;
+}
+
+#[tokio::test]
+async fn a_gateway_that_stays_unready_closes_a_tills_connection_after_its_answer() {
+    let tills = TillsConfig {
+        listen: ([127, 0, 0, 1], 0).into(),
+        behind_tls_proxy: false,
+    };
+    let cluster =
+        TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().tills = Some(tills)).await;
+    cluster.elect(1, 1);
+    await_ready(&cluster).await;
+    let closes = async || {
+        let mut socket = TcpStream::connect(cluster.tills.unwrap()).await.unwrap();
+        socket
+            .write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
+            .await
+            .unwrap();
+        let mut head = String::new();
+        while !head.ends_with("\r\n\r\n") {
+            head.push(socket.read_u8().await.unwrap().into());
+        }
+        head.contains("connection: close")
+    };
+    assert!(!closes().await);
+    cluster.nodes.iter().for_each(|node| node.set_down(true));
+    let dismissal = async {
+        while !closes().await {
+            cluster.env.sleep(Duration::from_millis(500)).await;
+        }
+    };
+    cluster
+        .env
+        .timeout(Duration::from_secs(90), dismissal)
+        .await
+        .unwrap();
 }
 
 #[tokio::test]

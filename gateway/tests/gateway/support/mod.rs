@@ -55,6 +55,8 @@ pub(crate) struct TestCluster {
     pub(crate) gateway: SocketAddr,
     /// Where it serves the public API.
     pub(crate) public: SocketAddr,
+    /// Where it serves browser tills, if it does.
+    pub(crate) tills: Option<SocketAddr>,
     /// Where it serves metrics.
     pub(crate) metrics: SocketAddr,
     pub(crate) env: Env,
@@ -130,6 +132,7 @@ impl TestCluster {
         TestCluster {
             gateway: listening.terminals.unwrap(),
             public: listening.public.unwrap(),
+            tills: listening.tills,
             metrics: listening.metrics.unwrap(),
             authority,
             nodes,

@@ -15,16 +15,18 @@ use std::{
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
 use thiserror::Error;
 use tonic::{Status, transport::Channel};
 
 use crate::{
     deadline::Deadline,
+    dial_backoff::DialBackoff,
     error::Failed,
     gateways::{Gateways, Link, Role},
     outcome::Attempt,
-    retry::{Budget, RetryPolicy, pause_after_dialling},
+    retry::{Budget, RetryPolicy},
 };
 
 /// Less time than this is not enough for another attempt. A late answer to a sale would leave its outcome unknown.
@@ -76,6 +78,9 @@ struct Shared {
     gateways: Arc<Gateways>,
     retry: RetryPolicy,
     budget: Budget,
+    /// Only for terminals, which are many.
+    dial_backoff: Mutex<DialBackoff>,
+    connect_timeout: Duration,
     retries: AtomicU64,
     env: Env,
 }
@@ -102,6 +107,8 @@ impl Connection {
                 gateways,
                 retry: options.retry,
                 budget: Budget::new(),
+                dial_backoff: Mutex::new(DialBackoff::new(addresses.len())),
+                connect_timeout: options.channel.connect_timeout,
                 retries: AtomicU64::new(0),
                 env,
             }),
@@ -143,6 +150,20 @@ impl Connection {
         (index, address, self.shared.gateways.link(index, self.role))
     }
 
+    /// As [`Self::link`], when a request may be sent. Fails if that is too late for this deadline.
+    pub(crate) async fn usable_link(
+        &self,
+        deadline: Deadline,
+    ) -> Result<(usize, &str, Arc<Link>), Failed> {
+        let pause = self.dial_pause(deadline)?;
+        if !pause.is_zero() {
+            self.env().sleep(pause).await;
+        }
+        let (index, address, link) = self.link();
+        link.wait_until_read(deadline.left(self.env())).await?;
+        Ok((index, address, link))
+    }
+
     /// Makes one call: `attempt` sends the request over a channel, with the time it may take.
     pub(crate) async fn call<T, F, Answer>(
         &self,
@@ -157,11 +178,9 @@ impl Connection {
         budget.deposit();
         let mut attempts = 0;
         let mut maybe_done = false;
-        let mut dialling = Duration::ZERO;
         loop {
-            let (index, address, link) = self.link();
-            let is_read = link.wait_until_read(deadline.left(env)).await;
-            is_read.map_err(|failed| Failed {
+            let usable = self.usable_link(deadline).await;
+            let (index, address, link) = usable.map_err(|failed| Failed {
                 attempts,
                 maybe_done,
                 ..failed
@@ -173,7 +192,10 @@ impl Connection {
             attempts += 1;
             let answer = pin!(attempt(link.channel.clone(), left));
             let status = match env.timeout(left, link.run(answer, left)).await {
-                Ok(Ok(answer)) => return Ok(answer),
+                Ok(Ok(answer)) => {
+                    self.note_answer();
+                    return Ok(answer);
+                }
                 Ok(Err(status)) => status,
                 Err(_elapsed) => {
                     // A working gateway answers before the deadline, so the next call avoids this one.
@@ -185,6 +207,7 @@ impl Connection {
             };
             let judged = Attempt::judge(&status);
             maybe_done |= judged.maybe_done;
+            self.note_failure(index, &judged, left - deadline.left(env));
             // The channel has a timer of its own for the deadline, which may end first.
             let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && link.is_busy();
             if judged.unreachable && !is_only_late {
@@ -196,15 +219,8 @@ impl Connection {
             } else {
                 ATTEMPT_TIME_MIN
             };
-            let mut pause = self.pause_before_next(&judged, attempts);
-            if judged.never_sent() {
-                dialling += left - deadline.left(env);
-                if !self.has_untried(attempts) {
-                    let least = pause_after_dialling(dialling, env.random_u64());
-                    pause = pause.map(|pause| pause.max(least));
-                }
-            }
-            match pause {
+            let pause = self.pause_before_next(&judged, attempts);
+            match pause.filter(|_| self.dial_pause(deadline).is_ok()) {
                 Some(pause) if pause + needed < deadline.left(env) => {
                     tracing::debug!(attempts, ?pause, message = status.message(), "retrying");
                     self.shared.retries.fetch_add(1, Ordering::Relaxed);
@@ -235,6 +251,50 @@ impl Connection {
         }
         let random = shared.env.random_u64();
         Some(shared.retry.pause(attempts, judged.retry_after, random))
+    }
+
+    pub(crate) fn note_answer(&self) {
+        self.shared.dial_backoff.lock().answered();
+    }
+
+    /// Notes an attempt that took this `time`. Call it before leaving gateway `index`: one that was left says nothing about the next.
+    pub(crate) fn note_failure(&self, index: usize, judged: &Attempt, time: Duration) {
+        let Shared {
+            gateways,
+            dial_backoff,
+            connect_timeout,
+            env,
+            ..
+        } = &*self.shared;
+        if judged.reason.is_some() {
+            self.note_answer();
+        } else if judged.never_sent() && time >= *connect_timeout && gateways.current().0 == index {
+            dial_backoff
+                .lock()
+                .timed_out(env.monotonic(), env.random_u64());
+        }
+    }
+
+    /// Fails unless the pause leaves time to connect, and as much for the call.
+    fn dial_pause(&self, deadline: Deadline) -> Result<Duration, Failed> {
+        let Shared {
+            dial_backoff,
+            connect_timeout,
+            env,
+            ..
+        } = &*self.shared;
+        let pause = match self.role {
+            Role::Terminal => dial_backoff.lock().pause_left(env.monotonic()),
+            Role::Operator => Duration::ZERO,
+        };
+        if pause
+            > deadline
+                .left(env)
+                .saturating_sub(connect_timeout.saturating_mul(2))
+        {
+            return Err(Failed::not_dialled(pause));
+        }
+        Ok(pause)
     }
 
     fn has_untried(&self, attempts: u32) -> bool {

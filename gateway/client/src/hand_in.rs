@@ -52,11 +52,9 @@ impl Terminal {
                 .await;
             let session = session.inspect_err(|error| self.turn().login_failed(error, env));
             let session = session.map_err(ReadError::Session)?;
-            let (gateway, address, link) = connection.link();
-            link.wait_until_read(patience)
-                .await
-                .map_err(Failed::into_read)?;
-            let address = address.to_owned();
+            let usable = connection.usable_link(Deadline::after(env, patience)).await;
+            let (gateway, address, link) = usable.map_err(Failed::into_read)?;
+            let (address, began_at) = (address.to_owned(), env.monotonic());
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
             });
@@ -91,11 +89,13 @@ impl Terminal {
                 Ok::<(), Status>(())
             };
             let Err(status) = streamed.await else {
+                connection.note_answer();
                 self.turn().answered(env);
                 return Ok(());
             };
             self.turn().attempt_failed(&status, env);
             let judged = Attempt::judge(&status);
+            connection.note_failure(gateway, &judged, env.monotonic() - began_at);
             if judged.unreachable && !is_busy {
                 connection.leave(gateway);
             }

@@ -40,6 +40,7 @@ mod decimal_stock;
 #[doc(hidden)]
 pub mod decoders;
 mod device_key;
+mod dial_backoff;
 mod error;
 mod gateways;
 mod hand_in;

@@ -11,9 +11,6 @@ use std::{
     time::Duration,
 };
 
-/// Longest pause before a busy gateway is dialled again: twice the time limit of a connection attempt.
-const DIAL_PAUSE_MAX: Duration = Duration::from_secs(4);
-
 /// How long a client pauses between attempts.
 #[derive(Clone, Copy, Debug)]
 pub struct RetryPolicy {
@@ -51,15 +48,6 @@ impl RetryPolicy {
             retry_after.map_or(Duration::ZERO, |asked| asked.mul_f64(1.0 + 0.25 * fraction));
         own.max(asked)
     }
-}
-
-/// The pause of a call that has spent this time on connections that were never made. `random` is uniform.
-///
-/// A gateway that is down refuses at once. One that lets a client wait has too many new connections, and each attempt
-/// adds to them.
-pub(crate) fn pause_after_dialling(spent: Duration, random: u64) -> Duration {
-    let fraction = random as f64 / u64::MAX as f64;
-    spent.min(DIAL_PAUSE_MAX).mul_f64(0.5 + 0.5 * fraction)
 }
 
 /// Pays for retries: each call puts in a tenth of a retry.
@@ -138,19 +126,6 @@ mod tests {
             policy.pause(1, Some(asked), u64::MAX),
             Duration::from_millis(3750)
         );
-    }
-
-    #[test]
-    fn a_gateway_that_lets_clients_wait_is_dialled_less_often() {
-        let ms = Duration::from_millis;
-        for (spent, longest) in [
-            (ms(0), ms(0)),
-            (ms(2000), ms(2000)),
-            (ms(60_000), DIAL_PAUSE_MAX),
-        ] {
-            assert_eq!(pause_after_dialling(spent, 0), longest / 2);
-            assert_eq!(pause_after_dialling(spent, u64::MAX), longest);
-        }
     }
 
     #[test]

@@ -153,6 +153,27 @@ async fn without_any_gateway_nothing_was_recorded() {
 }
 
 #[tokio::test]
+async fn after_connections_have_timed_out_a_later_call_makes_none() {
+    let testbed = Testbed::new();
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let terminal = testbed.terminal(&[silent.local_addr().unwrap().to_string()]);
+    for _ in 0..10 {
+        let (_, answer) = record(&testbed, &terminal, Duration::from_secs(5)).await;
+        let Err(WriteError::Session(SessionError::Unavailable(outage))) = answer else {
+            panic!("{answer:?}");
+        };
+        if outage.attempts == 0 {
+            assert!(
+                outage.retry_after.is_some() && outage.reason.is_none(),
+                "{outage:?}"
+            );
+            return;
+        }
+    }
+    panic!("every call has dialled");
+}
+
+#[tokio::test]
 async fn a_client_connects_only_to_a_gateway_for_terminals() {
     let testbed = Testbed::new();
     let (gateway, _) = testbed.gateway(vec![], Act::Grant).await;

@@ -87,7 +87,13 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
     // One thread is enough for each process, and more would compete with the cluster.
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let ended = match &arguments.command {
-        None => runtime.block_on(until_signal(morning::run(&arguments.morning))),
+        None => {
+            let options = &arguments.morning;
+            if options.limit.is_some() && !options.shared_network {
+                network::isolate("--shared-network")?;
+            }
+            runtime.block_on(until_signal(morning::run(options)))
+        }
         Some(Command::Curves(options)) => {
             if !options.shared_network {
                 network::isolate("--shared-network")?;

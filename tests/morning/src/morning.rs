@@ -43,7 +43,11 @@ pub(crate) struct Options {
 
     /// Give the servers fixed shares of processor time, which needs root [default: they compete with the generators]
     #[arg(long, value_enum)]
-    limit: Option<Limit>,
+    pub(crate) limit: Option<Limit>,
+
+    /// With --limit: make no network namespace. The connections of other processes are then counted too
+    #[arg(long)]
+    pub(crate) shared_network: bool,
 
     #[command(flatten)]
     shares: ShareOptions,

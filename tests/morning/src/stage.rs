@@ -79,8 +79,6 @@ impl Stage {
         let options = ClusterOptions {
             directory,
             serves_tills: true,
-            // As under the systemd units. Without a share of their own, they would also give way to the generators.
-            nodes_have_low_priority: !limits.is_empty(),
             shards: size.shards,
             variables: vec![("QUORATE_THREADS".to_owned(), size.threads.to_string())],
             settles_in: WAIT_MIN + WAIT_PER_HOLDER * size.holders,

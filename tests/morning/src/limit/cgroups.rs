@@ -22,8 +22,10 @@ const PERIOD_US: f64 = 20_000.0;
 const QUOTA_US_MIN: f64 = 1000.0;
 /// The weight of the run against other work on the machine, in multiples of the default. It is the most that version 2 takes.
 const RUN_WEIGHT: u32 = 100;
-/// The weight of the generators against each server.
+/// The weight of the generators against each server that is not confined.
 const GENERATORS_WEIGHT: u32 = 8;
+/// That of a confined server. With less, busy generators would take a part of its share, and so get busier.
+const CONFINED_WEIGHT: u32 = 100;
 /// The group of this process, and of its children until they are confined.
 const GENERATORS: &str = "generators";
 const REMOVAL_ATTEMPTS: u32 = 100;
@@ -47,6 +49,7 @@ impl Cgroups {
     pub(super) fn confine(&self, name: &str, pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
         let group = self.root.join(name);
         fs::create_dir_all(&group)?;
+        self.weigh(&group, cores.map_or(1, |_| CONFINED_WEIGHT))?;
         let period_us = cores.map_or(PERIOD_US, |it| PERIOD_US.max(QUOTA_US_MIN / it).ceil());
         let quota_us = cores.map(|it| (it * period_us).round().to_string());
         if self.is_v1 {

@@ -36,7 +36,7 @@ pub(crate) struct NodeArgs {
     #[arg(long, value_name = "TOKEN", conflicts_with = "bootstrap")]
     join: Option<PathBuf>,
 
-    /// Run with a low priority, so that a gateway on the same machine can still reject calls when there are too many
+    /// Run with a low priority. An overloaded gateway on the same machine can then starve the node
     #[arg(long)]
     pub(crate) low_priority: bool,
 

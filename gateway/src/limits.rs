@@ -78,7 +78,7 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 pub(crate) const UNREAD_BEFORE_PAUSE: Duration = Duration::from_millis(200);
 /// They must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
 pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
-/// The same while other terminals of that type are away.
+/// The same while other terminals of that type are away, or have just returned.
 pub(crate) const BEHIND_BEFORE_PAUSE: Duration = Duration::from_secs(1);
 /// The longest pause. Most terminals then call again before they are pinged.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(48);

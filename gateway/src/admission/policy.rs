@@ -219,7 +219,7 @@ impl<T> Policy<T> {
     }
 
     fn stays_behind(&mut self, lane: Lane, now: Duration) -> bool {
-        let time = if self.retries.has_absentees(lane, now) {
+        let time = if self.retries.is_recovering(lane, now) {
             limits::BEHIND_BEFORE_PAUSE
         } else {
             limits::BEHIND_BEFORE_FIRST_PAUSE

@@ -56,9 +56,11 @@ impl RetrySchedule {
         })
     }
 
-    /// Whether terminals of the lane have yet to return.
-    pub(super) fn has_absentees(&self, lane: Lane, now: Duration) -> bool {
-        !self.length(lane, now).is_zero()
+    /// Whether terminals of the lane have yet to return, or have just done so and may overload it again.
+    pub(super) fn is_recovering(&self, lane: Lane, now: Duration) -> bool {
+        self.lanes
+            .get(&lane)
+            .is_some_and(|it| now < it.last_return_at + limits::DELAY_HALF_LIFE)
     }
 
     fn length(&self, lane: Lane, now: Duration) -> Duration {

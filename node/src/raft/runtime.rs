@@ -258,7 +258,9 @@ impl AsyncRuntime for Runtime {
     where
         F: Future<Output = T>,
     {
-        self.0.block_on(future)
+        // Only openraft's test suites get here. They poll a channel once and expect a value, but a task that has used up tokio's
+        // cooperative budget finds every channel pending.
+        self.0.block_on(tokio::task::unconstrained(future))
     }
 
     fn spawn_blocking<F, T>(work: F) -> impl Future<Output = Result<T, io::Error>> + Send
@@ -294,6 +296,17 @@ mod tests {
     #[test]
     fn openraft_runtime_suite_passes_on_tokio() {
         Suite::<Runtime>::test_all();
+    }
+
+    #[test]
+    fn a_ready_channel_is_ready_however_long_the_suite_has_not_waited() {
+        Runtime::new(1).block_on(async {
+            let (sender, mut receiver) = tokio::sync::watch::channel(0);
+            for value in 0..1000 {
+                sender.send(value).unwrap();
+                assert!(receiver.changed().now_or_never().is_some(), "{value}");
+            }
+        });
     }
 
     /// Delegates to the system and counts calls.

@@ -5,7 +5,8 @@
 //! that are not served are read more slowly (see [`reject_rate`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken. Operators, uploads of slips and
-//! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave.
+//! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave,
+//! and slips little more than the [`spare_time`].
 
 mod caller;
 mod deadline;
@@ -22,6 +23,7 @@ mod reject_rate;
 #[cfg(test)]
 mod replay;
 mod retry_schedule;
+mod spare_time;
 mod terminals;
 #[cfg(test)]
 mod tests;
@@ -52,6 +54,7 @@ use holder_reads::HolderReads;
 use lists::{ListPlace, Lists};
 use policy::{Decision, Policy, Rejection, Ticket};
 use reject_rate::RejectRateLimiter;
+use spare_time::SpareTime;
 
 /// The limits on the calls of one gateway.
 pub(crate) struct Admission {
@@ -72,6 +75,7 @@ pub(crate) struct Admission {
     calls_by_operator: Mutex<BTreeMap<String, Arc<Semaphore>>>,
     slip_streams: Arc<Semaphore>,
     slips: Arc<Semaphore>,
+    spare_time: SpareTime,
     env: Env,
 }
 
@@ -146,6 +150,7 @@ impl Admission {
             calls_by_operator: Mutex::default(),
             slip_streams: Arc::new(Semaphore::new(limits::SLIP_STREAMS_MAX)),
             slips: Arc::new(Semaphore::new(limits::SLIPS_UNDER_WAY_MAX)),
+            spare_time: SpareTime::default(),
             env,
         })
     }
@@ -222,6 +227,8 @@ impl Admission {
     pub(crate) async fn admit_slip(self: &Arc<Self>, caller: Caller) -> Result<SlipPermit, Status> {
         let too_many = || errors::too_many(&self.env);
         let slip = self.slips.clone().acquire_owned().await;
+        let activity = || self.intake.activity();
+        self.spare_time.turn(self.env.monotonic(), activity).await;
         Ok(SlipPermit {
             _under_way: slip.map_err(|_| too_many())?,
             _call: self
@@ -292,7 +299,13 @@ impl Admission {
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
     pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
-        if self.is_busy() && self.state().policy.has_enough_slips() {
+        let wait = self.spare_time.longest_wait(self.env.monotonic());
+        let has_enough = if self.is_busy() {
+            wait > limits::UNREAD_USUAL || self.state().policy.has_enough_slips()
+        } else {
+            wait > limits::SPARE_TIME_WAIT_MAX
+        };
+        if has_enough {
             return Err(errors::too_many(&self.env));
         }
         self.or_overloaded(self.slip_streams.clone().try_acquire_owned())

@@ -170,6 +170,13 @@ pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 /// Uploads of slips that may wait in that time. Slips then get few permits, and each upload needs one before its terminal gives up.
 pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 
+/// A gateway without idle processor time begins one slip for so many reads. Slips then take about 3 % of its time.
+pub(crate) const READS_PER_SLIP: u64 = 128;
+/// Slips wait for idle processor time for this long after the gateway has lacked it. Otherwise they begin together, which is faster.
+pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);
+/// While slips wait for longer, new uploads are rejected. Their terminals would probe the connection, and give up.
+pub(crate) const SPARE_TIME_WAIT_MAX: Duration = Duration::from_secs(1);
+
 // Look-ups of people.
 
 /// Days for which a terminal gets the rules in advance. Slips of a longer outage are recorded too, but the terminal no longer knows

@@ -210,7 +210,7 @@ impl<T> Policy<T> {
     pub(super) fn weight(&self, lane: Lane, now: Duration) -> f64 {
         match lane {
             // With equal weights, a lane that needs almost its share would take many seconds to catch up after a short stall.
-            Lane::Customers(_) if !self.retries.is_overloaded(lane, now) => 2.0,
+            Lane::Customers(_) if !self.retries.is_most_overloaded(lane, now) => 2.0,
             Lane::Customers(_) => 1.0,
             Lane::Logins => 1.0 / 2.0,
             // Every slip that is served in an overload leaves a customer unchecked.

@@ -56,6 +56,17 @@ impl RetrySchedule {
         })
     }
 
+    /// Whether it is overloaded, with delays at least half as long as those of any type of site. A stall of the nodes causes
+    /// rejections in every lane, but only a few in a lane that asks for little.
+    pub(super) fn is_most_overloaded(&self, lane: Lane, now: Duration) -> bool {
+        let mut customers = self
+            .lanes
+            .keys()
+            .filter(|it| matches!(it, Lane::Customers(_)));
+        self.is_overloaded(lane, now)
+            && customers.all(|other| self.length(*other, now) <= 2 * self.length(lane, now))
+    }
+
     /// Whether terminals of the lane have yet to return, or have just done so and may overload it again.
     pub(super) fn is_recovering(&self, lane: Lane, now: Duration) -> bool {
         self.lanes

@@ -51,6 +51,18 @@ pub struct ReadWait {
     pub class: Duration,
 }
 
+/// What an [`Intake`] has to do, for work that should use only the time that is left.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Activity {
+    /// The reads that have begun so far. A handshake counts as several.
+    pub reads_total: u64,
+    /// Whether further reads must wait for the next round.
+    pub is_exhausted: bool,
+    /// When a round last took too long, by the monotonic clock.
+    pub slow_round_at: Option<Duration>,
+}
+
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
     /// Handshakes wait here too, so they slow down while the connections that they have made are not read.
@@ -70,6 +82,9 @@ struct State {
     level: u64,
     /// Waits count up to the last round that has passed a reader over, because a pause of the whole process is no overload.
     last_round_at: Duration,
+    slow_round_at: Option<Duration>,
+    /// The reads that began in earlier rounds.
+    reads_before: u64,
 }
 
 #[derive(Default)]
@@ -104,6 +119,8 @@ impl Intake {
             queues: BTreeMap::new(),
             level: 0,
             last_round_at: Duration::ZERO,
+            slow_round_at: None,
+            reads_before: 0,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -129,6 +146,7 @@ impl Intake {
             tokio::task::yield_now().await;
             let (mut state, now) = (lock(&self.state), self.env.monotonic());
             let reads = if now > began_at + limits::ROUND_TIME_TARGET {
+                state.slow_round_at = Some(now);
                 limits::READS_PER_ROUND_MIN.max(state.reads * 3 / 4)
             } else {
                 let readers_wait = state.queues.values().any(Queue::has_readers);
@@ -148,6 +166,17 @@ impl Intake {
         let oldest = state.queues.values().filter_map(Queue::oldest);
         let waits = oldest.map(|since| state.last_round_at.saturating_sub(since));
         waits.max().unwrap_or_default()
+    }
+
+    /// What it has to do at this moment.
+    #[must_use]
+    pub fn activity(&self) -> Activity {
+        let state = lock(&self.state);
+        Activity {
+            reads_total: state.reads_total(),
+            is_exhausted: state.credit == 0,
+            slow_round_at: state.slow_round_at,
+        }
     }
 
     /// Waits until TLS handshakes may begin, and returns how many.
@@ -237,7 +266,12 @@ impl Inlet {
 }
 
 impl State {
+    fn reads_total(&self) -> u64 {
+        self.reads_before + u64::from(self.reads - self.credit)
+    }
+
     fn begin_round(&mut self, reads: u32, now: Duration) {
+        self.reads_before = self.reads_total();
         (self.reads, self.credit) = (reads, reads);
         for queue in self.queues.values_mut() {
             queue.forget_closed();

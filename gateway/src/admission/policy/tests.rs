@@ -117,6 +117,17 @@ fn lanes_share_the_permits_by_weight() {
 }
 
 #[test]
+fn a_lane_with_few_rejections_keeps_its_weight_beside_one_with_many() {
+    let (mut it, own) = (Full::new(), pharmacy(1, 1, Kind::Check));
+    let weights =
+        |it: &Full| [own, post_office()].map(|caller| it.policy.weight(caller.lane(), NOW) as u8);
+    it.overload(own);
+    assert_eq!(weights(&it), [1, 2]);
+    (0..30).for_each(|_| it.overload(post_office()));
+    assert_eq!(weights(&it), [2, 1]);
+}
+
+#[test]
 fn each_answer_lets_one_call_continue_its_visit() {
     for (first, next) in [(Kind::Check, Kind::Sale), (Kind::Sale, Kind::Correction)] {
         let mut it = Full::new();

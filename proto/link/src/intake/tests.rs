@@ -47,6 +47,22 @@ fn classes_share_the_reads_however_many_connections_they_have() {
 }
 
 #[test]
+fn reads_are_counted_whether_or_not_they_have_waited() {
+    let intake = Intake::new(Env::system());
+    let seen = || {
+        (
+            intake.activity().reads_total,
+            intake.activity().is_exhausted,
+        )
+    };
+    let inlets = [(); 20].map(|()| intake.inlet());
+    let at_once = turns(&inlets) as u64;
+    assert_eq!(seen(), (at_once, true));
+    lock(&intake.state).begin_round(100, Duration::ZERO);
+    assert_eq!(seen(), (20, false));
+}
+
+#[test]
 fn a_class_saves_no_turns_while_it_is_idle() {
     let intake = Intake::new(Env::system());
     let _busy = waiting(&intake, Class::Known(1), 1000);

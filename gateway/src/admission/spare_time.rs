@@ -1,0 +1,102 @@
+//! Gives slips the processor time that customers and their connections leave.
+//!
+//! Checking and opening a slip costs more than a customer's visit. Permits do not bound that cost: a gateway that lacks processor time
+//! has free permits, because its customers wait unread. So in such a gateway, a slip begins only when no connection is to be read, or
+//! after [`limits::READS_PER_SLIP`] reads.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use quorate_link::intake::Activity;
+use tokio::task::yield_now;
+
+use crate::limits;
+
+/// The slips that wait for processor time. All times are monotonic.
+#[derive(Default)]
+pub(super) struct SpareTime {
+    /// Held by the slip that is next. It is fair, so it is also the queue.
+    next: tokio::sync::Mutex<()>,
+    /// When that slip arrived.
+    next_since: Mutex<Duration>,
+}
+
+impl SpareTime {
+    /// Waits until a slip may begin. `activity` is that of the gateway's intake.
+    pub(super) async fn turn(&self, now: Duration, activity: impl Fn() -> Activity) {
+        let slow_round_at = activity().slow_round_at;
+        if slow_round_at.is_none_or(|at| now >= at + limits::SHORT_OF_TIME_KEPT) {
+            return;
+        }
+        let _next = self.next.lock().await;
+        *self.next_since.lock() = now;
+        let mut reads = activity().reads_total;
+        let due = reads + limits::READS_PER_SLIP;
+        while reads < due {
+            // The runtime now polls its sockets, and runs the tasks that are ready.
+            yield_now().await;
+            let after = activity();
+            if after.reads_total == reads && !after.is_exhausted {
+                return;
+            }
+            reads = after.reads_total;
+        }
+    }
+
+    /// The time for which the next slip has been waiting.
+    pub(super) fn longest_wait(&self, now: Duration) -> Duration {
+        match self.next.try_lock() {
+            Ok(_unused) => Duration::ZERO,
+            Err(_) => now.saturating_sub(*self.next_since.lock()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{cell::Cell, pin::pin};
+
+    use futures_util::FutureExt as _;
+
+    use super::*;
+
+    const START: Duration = Duration::ZERO;
+
+    fn short_of_time(reads_total: u64, is_exhausted: bool) -> Activity {
+        let mut it = Activity::default();
+        (it.reads_total, it.is_exhausted, it.slow_round_at) =
+            (reads_total, is_exhausted, Some(START));
+        it
+    }
+
+    #[test]
+    fn a_slip_waits_for_a_round_without_reads_or_for_its_share() {
+        for (now, reads_per_round, is_exhausted, expected) in [
+            (START, 0, false, Some(1)),
+            (START, 0, true, None),
+            (START, 2, false, Some(limits::READS_PER_SLIP / 2)),
+            (START, 8, true, Some(limits::READS_PER_SLIP / 8)),
+            (limits::SHORT_OF_TIME_KEPT, 8, true, Some(0)),
+        ] {
+            let (spare, reads) = (SpareTime::default(), Cell::new(0));
+            let mut slip = pin!(spare.turn(now, || short_of_time(reads.get(), is_exhausted)));
+            let rounds = (0..1000).find(|round| {
+                reads.set(round * reads_per_round);
+                slip.as_mut().now_or_never().is_some()
+            });
+            assert_eq!(rounds, expected, "{reads_per_round} reads in a round");
+        }
+    }
+
+    #[test]
+    fn a_cancelled_slip_leaves_the_queue() {
+        let (spare, second) = (SpareTime::default(), Duration::from_secs(1));
+        let mut slips = [START, second].map(|at| spare.turn(at, || short_of_time(0, true)).boxed());
+        assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
+        for (mut slip, waited) in slips.into_iter().zip([3, 2]) {
+            assert!((&mut slip).now_or_never().is_none());
+            assert_eq!(spare.longest_wait(3 * second), waited * second);
+        }
+        assert_eq!(spare.longest_wait(3 * second), Duration::ZERO);
+    }
+}

@@ -17,6 +17,7 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
+use quorate_proto::status::ErrorReason;
 use thiserror::Error;
 use tonic::{Status, transport::Channel};
 
@@ -86,7 +87,8 @@ struct Shared {
 }
 
 impl Connection {
-    /// Prepares connections to `addresses` (`host:port`), the first of which is used until it fails.
+    /// Prepares connections to `addresses` (`host:port`), the first of which is used until it fails. A terminal returns to it
+    /// if it was down, and the gateway that has taken over is overloaded.
     /// Must run inside the runtime that will drive the calls.
     ///
     /// # Errors
@@ -160,7 +162,8 @@ impl Connection {
             self.env().sleep(pause).await;
         }
         let (index, address, link) = self.link();
-        link.wait_until_read(deadline.left(self.env())).await?;
+        let read = link.wait_until_read(deadline.left(self.env())).await;
+        read.inspect_err(|_| self.note_overload())?;
         Ok((index, address, link))
     }
 
@@ -178,6 +181,7 @@ impl Connection {
         budget.deposit();
         let mut attempts = 0;
         let mut maybe_done = false;
+        let (mut was_unreachable, mut has_only_first_refused) = (false, false);
         loop {
             let usable = self.usable_link(deadline).await;
             let (index, address, link) = usable.map_err(|failed| Failed {
@@ -194,6 +198,9 @@ impl Connection {
             let status = match env.timeout(left, link.run(answer, left)).await {
                 Ok(Ok(answer)) => {
                     self.note_answer();
+                    if has_only_first_refused {
+                        self.shared.gateways.note_first_down();
+                    }
                     return Ok(answer);
                 }
                 Ok(Err(status)) => status,
@@ -207,7 +214,17 @@ impl Connection {
             };
             let judged = Attempt::judge(&status);
             maybe_done |= judged.maybe_done;
-            self.note_failure(index, &judged, left - deadline.left(env));
+            let time = left - deadline.left(env);
+            self.note_failure(index, &judged, time);
+            if judged.reason == Some(ErrorReason::Overloaded) {
+                self.note_overload();
+                if has_only_first_refused {
+                    self.shared.gateways.note_first_down();
+                }
+            }
+            let is_refused = judged.never_sent() && time < self.shared.connect_timeout;
+            has_only_first_refused = index == 0 && is_refused && !was_unreachable;
+            was_unreachable |= judged.unreachable;
             // The channel has a timer of its own for the deadline, which may end first.
             let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && link.is_busy();
             if judged.unreachable && !is_only_late {
@@ -255,6 +272,13 @@ impl Connection {
 
     pub(crate) fn note_answer(&self) {
         self.shared.dial_backoff.lock().answered();
+    }
+
+    /// See [`Gateways::note_overload`]. Operators are too few to overload a gateway.
+    pub(crate) fn note_overload(&self) {
+        if self.role == Role::Terminal {
+            self.shared.gateways.note_overload();
+        }
     }
 
     /// Notes an attempt that took this `time`. Call it before leaving gateway `index`: one that was left says nothing about the next.

@@ -7,7 +7,7 @@ use std::{
     ops::Range,
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -42,6 +42,8 @@ pub(crate) struct Gateways {
     addresses: Vec<String>,
     /// Index into `addresses`.
     in_use: AtomicUsize,
+    /// Whether the first gateway was left because it was down while another one worked.
+    was_first_down: AtomicBool,
     /// By that index and by [`Role`]. Each is made when it is first used, and again when it is lost.
     links: Mutex<Vec<[Option<Arc<Link>>; 2]>>,
     tls: TlsClient,
@@ -68,6 +70,7 @@ impl Gateways {
         Arc::new(Self {
             addresses: addresses.to_vec(),
             in_use: AtomicUsize::new(0),
+            was_first_down: AtomicBool::new(false),
             links: Mutex::new(vec![[None, None]; addresses.len()]),
             tls: tls.clone(),
             options,
@@ -106,6 +109,20 @@ impl Gateways {
                 to = self.addresses[next],
                 "switching to another gateway"
             );
+        }
+    }
+
+    /// Notes that the first gateway has refused a connection, and that the next attempt was answered.
+    pub(crate) fn note_first_down(&self) {
+        self.was_first_down.store(true, Relaxed);
+    }
+
+    /// Notes that the gateway in use is overloaded, and tries the first one again if that was down. After its restart, it would
+    /// otherwise stay idle. A first gateway that was only slow is not tried: it is probably as busy, and a handshake adds to that.
+    pub(crate) fn note_overload(&self) {
+        if self.was_first_down.swap(false, Relaxed) {
+            let (index, _) = self.current();
+            self.leave(index, self.count() - index);
         }
     }
 

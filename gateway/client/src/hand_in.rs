@@ -21,6 +21,20 @@ use crate::{
 };
 
 impl Terminal {
+    /// The time for which [`Terminal::hand_in`] sends nothing, because a gateway was overloaded.
+    #[must_use]
+    pub fn upload_delay(&self) -> Duration {
+        self.note_last_deferral();
+        self.turn().upload_delay(self.connection().env())
+    }
+
+    fn note_last_deferral(&self) {
+        let (_, _, link) = self.connection().link();
+        if let Some(deferral) = link.last_deferral() {
+            self.turn().was_deferred(deferral);
+        }
+    }
+
     /// Uploads slips in one attempt. Calls `answered` for each as it is decided, in any order. Ends when all are
     /// answered, or when no answer arrives for `patience`.
     ///
@@ -35,10 +49,7 @@ impl Terminal {
     ) -> Result<(), ReadError> {
         let connection = self.connection();
         let env = connection.env();
-        let (_, _, link) = connection.link();
-        if let Some(deferral) = link.last_deferral() {
-            self.turn().was_deferred(deferral);
-        }
+        self.note_last_deferral();
         let turn = self
             .turn()
             .wait_for_upload(Deadline::after(env, patience), env);

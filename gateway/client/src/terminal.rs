@@ -242,6 +242,7 @@ impl Terminal {
                 .await?;
             if let Some(pause) = pause {
                 self.turn.pause(pause, self.env());
+                self.connection.note_overload();
             }
             Ok(answer)
         })

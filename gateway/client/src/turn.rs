@@ -84,6 +84,10 @@ impl Turn {
         wait_until(&self.uploads_until, deadline, env).await
     }
 
+    pub(crate) fn upload_delay(&self, env: &Env) -> Duration {
+        self.uploads_until.read().saturating_sub(env.monotonic())
+    }
+
     /// Waits for the end of a pause, and returns what is left of the time limit. Fails if too little would be.
     pub(crate) async fn wait_for_customer(
         &self,

@@ -127,6 +127,35 @@ async fn a_gateway_that_cannot_sell_is_left_at_once() {
 }
 
 #[tokio::test]
+async fn an_overload_sends_a_terminal_back_to_its_first_gateway_only_if_that_was_down() {
+    let overloaded = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
+    for (is_first_down, pauses) in [(true, false), (true, true), (false, false), (false, true)] {
+        let testbed = Testbed::new();
+        let mut script = Vec::from_iter((!is_first_down).then_some(Act::NotReady));
+        script.push(Act::Grant);
+        let afterwards = if pauses { Act::Grant } else { overloaded.clone() };
+        let (gateway, second) = testbed.gateway(script, afterwards).await;
+        let first = if is_first_down {
+            testbed.unused_address().await
+        } else {
+            testbed.serve(&gateway).await
+        };
+        let addresses = [first, second];
+        let connection = testbed.connection(&addresses);
+        let terminal = testbed.terminal(&addresses).over(connection.clone());
+        record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
+        assert_eq!(connection.gateway(), addresses[1]);
+        assert_eq!(terminal.upload_delay(), Duration::ZERO);
+
+        gateway.ask_for_pauses(HOUR);
+        let (_, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
+        assert_eq!(answer.is_ok(), pauses);
+        assert_eq!(connection.gateway(), addresses[usize::from(!is_first_down)]);
+        assert!(terminal.upload_delay() > HOUR / 60);
+    }
+}
+
+#[tokio::test]
 async fn a_silent_gateway_does_not_get_the_next_call() {
     let testbed = Testbed::new();
     let (_, silent) = testbed.gateway(vec![], Act::Hang).await;

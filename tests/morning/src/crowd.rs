@@ -113,9 +113,9 @@ impl Crowd {
         Ok(())
     }
 
-    /// Empties all outboxes in this way.
-    pub(crate) async fn clear_slips(&mut self, mode: SlipMode) -> anyhow::Result<()> {
-        self.complete(Command::Slips(mode)).await?;
+    /// Empties all outboxes, as fast as the cluster takes their slips.
+    pub(crate) async fn clear_slips(&mut self) -> anyhow::Result<()> {
+        self.complete(Command::Slips(SlipMode::AtOnce)).await?;
         self.complete(Command::Slips(SlipMode::InRounds)).await
     }
 

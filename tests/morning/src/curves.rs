@@ -12,19 +12,21 @@ mod recovery;
 mod results;
 mod step;
 
-use std::path::Path;
+use quorate_storm::speed::SpeedMeter;
 
-use crate::{
-    audit,
-    crowd::Crowd,
-    limit::{Cgroups, Confinement, Limit},
-    messages::SlipMode,
-    ration::Ration,
-    stage::{self, Stage},
-};
-use load::{Demand, Load};
+use crate::limit::{Cgroups, Confinement, confined_processor};
+use load::{Demand, Load, Subject};
 pub(crate) use options::Options;
-use results::{Binary, Results, Series};
+use recovery::Fault;
+use results::{Results, Series};
+
+/// One measurement, on a cluster of its own.
+#[derive(Clone, Copy)]
+enum Trial {
+    /// In percent of the capacity.
+    Load(u32),
+    Recovery(Fault),
+}
 
 /// Returns whether all bars of the chosen limits are met.
 pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
@@ -34,11 +36,23 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
             .curves
             .retain(|limit, _| !options.limits.contains(limit));
     }
-    for (binary, path) in options.binaries()? {
-        println!("== {binary}: {}", path.display());
-        let mut stage = prepare(options, binary, &path).await?;
-        let measured = measure(options, binary, &mut stage, &cgroups, &mut results).await;
-        measured.inspect_err(|_| stage.print_logs())?;
+    let speed = SpeedMeter::start(confined_processor()?);
+    for &limit in &options.limits {
+        for (binary, path) in options.binaries()? {
+            let shares = options.setup(limit).shares;
+            println!("== {binary}, {limit}: {shares}");
+            let subject = Subject {
+                options,
+                binary,
+                path: &path,
+                confinement: Confinement {
+                    shares,
+                    cgroups: &cgroups,
+                },
+                speed: &speed,
+            };
+            measure(subject, &mut results).await?;
+        }
     }
     results
         .curves
@@ -55,88 +69,63 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
         .all(|it| it.is_met))
 }
 
-async fn prepare(options: &Options, binary: Binary, path: &Path) -> anyhow::Result<Stage> {
-    let mut stage = Stage::prepare(
-        path,
-        options.data_dir.clone(),
-        Ration::Masks,
-        options.size(),
-        &options.limits,
-    )
-    .await?;
-    if binary == Binary::Control {
-        stage.remove_admission(path).await?;
-    }
-    Ok(stage)
-}
-
-/// Measures one binary under all limits, and saves the results after each measurement.
-async fn measure(
-    options: &Options,
-    binary: Binary,
-    stage: &mut Stage,
-    cgroups: &Cgroups,
-    results: &mut Results,
-) -> anyhow::Result<()> {
-    let mut crowd = Crowd::start(stage, &options.generator()?).await?;
-    let slips = if options.no_audit {
-        SlipMode::Discard
-    } else {
-        SlipMode::AtOnce
+/// Makes all runs of one binary under one limit, and saves the results after each trial.
+async fn measure(subject: Subject<'_>, results: &mut Results) -> anyhow::Result<()> {
+    let (options, binary, limit) = (
+        subject.options,
+        subject.binary,
+        subject.confinement.shares.limit,
+    );
+    let setup = options.setup(limit);
+    let capacity = match options.capacity.or(results.capacity(limit, &setup)) {
+        Some(capacity) => capacity,
+        None => step::search(subject, setup.timing).await?,
     };
-    for &limit in &options.limits {
-        let setup = options.setup(limit);
-        let confinement = Confinement {
-            shares: setup.shares,
-            cgroups,
-        };
-        println!("== {binary}, {limit}: {}", setup.shares);
-        let capacity = match options.capacity.or(results.capacity(limit, &setup)) {
-            Some(capacity) => capacity,
-            None => {
-                let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
-                let capacity = step::search(&mut load, options.search_from, setup.timing).await?;
-                load.end().await?;
-                capacity
-            }
-        };
-        println!("capacity: {capacity} customers a second");
-        results.begin(limit, setup, capacity);
-        let mut series = Series::default();
-        for run in (1..=options.runs).filter(|_| !options.multiples.is_empty()) {
-            let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
-            for percent in options.percents() {
-                let step =
-                    step::measure(&mut load, Demand::of(capacity, percent), setup.timing).await?;
-                println!(
-                    "{binary} {limit} run {run} x{}: {step}",
-                    f64::from(percent) / 100.0
-                );
-                series.steps.entry(percent).or_default().push(step);
-                results.save(limit, binary, &series)?;
-            }
-            load.end().await?;
-        }
-        for &fault in &options.recoveries {
-            for run in 1..=options.runs {
-                let mut load = Load::begin(stage, &mut crowd, confinement, slips).await?;
-                let recovery = recovery::measure(&mut load, fault, capacity, options).await?;
-                println!("{binary} {limit} run {run}, {fault}: {recovery}");
-                series.recoveries.entry(fault).or_default().push(recovery);
-                results.save(limit, binary, &series)?;
-                load.end().await?;
-            }
-        }
-        if let Some(disk) = stage.slow_disk.as_ref().filter(|_| limit == Limit::Disks) {
+    println!("capacity: {capacity} customers a second");
+    results.begin(limit, setup, capacity);
+    let loads = options.percents().into_iter().map(Trial::Load);
+    let run = Vec::from_iter(loads.chain(options.recoveries.iter().copied().map(Trial::Recovery)));
+    let mut trials = run.repeat(options.runs.into()).into_iter().peekable();
+    let mut series = Series::default();
+    while let Some(trial) = trials.next() {
+        let mut load = Load::begin(subject).await?;
+        let measured = trial.measure(&mut load, capacity, &mut series).await;
+        let figures = measured.inspect_err(|_| load.stage.print_logs())?;
+        println!("{binary} {limit}, {figures}");
+        if let Some(disk) = &load.stage.slow_disk {
             disk.check_effect()?;
         }
-        if !options.no_audit {
-            let audit = stage::step(&stage.cluster.env, "the audit", audit::audit(stage)).await?;
-            println!("{audit}");
-            series.audit = Some(audit);
+        if trials.peek().is_none() && !options.no_audit {
+            println!("{}", series.audit.insert(load.audit().await?));
         }
-        series.first_fault = crowd.faults.drain(..).next();
+        series.first_fault = series.first_fault.or(load.crowd.faults.drain(..).next());
         results.save(limit, binary, &series)?;
     }
     Ok(())
+}
+
+impl Trial {
+    /// Adds the result to `series`, and returns it as a line of text.
+    async fn measure(
+        self,
+        load: &mut Load<'_>,
+        capacity: u32,
+        series: &mut Series,
+    ) -> anyhow::Result<String> {
+        Ok(match self {
+            Self::Load(percent) => {
+                let timing = load.subject.options.timing();
+                let step = step::measure(load, Demand::of(capacity, percent), timing).await?;
+                let line = format!("x{}: {step}", f64::from(percent) / 100.0);
+                series.steps.entry(percent).or_default().push(step);
+                line
+            }
+            Self::Recovery(fault) => {
+                let recovery = recovery::measure(load, fault, capacity).await?;
+                let line = format!("{fault}: {recovery}");
+                series.recoveries.entry(fault).or_default().push(recovery);
+                line
+            }
+        })
+    }
 }

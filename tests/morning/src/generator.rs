@@ -65,7 +65,6 @@ pub(crate) async fn run() -> anyhow::Result<()> {
                     shared.spawn(generator.counter(terminal)?.open());
                 }
             }
-            Command::Close => generator.counters.lock().clear(),
             Command::Slips(mode) => drop(shared.slip_mode.send_replace(mode)),
             Command::Report => {}
         }

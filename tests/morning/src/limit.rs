@@ -10,7 +10,7 @@ use quorate_harness::cluster::Process;
 use serde::{Deserialize, Serialize};
 
 use crate::stage::Stage;
-pub(crate) use cgroups::Cgroups;
+pub(crate) use cgroups::{Cgroups, confined_processor};
 pub(crate) use slow_disk::SlowDisk;
 
 /// The resource that runs out first.
@@ -31,19 +31,19 @@ pub(crate) enum Limit {
 #[command(next_help_heading = "Shares")]
 pub(crate) struct ShareOptions {
     /// Cores of each node under the limit `nodes`
-    #[arg(long, default_value_t = 0.06, value_parser = cores)]
+    #[arg(long, default_value_t = 0.12, value_parser = cores)]
     node_share: f64,
 
     /// Cores of each gateway under the limit `gateways`
-    #[arg(long, default_value_t = 0.08, value_parser = cores)]
+    #[arg(long, default_value_t = 0.16, value_parser = cores)]
     gateway_share: f64,
 
     /// Cores of all of them under the limit `together`
-    #[arg(long, default_value_t = 0.35, value_parser = cores)]
+    #[arg(long, default_value_t = 0.7, value_parser = cores)]
     together_share: f64,
 
     /// Cores of each node under the limit `disks`. One sync serves a whole batch, so slow syncs alone hardly limit the rate
-    #[arg(long, default_value_t = 0.06, value_parser = cores)]
+    #[arg(long, default_value_t = 0.12, value_parser = cores)]
     disk_node_share: f64,
 
     /// Time that is added to each sync under the limit `disks`
@@ -54,7 +54,7 @@ pub(crate) struct ShareOptions {
 /// What the servers get. The others are not confined.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Shares {
-    limit: Limit,
+    pub(crate) limit: Limit,
     cores: f64,
     sync_delay: Duration,
 }

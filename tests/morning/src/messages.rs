@@ -37,8 +37,6 @@ pub(crate) enum Command {
     Serve(Vec<Customer>),
     /// Make one successful call at each terminal. It is then connected and logged in, and has no retry-after delay left.
     Open,
-    /// Close all terminals, so that each returns to its preferred gateway.
-    Close,
     /// Change what happens to waiting slips.
     Slips(SlipMode),
     /// Only send the notes.
@@ -51,8 +49,6 @@ pub(crate) enum SlipMode {
     InRounds,
     /// Hand them in as fast as the cluster takes them.
     AtOnce,
-    /// Drop them. No audit is possible afterwards.
-    Discard,
 }
 
 /// What has happened since the previous notes.

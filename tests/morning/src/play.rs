@@ -9,7 +9,7 @@ use crate::{
     crowd::Crowd,
     figures::{Figures, Observed},
     limit::Confinement,
-    messages::{CHECK_TIME_MAX, SlipMode},
+    messages::CHECK_TIME_MAX,
     public,
     schedule::Customer,
     stage::{Stage, step},
@@ -53,12 +53,7 @@ pub(crate) async fn play(
         .slow_disk
         .iter()
         .try_for_each(|it| it.check_effect())?;
-    step(
-        &env,
-        "handing in the remaining slips",
-        crowd.clear_slips(SlipMode::AtOnce),
-    )
-    .await?;
+    step(&env, "handing in the remaining slips", crowd.clear_slips()).await?;
     let (visits, second_rations_before) =
         (crowd.take_visits(), stage.books.second_rations_on_slips);
     stage.book(&visits);

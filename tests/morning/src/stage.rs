@@ -216,17 +216,10 @@ impl Stage {
 
     /// Restarts the gateways for terminals as a program whose deliberate bug admits every call.
     pub(crate) async fn remove_admission(&mut self, program: &Path) -> anyhow::Result<()> {
-        for gateway in &mut self.cluster.gateways[..self.country.size.gateways.into()] {
-            gateway.install(program);
-            gateway.environment("QUORATE_BUG", NO_ADMISSION);
-        }
-        self.restart_gateways().await
-    }
-
-    /// Kills and starts the gateways for terminals, one after the other.
-    pub(crate) async fn restart_gateways(&mut self) -> anyhow::Result<()> {
         for index in 0..self.country.size.gateways.into() {
             let gateway = &mut self.cluster.gateways[index];
+            gateway.install(program);
+            gateway.environment("QUORATE_BUG", NO_ADMISSION);
             gateway.kill();
             gateway.start(&[])?;
             self.cluster.await_gateway(index).await?;

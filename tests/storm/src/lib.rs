@@ -11,4 +11,5 @@
 
 pub mod crowd;
 pub mod seen;
+pub mod speed;
 pub mod tills;

@@ -4,7 +4,6 @@
 mod plot;
 mod report;
 mod scenarios;
-mod speed;
 mod stage;
 
 use std::{

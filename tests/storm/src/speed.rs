@@ -19,16 +19,21 @@ const INTERVAL: Duration = Duration::from_millis(40);
 const STEPS: u64 = 20_000;
 
 /// Repeats a short computation on one core and notes the processor time that it takes, until it is dropped.
-pub(crate) struct SpeedMeter {
+pub struct SpeedMeter {
     samples: Arc<Mutex<Vec<Duration>>>,
 }
 
 /// A moment from which the speed is measured.
 #[derive(Clone, Copy)]
-pub(crate) struct Mark(usize);
+pub struct Mark(usize);
 
 impl SpeedMeter {
-    pub(crate) fn start(core: usize) -> Self {
+    /// Starts a thread on this core.
+    ///
+    /// # Panics
+    /// That thread panics if the process may not use the core.
+    #[must_use]
+    pub fn start(core: usize) -> Self {
         let samples = Arc::new(Mutex::new(Vec::new()));
         let noted = Arc::downgrade(&samples);
         thread::spawn(move || {
@@ -51,13 +56,16 @@ impl SpeedMeter {
         Self { samples }
     }
 
-    pub(crate) fn mark(&self) -> Mark {
+    /// This moment.
+    #[must_use]
+    pub fn mark(&self) -> Mark {
         Mark(lock(&self.samples).len())
     }
 
     /// The mean speed since the mark, as a share of the highest one so far. The best sample in a hundred counts as that, because
     /// single ones can be too short.
-    pub(crate) fn since(&self, mark: Mark) -> f64 {
+    #[must_use]
+    pub fn since(&self, mark: Mark) -> f64 {
         relative_speed(&lock(&self.samples), mark)
     }
 }

@@ -16,6 +16,7 @@ use quorate_proto::{ids::SiteType, program::Program};
 use quorate_storm::{
     crowd::{Crowd, Manner, People},
     seen::{Seen, Window},
+    speed::SpeedMeter,
     tills::{Till, add_sites},
 };
 use rustix::{
@@ -24,10 +25,7 @@ use rustix::{
 };
 use tokio::runtime::{Builder, Runtime};
 
-use crate::{
-    report::{Row, ms},
-    speed::SpeedMeter,
-};
+use crate::report::{Row, ms};
 
 /// Connections that the terminals of one crowd share. Handshakes are measured by the morning.
 const CONNECTIONS: usize = 64;

@@ -1,15 +1,20 @@
 //! A steady stream of customers to a confined cluster. It is announced second by second, so its rate can change without a gap.
+//!
+//! Each stream has a new cluster. One that has sold for longer is slower, so later measurements on it would not compare with earlier ones.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use anyhow::ensure;
 use quorate_harness::cluster::{Cluster, shards_by_leader};
-use quorate_storm::seen::Window;
+use quorate_storm::{seen::Window, speed::SpeedMeter};
 
+use super::{Options, results::Binary};
 use crate::{
+    audit::{self, Audit},
     crowd::Crowd,
     limit::Confinement,
-    messages::{Command, SlipMode, Visit},
+    messages::{Command, Visit},
+    ration::Ration,
     stage::{Stage, step},
     usage::Meter,
 };
@@ -42,10 +47,20 @@ impl Demand {
     }
 }
 
-pub(super) struct Load<'a> {
-    pub(super) stage: &'a mut Stage,
-    pub(super) crowd: &'a mut Crowd,
+/// One binary under one limit.
+#[derive(Clone, Copy)]
+pub(super) struct Subject<'a> {
+    pub(super) options: &'a Options,
+    pub(super) binary: Binary,
+    pub(super) path: &'a Path,
     pub(super) confinement: Confinement<'a>,
+    pub(super) speed: &'a SpeedMeter,
+}
+
+pub(super) struct Load<'a> {
+    pub(super) subject: Subject<'a>,
+    pub(super) crowd: Crowd,
+    pub(super) stage: Stage,
     pub(super) meter: Meter,
     /// All that have ended.
     pub(super) visits: Vec<Visit>,
@@ -53,37 +68,39 @@ pub(super) struct Load<'a> {
     due: Vec<Duration>,
     /// The start of the first second that is not announced.
     next: Duration,
-    /// How the outboxes are emptied at the end.
-    slips: SlipMode,
 }
 
 impl<'a> Load<'a> {
-    /// Waits until the cluster is whole and has answered every terminal, and confines it.
-    pub(super) async fn begin(
-        stage: &'a mut Stage,
-        crowd: &'a mut Crowd,
-        confinement: Confinement<'a>,
-        slips: SlipMode,
-    ) -> anyhow::Result<Self> {
-        let mut load = Self {
-            stage,
-            crowd,
+    /// Founds a cluster, waits until it has answered every terminal, and confines it.
+    pub(super) async fn begin(subject: Subject<'a>) -> anyhow::Result<Self> {
+        let Subject {
+            options,
+            binary,
+            path,
             confinement,
+            ..
+        } = subject;
+        let (directory, limits) = (options.data_dir.clone(), [confinement.shares.limit]);
+        let mut stage =
+            Stage::prepare(path, directory, Ration::Masks, options.size(), &limits).await?;
+        if binary == Binary::Control {
+            stage.remove_admission(path).await?;
+        }
+        let mut crowd = Crowd::start(&stage, &options.generator()?).await?;
+        stage.await_ready().await?;
+        let opened = crowd.complete(Command::Open);
+        step(&stage.cluster.env, "a call from each terminal", opened).await?;
+        await_even_leaders(&stage.cluster).await?;
+        confinement.impose(&stage)?;
+        Ok(Self {
+            next: crowd.clock.now() + NOTICE,
+            subject,
+            crowd,
+            stage,
             meter: Meter::default(),
             visits: Vec::new(),
             due: Vec::new(),
-            next: Duration::ZERO,
-            slips,
-        };
-        load.open().await?;
-        Ok(load)
-    }
-
-    /// Ends the load and begins it again, so that an overload does not affect the next measurement.
-    pub(super) async fn restart(&mut self) -> anyhow::Result<()> {
-        self.end().await?;
-        self.meter = Meter::default();
-        self.open().await
+        })
     }
 
     /// Returns the window in which these customers come, shortly before it ends.
@@ -136,35 +153,31 @@ impl<'a> Load<'a> {
         }
     }
 
-    /// Lifts the limit, and empties the outboxes. Terminals and gateways start anew, because they remember delays for a minute.
-    pub(super) async fn end(&mut self) -> anyhow::Result<()> {
-        self.confinement.lift(self.stage)?;
+    /// Lifts the limit, empties the outboxes, and compares the books.
+    pub(super) async fn audit(&mut self) -> anyhow::Result<Audit> {
+        let env = self.stage.cluster.env.clone();
+        self.subject.confinement.lift(&self.stage)?;
         step(
-            &self.stage.cluster.env,
-            "clearing the remaining slips",
-            self.crowd.clear_slips(self.slips),
+            &env,
+            "handing in the remaining slips",
+            self.crowd.clear_slips(),
         )
         .await?;
         self.collect();
-        self.crowd.complete(Command::Close).await?;
-        self.stage.restart_gateways().await?;
-        self.stage.await_ready().await
-    }
-
-    async fn open(&mut self) -> anyhow::Result<()> {
-        self.stage.await_ready().await?;
-        let opened = self.crowd.complete(Command::Open);
-        step(&self.stage.cluster.env, "a call from each terminal", opened).await?;
-        await_even_leaders(&self.stage.cluster).await?;
-        self.confinement.impose(self.stage)?;
-        self.next = self.crowd.clock.now() + NOTICE;
-        Ok(())
+        step(&env, "the audit", audit::audit(&self.stage)).await
     }
 
     fn collect(&mut self) {
         let visits = self.crowd.take_visits();
         self.stage.book(&visits);
         self.visits.extend(visits);
+    }
+}
+
+impl Drop for Load<'_> {
+    fn drop(&mut self) {
+        // Within their shares, killed servers would need seconds to free their memory and sockets.
+        let _only_slower = self.subject.confinement.lift(&self.stage);
     }
 }
 

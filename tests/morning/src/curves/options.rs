@@ -68,15 +68,15 @@ pub(crate) struct Options {
     pub(super) search: bool,
 
     /// Customers a second with which the search begins
-    #[arg(long, default_value_t = 120, value_parser = value_parser!(u32).range(10..))]
+    #[arg(long, default_value_t = 300, value_parser = value_parser!(u32).range(10..))]
     pub(super) search_from: u32,
 
     /// Time at each load before it is measured
     #[arg(long, default_value_t = 15)]
     pub(super) warm_up_seconds: u32,
 
-    /// Time for which each load is measured
-    #[arg(long, default_value_t = 15, value_parser = value_parser!(u32).range(2..))]
+    /// Time for which each load is measured. A node flushes its state about every 30 s
+    #[arg(long, default_value_t = 30, value_parser = value_parser!(u32).range(2..))]
     measure_seconds: u32,
 
     /// Time until a killed node or gateway is started again
@@ -103,7 +103,7 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 4000, value_parser = value_parser!(u32).range(1..))]
     terminals_per_generator: u32,
 
-    /// Save time: drop the slips that still wait after a run, and make no audit
+    /// Save time: make no audit after the last measurement of a limit
     #[arg(long)]
     pub(super) no_audit: bool,
 
@@ -155,10 +155,14 @@ impl Options {
             shares: self.shares.of(limit),
             pharmacy_terminals: self.pharmacy_terminals,
             post_office_terminals: self.post_office_terminals,
-            timing: Timing {
-                warm_up_seconds: self.warm_up_seconds,
-                measure_seconds: self.measure_seconds,
-            },
+            timing: self.timing(),
+        }
+    }
+
+    pub(super) fn timing(&self) -> Timing {
+        Timing {
+            warm_up_seconds: self.warm_up_seconds,
+            measure_seconds: self.measure_seconds,
         }
     }
 

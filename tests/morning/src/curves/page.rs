@@ -18,7 +18,7 @@ use crate::usage::Kind;
 /// The heading of a row, its decimals, and its figure.
 type Row = (&'static str, usize, fn(&Step) -> f64);
 
-const ROWS: [Row; 22] = [
+const ROWS: [Row; 23] = [
     ("customers a second", 0, |it| it.offered_per_second),
     ("**sales a second**", 0, |it| it.sales_per_second),
     ("**checked within 5 s, %**", 1, |it| it.all.percent()),
@@ -54,6 +54,9 @@ const ROWS: [Row; 22] = [
     ("cores of nodes", 2, |it| it.cores.of(Kind::Nodes)),
     ("of gateways", 2, |it| it.cores.of(Kind::Gateways)),
     ("of generators", 2, |it| it.cores.of(Kind::Generators)),
+    ("speed of the servers' processor, %", 0, |it| {
+        it.speed_percent
+    }),
     ("generators late, p99, ms", 0, |it| {
         it.generator_delay_p99.as_millis() as f64
     }),

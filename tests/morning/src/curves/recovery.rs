@@ -7,10 +7,7 @@ use quorate_harness::cluster::Process;
 use quorate_storm::seen::Window;
 use serde::{Deserialize, Serialize};
 
-use super::{
-    Options,
-    load::{Demand, Load},
-};
+use super::load::{Demand, Load};
 use crate::{
     service::{GENERATOR_DELAY_MAX, Service, Spread},
     stage::Stage,
@@ -50,8 +47,8 @@ pub(super) async fn measure(
     load: &mut Load<'_>,
     fault: Fault,
     capacity: u32,
-    options: &Options,
 ) -> anyhow::Result<Recovery> {
+    let options = load.subject.options;
     let demand = Demand::of(capacity, LOAD_PERCENT);
     let leader = load.stage.cluster.busiest_leader().await?;
     let (slips, second_rations) = (
@@ -60,8 +57,8 @@ pub(super) async fn measure(
     );
     let handed_in = load.crowd.counts.slips_handed_in;
     load.offer(demand, options.warm_up_seconds).await?;
-    for victim in fault.victims(load.stage, leader) {
-        load.confinement.kill(victim)?;
+    for victim in fault.victims(&mut load.stage, leader) {
+        load.subject.confinement.kill(victim)?;
     }
     let down_seconds = if fault == Fault::Outage {
         options.outage_seconds
@@ -69,10 +66,10 @@ pub(super) async fn measure(
         options.down_seconds
     };
     let down = load.offer(demand, down_seconds).await?;
-    for victim in fault.victims(load.stage, leader) {
+    for victim in fault.victims(&mut load.stage, leader) {
         victim.start(&[])?;
     }
-    load.confinement.impose(load.stage)?;
+    load.subject.confinement.impose(&load.stage)?;
     let after = load.offer(demand, options.recovery_seconds).await?;
     let watched = if fault == Fault::Outage {
         after

@@ -58,7 +58,7 @@ pub(super) struct Series {
     /// By the load, in percent of the capacity.
     pub(super) steps: BTreeMap<u32, Vec<Step>>,
     pub(super) recoveries: BTreeMap<Fault, Vec<Recovery>>,
-    /// That of the last invocation; `None`: it made none.
+    /// The last one that was made.
     pub(super) audit: Option<Audit>,
     /// An answer that no load explains.
     pub(super) first_fault: Option<String>,
@@ -108,7 +108,8 @@ impl Results {
         let series = curve.series.entry(binary).or_default();
         series.steps.extend(measured.steps.clone());
         series.recoveries.extend(measured.recoveries.clone());
-        (series.audit, series.first_fault) = (measured.audit.clone(), measured.first_fault.clone());
+        series.audit = measured.audit.clone().or(series.audit.take());
+        series.first_fault = measured.first_fault.clone().or(series.first_fault.take());
         self.files
             .write(&self.curves, &page::to_markdown(self), &page::to_svg(self))
     }

@@ -11,7 +11,7 @@ use quorate_harness::http;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    load::{Demand, Load},
+    load::{Demand, Load, Subject},
     recovery::CHECKED_PERCENT_MIN,
 };
 use crate::{
@@ -65,23 +65,18 @@ pub(super) struct Step {
     /// The same for the terminals with our client library.
     pub(super) connections_per_library_terminal: f64,
     pub(super) cores: Cores,
+    /// The speed of the confined servers' processor, in percent of its highest.
+    pub(super) speed_percent: f64,
     pub(super) generator_delay_p99: Duration,
 }
 
-/// Returns the best rate over a whole measurement. A short step can pass without any flush or compaction, so it only says where to begin.
-pub(super) async fn search(
-    load: &mut Load<'_>,
-    first_rate: u32,
-    timing: Timing,
-) -> anyhow::Result<u32> {
-    let (mut rate, mut best) = (short_term_rate(load, first_rate).await?, 0);
-    let mut is_rising = true;
+/// Returns the best rate over a whole measurement. A short step can pass without any flush, so it only says where to begin.
+pub(super) async fn search(subject: Subject<'_>, timing: Timing) -> anyhow::Result<u32> {
+    let first_rate = subject.options.search_from;
+    let mut rate = short_term_rate(&mut Load::begin(subject).await?, first_rate).await?;
+    let (mut best, mut is_rising) = (0, true);
     while rate > best {
-        // Otherwise the last step was no overload.
-        if best == 0 || !is_rising {
-            load.restart().await?;
-        }
-        let step = search_step(load, rate, timing).await?;
+        let step = search_step(&mut Load::begin(subject).await?, rate, timing).await?;
         is_rising &= step.all.percent() >= CHECKED_PERCENT_MIN;
         if is_rising {
             (best, rate) = (rate, rate * 100 / SEARCH_DESCENT_PERCENT);
@@ -132,9 +127,11 @@ pub(super) async fn measure(
         load.crowd.counts.slips_handed_in,
         load.stage.books.second_rations_on_slips,
     );
-    let rejections_before = read_rejections(load.stage);
+    let rejections_before = read_rejections(&load.stage);
+    let mark = load.subject.speed.mark();
     let window = load.offer(demand, timing.measure_seconds).await?;
-    let rejections_after = read_rejections(load.stage);
+    let speed_percent = 100.0 * load.subject.speed.since(mark);
+    let rejections_after = read_rejections(&load.stage);
     let slips_handed_in = load.crowd.counts.slips_handed_in - slips;
     let second_rations = load.stage.books.second_rations_on_slips - second_rations;
     let visits = load.visits_of(window, demand).await?;
@@ -183,6 +180,7 @@ pub(super) async fn measure(
             .usage(window)
             .context("the generators are too late to be measured")?
             .mean,
+        speed_percent,
         generator_delay_p99: Spread::of(visits.iter().map(|it| it.delay)).p99,
     })
 }
@@ -223,7 +221,7 @@ impl fmt::Display for Step {
             "offered {:.0}/s, sales {:.0}/s | pharmacies {pharmacies} (fast lines {fast}) | post offices: library {library:.1}, \
              till {till:.1}, JSON {json:.1} a minute | rejections {}, unknown {}, no free terminal {} | slips {} written, {} handed in, \
              second rations {} | connections {:.2} (library {:.2}) | cores: nodes {nodes:.2}, gateways {gateways:.2}, \
-             generators {generators:.2}, idle {:.2} | late {} ms, {}",
+             generators {generators:.2}, idle {:.2} | speed {:.0} % | late {} ms, {}",
             self.offered_per_second,
             self.sales_per_second,
             self.rejections.map_or("?".to_owned(), |it| it.to_string()),
@@ -235,6 +233,7 @@ impl fmt::Display for Step {
             self.connections_per_terminal,
             self.connections_per_library_terminal,
             self.cores.idle,
+            self.speed_percent,
             self.generator_delay_p99.as_millis(),
             if self.is_valid() { "valid" } else { "INVALID" },
         )

@@ -153,6 +153,14 @@ impl Client {
         }
     }
 
+    /// Whether [`Self::hand_in`] would give up before it sends anything.
+    pub(super) fn postpones_uploads(&self) -> bool {
+        match self {
+            Self::Library(terminal, _) => terminal.upload_delay() > HAND_IN_TIMEOUT,
+            Self::Web(web) => web.postpones_uploads(),
+        }
+    }
+
     /// Makes one attempt, and returns the answers that have arrived.
     pub(super) async fn hand_in(
         &self,

@@ -82,14 +82,13 @@ impl Outbox {
                 .timeout(pause / 2 + env.random_up_to(pause), hurried)
                 .await;
             let permit = match mode.unwrap_or(Ok(SlipMode::InRounds))? {
+                // The round would fail, and sealing its slips would only make the generator late.
+                SlipMode::InRounds if client.postpones_uploads() => {
+                    pause = PAUSE_MAX.min(pause * 2);
+                    continue;
+                }
                 SlipMode::InRounds => None,
                 SlipMode::AtOnce => Some(shared.untimed_calls.acquire().await?),
-                SlipMode::Discard => {
-                    let mut slips = self.slips.lock();
-                    slips.unsealed.clear();
-                    slips.sealed.clear();
-                    return Ok(());
-                }
             };
             self.seal(shared).await?;
             let sent = Vec::from_iter(

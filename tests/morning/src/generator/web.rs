@@ -78,6 +78,10 @@ impl WebClient {
         self.unary(method, request, Some(&token)).await
     }
 
+    pub(super) fn postpones_uploads(&self) -> bool {
+        self.allowed_at(HAND_IN) > self.shared.clock.now() + HAND_IN_TIME_LIMIT
+    }
+
     /// Makes one attempt, because the outbox has its own pauses.
     pub(super) async fn hand_in(
         &self,

@@ -144,15 +144,21 @@ impl Drop for Cgroups {
 pub(super) fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
     let mut processors = sched_getaffinity(None)?;
     if cores.is_some_and(|it| it < 1.0) {
-        let last = (0..CpuSet::MAX_CPU).rfind(|it| processors.is_set(*it));
         processors = CpuSet::new();
-        processors.set(last.context("no processor")?);
+        processors.set(confined_processor()?);
     }
     for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
         let thread = Pid::from_raw(thread?.file_name().to_string_lossy().parse()?);
         let _has_ended = sched_setaffinity(thread, &processors);
     }
     Ok(())
+}
+
+/// The processor to which servers are [pinned](pin).
+pub(crate) fn confined_processor() -> anyhow::Result<usize> {
+    let processors = sched_getaffinity(None)?;
+    let last = (0..CpuSet::MAX_CPU).rfind(|it| processors.is_set(*it));
+    last.context("no processor")
 }
 
 fn write(group: &Path, file: &str, value: impl Display) -> anyhow::Result<()> {

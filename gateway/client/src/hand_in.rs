@@ -82,9 +82,9 @@ impl Terminal {
                 is_busy = stream.is_err() && link.is_busy();
                 let mut stream = stream.map_err(late)??.into_inner();
                 while !open.is_empty() {
-                    let next = pin!(stream.message());
-                    let answer = env.timeout(patience, link.run(next, patience)).await;
-                    // Slips wait behind customers. A gateway that is gone would have failed a probe.
+                    // Slips wait behind customers, so silence is usual here, and a probe would only add load and connections.
+                    // If the gateway is gone, the next call finds that out.
+                    let answer = env.timeout(patience, stream.message()).await;
                     is_busy = answer.is_err();
                     let answer = answer.map_err(late)??;
                     let answer =

@@ -133,7 +133,11 @@ async fn an_overload_sends_a_terminal_back_to_its_first_gateway_only_if_that_was
         let testbed = Testbed::new();
         let mut script = Vec::from_iter((!is_first_down).then_some(Act::NotReady));
         script.push(Act::Grant);
-        let afterwards = if pauses { Act::Grant } else { overloaded.clone() };
+        let afterwards = if pauses {
+            Act::Grant
+        } else {
+            overloaded.clone()
+        };
         let (gateway, second) = testbed.gateway(script, afterwards).await;
         let first = if is_first_down {
             testbed.unused_address().await

@@ -66,6 +66,8 @@ struct LaneCalls<T> {
     late: u64,
     /// From the first to the last of its latest calls that were not read in the usual time.
     behind: Option<Range<Duration>>,
+    /// The mean delay of its terminals when it fell behind.
+    delay_before: Duration,
 }
 
 impl<T> Policy<T> {
@@ -95,8 +97,9 @@ impl<T> Policy<T> {
     ) -> Decision {
         self.decay(now);
         let continues = self.terminals.resume(caller);
+        let delay = self.retries.length(caller.lane(), now);
         let lane = self.lane(caller.lane());
-        lane.note_read(caller.unread, now);
+        lane.note_read(caller.unread, now, delay);
         let others_wait = lane.waiting > 0 || caller.unread > limits::UNREAD_USUAL;
         let is_early = others_wait && self.terminals.is_early(caller, now);
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
@@ -187,10 +190,20 @@ impl<T> Policy<T> {
         if caller.kind != Kind::Sale || lateness <= 1.0 || !self.stays_behind(caller.lane(), now) {
             return None;
         }
+        let lane = self.lane(caller.lane());
+        // A pause lowers the load only at its terminal's next customer. Without this bound, pauses would reach their maximum before
+        // the first has had any effect, and an overload of seconds would leave customers unchecked for a minute.
+        let mean_max = lane.delay_before + (now - lane.behind.as_ref()?.start);
         self.terminals.delay_left(caller, now).or_else(|| {
+            let is_long_enough = self.retries.length(caller.lane(), now) >= mean_max;
+            let weight = if is_long_enough {
+                0.0
+            } else {
+                lateness.min(limits::PAUSE_WEIGHT_MAX)
+            };
             let pause = self
                 .retries
-                .add(caller, lateness.min(limits::PAUSE_WEIGHT_MAX), now)
+                .add(caller, weight, now)
                 .min(limits::PAUSE_MAX / 2)
                 .mul_f64(1.0 + jitter());
             self.terminals.pause(caller, now, pause);
@@ -251,13 +264,17 @@ impl<T> Policy<T> {
             usage: 0.0,
             late: 0,
             behind: None,
+            delay_before: Duration::ZERO,
         })
     }
 }
 
 impl<T> LaneCalls<T> {
     /// One timely call does not show that the lane has caught up: the first of a connection waits in another queue.
-    fn note_read(&mut self, unread: Duration, now: Duration) {
+    fn note_read(&mut self, unread: Duration, now: Duration, delay: Duration) {
+        if self.behind.is_none() {
+            self.delay_before = delay;
+        }
         if unread > limits::UNREAD_USUAL {
             self.behind.get_or_insert(now..now).end = now;
         }

@@ -98,6 +98,15 @@ fn customers_are_checked_again_soon_after_a_storm() {
 }
 
 #[test]
+fn a_short_overload_of_the_gateways_causes_only_short_pauses() {
+    let (mut crowd, mut stage) = (pharmacies(0.7), stage(Limit::Gateways));
+    crowd.storm = Some((9 * SECOND, 1.4));
+    stage.measured = 25 * SECOND..30 * SECOND;
+    let [seen] = stage.play([crowd]);
+    assert!(seen.checked >= 0.99, "{seen:?}");
+}
+
+#[test]
 fn an_election_leaves_nobody_unchecked_and_a_lost_shard_only_its_own_holders() {
     for (shards, during, least) in [(3, 25..26, 0.999), (1, 10..60, 0.65), (3, 0..15, 0.99)] {
         let mut stage = stage(Limit::Nodes);

@@ -74,7 +74,8 @@ impl RetrySchedule {
             .is_some_and(|it| now < it.last_return_at + limits::DELAY_HALF_LIFE)
     }
 
-    fn length(&self, lane: Lane, now: Duration) -> Duration {
+    /// The mean delay of the next terminal.
+    pub(super) fn length(&self, lane: Lane, now: Duration) -> Duration {
         self.lanes.get(&lane).map_or(Duration::ZERO, |it| {
             let quiet = now.saturating_sub(it.last_rejection_at + limits::BUSY_TIME);
             let kept = (-quiet.div_duration_f64(limits::DELAY_HALF_LIFE)).exp2();

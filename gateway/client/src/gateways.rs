@@ -207,7 +207,7 @@ impl Link {
         self.liveness.as_ref()?.deferral().ended()
     }
 
-    /// Whether a missing answer is no reason to leave the gateway: the connection is deferred, or a probe will decide.
+    /// Whether a missing answer is no reason to leave the gateway: the connection is or was just deferred, or a probe will decide.
     pub(crate) fn is_busy(&self) -> bool {
         self.liveness.as_ref().is_some_and(Liveness::is_busy)
     }

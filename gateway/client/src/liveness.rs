@@ -15,6 +15,11 @@ use tokio::sync::{Notify, watch};
 /// A deferral after a short stall ends within this time. No customer waits for a longer one.
 const SHORT_DEFERRAL: Duration = Duration::from_secs(3);
 
+/// A gateway counts as overloaded for this long after a deferral. It answers the deferred call late, and may defer the next one.
+const OVERLOAD_REMEMBERED: Duration = Duration::from_secs(30);
+/// A probe of such a gateway has so many further head starts, because the notice of its deferral takes longer than one.
+const OVERLOAD_HEAD_STARTS: u32 = 3;
+
 /// If no gateway answers, a connection is given up after so many replacements were tried.
 const REPLACEMENTS_MAX: u32 = 4;
 
@@ -108,7 +113,7 @@ impl Liveness {
     }
 
     pub(crate) fn is_busy(&self) -> bool {
-        self.shared.deferral.age().is_some() || self.shared.calls.lock().is_being_replaced
+        self.shared.is_overloaded() || self.shared.calls.lock().is_being_replaced
     }
 
     pub(crate) fn is_lost(&self) -> bool {
@@ -159,11 +164,16 @@ impl Shared {
 
     /// Returns whether the connection is given up.
     async fn replace(&self, probe: &Probe, silent_since: Duration) -> bool {
+        if self.is_overloaded() {
+            self.env
+                .sleep(probe.head_start.saturating_mul(OVERLOAD_HEAD_STARTS))
+                .await;
+        }
         for attempt in 1..=REPLACEMENTS_MAX {
             self.env
                 .sleep(probe.head_start.saturating_mul(1 << (attempt - 1)))
                 .await;
-            if self.silent_since() != Some(silent_since) || self.deferral.age().is_some() {
+            if self.silent_since() != Some(silent_since) || self.was_deferred_after(silent_since) {
                 return false;
             }
             self.calls.lock().is_being_replaced = true;
@@ -172,6 +182,14 @@ impl Shared {
             }
         }
         true
+    }
+
+    fn is_overloaded(&self) -> bool {
+        self.was_deferred_after(self.env.monotonic().saturating_sub(OVERLOAD_REMEMBERED))
+    }
+
+    fn was_deferred_after(&self, time: Duration) -> bool {
+        self.deferral.age().is_some() || self.deferral.ended().is_some_and(|it| it.end > time)
     }
 
     fn silence_max(&self, probe: &Probe) -> Duration {
@@ -309,6 +327,10 @@ mod tests {
         assert!(env.timeout(10 * TICK, &mut call).await.is_err());
         assert!(probes.try_recv().is_err() && !liveness.is_read_within(TICK).await);
         liveness.shared.deferral.set(false);
+        assert!(
+            liveness.is_busy(),
+            "its answer may come too late for the call"
+        );
         assert!(liveness.is_read_within(TICK).await);
         assert_eq!(call.await, None);
     }

@@ -127,19 +127,20 @@ async fn a_gateway_that_cannot_sell_is_left_at_once() {
 }
 
 #[tokio::test]
-async fn an_overload_sends_a_terminal_back_to_its_first_gateway_only_if_that_was_down() {
+async fn an_overload_sends_a_terminal_back_to_its_first_gateway_unless_that_was_only_slow() {
     let overloaded = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
-    for (is_first_down, pauses) in [(true, false), (true, true), (false, false), (false, true)] {
-        let testbed = Testbed::new();
-        let mut script = Vec::from_iter((!is_first_down).then_some(Act::NotReady));
-        script.push(Act::Grant);
+    // Without an act, the first gateway refuses connections.
+    let faults = [None, Some(Act::NotReady), Some(Act::Hang)];
+    for (fault, pauses) in faults.iter().flat_map(|it| [(it, false), (it, true)]) {
+        let (testbed, is_slow) = (Testbed::new(), matches!(fault, Some(Act::Hang)));
+        let script = fault.iter().cloned().chain([Act::Grant]).collect();
         let afterwards = if pauses {
             Act::Grant
         } else {
             overloaded.clone()
         };
         let (gateway, second) = testbed.gateway(script, afterwards).await;
-        let first = if is_first_down {
+        let first = if fault.is_none() {
             testbed.unused_address().await
         } else {
             testbed.serve(&gateway).await
@@ -147,14 +148,18 @@ async fn an_overload_sends_a_terminal_back_to_its_first_gateway_only_if_that_was
         let addresses = [first, second];
         let connection = testbed.connection(&addresses);
         let terminal = testbed.terminal(&addresses).over(connection.clone());
+        terminal.log_in(TIME_LIMIT).await.unwrap();
+        if is_slow {
+            record(&testbed, &terminal, 2 * SHORT).await.1.unwrap_err();
+        }
         record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
         assert_eq!(connection.gateway(), addresses[1]);
-        assert_eq!(terminal.upload_delay(), Duration::ZERO);
+        assert!(terminal.upload_delay() < TIME_LIMIT);
 
         gateway.ask_for_pauses(HOUR);
         let (_, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
         assert_eq!(answer.is_ok(), pauses);
-        assert_eq!(connection.gateway(), addresses[usize::from(!is_first_down)]);
+        assert_eq!(connection.gateway(), addresses[usize::from(is_slow)], "{fault:?}");
         assert!(terminal.upload_delay() > HOUR / 60);
     }
 }

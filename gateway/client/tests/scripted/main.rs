@@ -159,7 +159,11 @@ async fn an_overload_sends_a_terminal_back_to_its_first_gateway_unless_that_was_
         gateway.ask_for_pauses(HOUR);
         let (_, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
         assert_eq!(answer.is_ok(), pauses);
-        assert_eq!(connection.gateway(), addresses[usize::from(is_slow)], "{fault:?}");
+        assert_eq!(
+            connection.gateway(),
+            addresses[usize::from(is_slow)],
+            "{fault:?}"
+        );
         assert!(terminal.upload_delay() > HOUR / 60);
     }
 }

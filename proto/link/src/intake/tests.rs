@@ -224,7 +224,7 @@ async fn a_client_learns_of_a_deferral_and_of_its_end_and_its_call_goes_on() {
             .unwrap(),
     );
     let round = |reads| lock(&intake.state).begin_round(reads, env.monotonic() + minute);
-    lock(&intake.state).credit = 1000;
+    lock(&intake.state).begin_round(1000, Duration::ZERO);
     health.check(HealthCheckRequest::default()).await.unwrap();
 
     round(0);

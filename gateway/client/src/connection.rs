@@ -43,7 +43,7 @@ pub struct ConnectionOptions {
 }
 
 impl Default for ConnectionOptions {
-    /// For a terminal: a gateway that disappears during a call is noticed within 4 s, unless it has deferred the
+    /// For a terminal: a gateway that disappears during a call is noticed within 4 s on a fast line, unless it has deferred the
     /// connection in an overload. An idle terminal sends nothing, so that tens of thousands of them cost a gateway nothing.
     fn default() -> Self {
         Self {

@@ -112,7 +112,7 @@ impl Gateways {
         }
     }
 
-    /// Notes that the first gateway has refused a connection, and that the next attempt was answered.
+    /// Notes that the first gateway was down or not ready, and that the next attempt was answered.
     pub(crate) fn note_first_down(&self) {
         self.was_first_down.store(true, Relaxed);
     }

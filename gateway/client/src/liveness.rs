@@ -33,7 +33,7 @@ pub(crate) struct Liveness {
 pub(crate) struct Probe {
     /// The silence after which it is sent. A call with a short time limit can halve it.
     pub(crate) after: Duration,
-    /// The time for its answer before a replacement is tried. It doubles after each that fails.
+    /// The time for its answer, beyond a round trip, before a replacement is tried. It doubles after each that fails.
     pub(crate) head_start: Duration,
     /// Makes a request, and returns when that has ended in any way.
     pub(crate) send: Box<dyn Fn() -> BoxFuture<'static, ()> + Send + Sync>,
@@ -61,6 +61,8 @@ struct Calls {
     silent_since: Option<Duration>,
     /// Whether a new connection has been tried during this silence.
     is_being_replaced: bool,
+    /// The shortest time of a call that has succeeded. A failed one may not have left this machine.
+    round_trip: Option<Duration>,
 }
 
 struct OpenCall<'a>(&'a Shared);
@@ -79,11 +81,12 @@ impl Liveness {
     }
 
     /// Runs a call. `None`: the connection is lost.
-    pub(crate) async fn during<T>(
+    pub(crate) async fn during<T, E>(
         &self,
-        call: impl Future<Output = T> + Unpin,
+        call: impl Future<Output = Result<T, E>> + Unpin,
         time_limit: Duration,
-    ) -> Option<T> {
+    ) -> Option<Result<T, E>> {
+        let began_at = self.shared.env.monotonic();
         let (open, mut is_lost) = (
             OpenCall::new(&self.shared, time_limit),
             self.shared.is_lost.subscribe(),
@@ -94,6 +97,11 @@ impl Liveness {
             _ = is_lost.wait_for(|it| *it) => return None,
         };
         drop(open);
+        if answer.is_ok() {
+            let time = self.shared.env.monotonic() - began_at;
+            let round_trip = &mut self.shared.calls.lock().round_trip;
+            *round_trip = Some(round_trip.map_or(time, |it| it.min(time)));
+        }
         self.shared.note_answer();
         Some(answer)
     }
@@ -164,11 +172,7 @@ impl Shared {
 
     /// Returns whether the connection is given up.
     async fn replace(&self, probe: &Probe, silent_since: Duration) -> bool {
-        if self.is_overloaded() {
-            self.env
-                .sleep(probe.head_start.saturating_mul(OVERLOAD_HEAD_STARTS))
-                .await;
-        }
+        self.env.sleep(self.probe_time(probe)).await;
         for attempt in 1..=REPLACEMENTS_MAX {
             self.env
                 .sleep(probe.head_start.saturating_mul(1 << (attempt - 1)))
@@ -182,6 +186,23 @@ impl Shared {
             }
         }
         true
+    }
+
+    /// The time in which a gateway that works answers a probe, or defers it.
+    fn probe_time(&self, probe: &Probe) -> Duration {
+        // The only answer so far may have waited for an election.
+        let round_trip = self
+            .calls
+            .lock()
+            .round_trip
+            .unwrap_or_default()
+            .min(probe.after);
+        let head_starts = if self.is_overloaded() {
+            OVERLOAD_HEAD_STARTS
+        } else {
+            0
+        };
+        round_trip.saturating_add(probe.head_start.saturating_mul(head_starts))
     }
 
     fn is_overloaded(&self) -> bool {
@@ -240,6 +261,9 @@ mod tests {
 
     use super::*;
 
+    type Answer = Result<(), ()>;
+
+    const ANSWER: Answer = Ok(());
     const TICK: Duration = Duration::from_millis(5);
     const NEVER: Duration = Duration::from_secs(3600);
 
@@ -271,14 +295,17 @@ mod tests {
     #[tokio::test]
     async fn only_a_call_without_an_answer_leads_to_a_probe_even_if_it_was_given_up() {
         let (liveness, mut probes) = watched(None);
-        assert_eq!(liveness.during(ready(7), NEVER).await, Some(7));
+        assert_eq!(liveness.during(ready(ANSWER), NEVER).await, Some(ANSWER));
         assert!(
             Env::system()
                 .timeout(10 * TICK, probes.recv())
                 .await
                 .is_err()
         );
-        assert_eq!(liveness.during(pending::<()>(), NEVER).now_or_never(), None);
+        assert_eq!(
+            liveness.during(pending::<Answer>(), NEVER).now_or_never(),
+            None
+        );
         assert!(probes.recv().await.is_some());
     }
 
@@ -291,30 +318,45 @@ mod tests {
                 Env::system().sleep(3 * TICK).await;
                 probe.send(()).unwrap();
             }
+            ANSWER
         };
-        assert_eq!(liveness.during(call.boxed(), NEVER).await, Some(()));
+        assert_eq!(liveness.during(call.boxed(), NEVER).await, Some(ANSWER));
     }
 
     #[tokio::test]
     async fn a_silent_connection_is_lost_when_another_answers_or_all_have_failed() {
         for works_from in [2, u32::MAX] {
             let (liveness, _probes) = watched(Some(works_from));
-            assert_eq!(liveness.during(pending::<()>(), NEVER).await, None);
+            assert_eq!(liveness.during(pending::<Answer>(), NEVER).await, None);
             assert!(liveness.is_lost());
         }
+    }
+
+    fn unanswered_probe() -> Probe {
+        Probe {
+            after: 6 * TICK,
+            head_start: TICK,
+            send: Box::new(|| pending().boxed()),
+            replace: Box::new(|_| pending().boxed()),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_probe_on_a_slow_line_gets_a_round_trip_before_a_new_connection_is_tried() {
+        let ((liveness, _probes), probe) = (watched(None), unanswered_probe());
+        assert_eq!(liveness.shared.probe_time(&probe), Duration::ZERO);
+        let slow_call = Env::system().sleep(2 * probe.after).map(|()| ANSWER);
+        liveness.during(slow_call, NEVER).await;
+        liveness.during(ready(Answer::Err(())), NEVER).await;
+        assert_eq!(liveness.shared.probe_time(&probe), probe.after);
     }
 
     #[tokio::test]
     async fn a_short_call_keeps_time_for_another_gateway() {
         let (liveness, _probes) = watched(None);
-        let probe = Probe {
-            after: 6 * TICK,
-            head_start: TICK,
-            send: Box::new(|| pending().boxed()),
-            replace: Box::new(|_| pending().boxed()),
-        };
+        let probe = unanswered_probe();
         for (time_limit, silence) in [(1, 3), (6, 3), (8, 5), (60, 6)] {
-            liveness.during(ready(()), time_limit * TICK).await;
+            liveness.during(ready(ANSWER), time_limit * TICK).await;
             assert_eq!(liveness.shared.silence_max(&probe), silence * TICK);
         }
     }
@@ -323,7 +365,7 @@ mod tests {
     async fn a_deferred_connection_gets_neither_calls_nor_probes() {
         let ((liveness, mut probes), env) = (watched(Some(1)), Env::system());
         liveness.shared.deferral.set(true);
-        let mut call = liveness.during(pending::<()>(), NEVER).boxed();
+        let mut call = liveness.during(pending::<Answer>(), NEVER).boxed();
         assert!(env.timeout(10 * TICK, &mut call).await.is_err());
         assert!(probes.try_recv().is_err() && !liveness.is_read_within(TICK).await);
         liveness.shared.deferral.set(false);

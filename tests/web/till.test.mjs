@@ -263,6 +263,10 @@ test("a till says that the ledger is busy, and sends nothing until the delay has
   assert.deepEqual(await calls.jsonValue(), []);
   assert.match(await page.locator(".state").innerText(), /busy · 1 slip/);
   await page.evaluate(() => (globalThis.passedMs = 3500));
+  // Customers go first: slips wait four times as long.
+  await sell(page, customer(142));
+  assert.equal(quorate("history", customer(102)).purchases.length, 0);
+  await page.evaluate(() => (globalThis.passedMs = 14_000));
   await roundNow(page);
   await page.locator(".state.good").waitFor();
   assert.equal(quorate("history", customer(102)).purchases.length, 1);

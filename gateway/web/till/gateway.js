@@ -149,11 +149,15 @@ export let aheadOfGatewayMs = Number.NaN;
 
 function onHeader(header) {
   aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
-  const ms = Math.min(Number(header.get("quorate-pause-ms")), DELAY_MAX_MS);
-  if (ms > 0) pause = { since: performance.now(), ms };
+  notePause(Number(header.get("quorate-pause-ms")));
 }
 
-/** The last pause that a gateway has asked for in the answer to a sale. */
+/** @param {number} ms */
+function notePause(ms) {
+  if (ms > 0) pause = { since: performance.now(), ms: Math.min(ms, DELAY_MAX_MS) };
+}
+
+/** The last pause that a gateway has asked for in the answer to a sale, or the last delay of a rejected customer. */
 let pause = { since: -Infinity, ms: 0 };
 /** The methods that a pause holds back, and for how many times its length. Slips wait longer, so that the next turn goes to customers. */
 const PAUSE_FACTORS = { check: 1, record: 1, handInSlips: 4 };
@@ -236,6 +240,7 @@ export async function call(name, method, request, options = {}) {
       // A login has noted its own delay.
       const isOwn = used || !needsSession;
       if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };
+      if (used && isOverload(error) && PAUSE_FACTORS[method] === 1) notePause(retryAt - performance.now());
       if (!isOwn && isOverload(error)) retryAt = overload.until;
     } finally {
       reportBusy();

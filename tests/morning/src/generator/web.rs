@@ -43,7 +43,7 @@ pub(super) struct WebClient {
     token: Mutex<Option<String>>,
     /// A till sends nothing before this time.
     retry_at: Mutex<Duration>,
-    /// The start and the length of its last pause.
+    /// The start and the length of its last pause, or of the delay of a rejected customer.
     pause: Mutex<(Duration, Duration)>,
     shared: Arc<Shared>,
 }
@@ -251,6 +251,9 @@ impl WebClient {
     fn refused(&self, (_, method): Method, refusal: &Refusal) -> CallError {
         if let Some(delay) = refusal.retry_after.filter(|_| self.is_till()) {
             *self.retry_at.lock() = self.shared.clock.now() + delay;
+            if matches!(method, "Check" | "Record") {
+                *self.pause.lock() = (self.shared.clock.now(), delay);
+            }
         }
         match refusal.reason {
             None | Some(ErrorReason::OutcomeUnknown | ErrorReason::Internal) => CallError::Unknown,

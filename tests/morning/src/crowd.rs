@@ -115,8 +115,7 @@ impl Crowd {
 
     /// Empties all outboxes, as fast as the cluster takes their slips.
     pub(crate) async fn clear_slips(&mut self) -> anyhow::Result<()> {
-        self.complete(Command::Slips(SlipMode::AtOnce)).await?;
-        self.complete(Command::Slips(SlipMode::InRounds)).await
+        self.complete(Command::Slips(SlipMode::AtOnce)).await
     }
 
     pub(crate) fn take_visits(&mut self) -> Vec<Visit> {

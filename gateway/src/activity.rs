@@ -7,7 +7,15 @@ pub(crate) mod archives;
 mod samples;
 mod tills;
 
-use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    ops::Range,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use futures_util::{
     StreamExt as _,
@@ -40,6 +48,7 @@ pub(crate) struct Activity {
     /// Changes with every sample.
     summary: watch::Sender<GatewaySummary>,
     samples: Mutex<Samples>,
+    is_behind: AtomicBool,
     env: Env,
 }
 
@@ -66,9 +75,15 @@ impl Activity {
             tills: Arc::default(),
             name: name.to_owned(),
             summary: watch::Sender::new(summary),
+            is_behind: AtomicBool::new(false),
             samples: Mutex::new(Samples::new(env.monotonic())),
             env,
         })
+    }
+
+    /// [`Admission::is_behind`], as of the last sample.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.is_behind.load(Relaxed)
     }
 
     /// Takes a sample at every full second, and whenever the readiness changes. Never returns.
@@ -92,6 +107,7 @@ impl Activity {
                 summary.not_ready = why.map(|why| why.to_string()).unwrap_or_default();
                 self.samples.lock().add(sample, now_ms, summary);
             });
+            self.is_behind.store(admission.is_behind(), Relaxed);
             self.tills.sweep(now);
             let interval_ms = limits::ACTIVITY_INTERVAL_MS;
             let next_ms = step_start_ms(now_ms, interval_ms) + i64::from(interval_ms);

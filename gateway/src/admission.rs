@@ -14,6 +14,7 @@ mod error_bodies;
 mod fair_queue;
 mod guard;
 mod holder_reads;
+mod lag;
 mod lists;
 mod message;
 mod metadata;
@@ -51,6 +52,7 @@ pub(crate) use open_calls::OpenCalls;
 use crate::{auth::Session, errors, limits};
 use caller::Class;
 use holder_reads::HolderReads;
+use lag::Lag;
 use lists::{ListPlace, Lists};
 use policy::{Decision, Policy, Rejection, Ticket};
 use reject_rate::RejectRateLimiter;
@@ -105,6 +107,7 @@ struct State {
     counts: BTreeMap<Class, SiteTypeAdmission>,
     /// When a terminal was last rejected or paused, or found waiting for a long time.
     busy_at: Option<Duration>,
+    lag: Lag,
     reads: HolderReads,
 }
 
@@ -141,6 +144,7 @@ impl Admission {
                 policy: Policy::new(),
                 counts: BTreeMap::new(),
                 busy_at: None,
+                lag: Lag::default(),
                 reads: HolderReads::new(reads_per_second),
             }),
             reject_rate: RejectRateLimiter::new(env.clone()),
@@ -169,9 +173,20 @@ impl Admission {
         let wait_max = limits::WAIT_MAX - caller.unread.min(limits::WAIT_MAX / 2);
         let until = now + wait_max.min(time_left / 2);
         if let Some(permit) = self.permit(caller, until).await {
+            self.note_wait(caller, now);
             return Ok(permit);
         }
         Err(self.reject(caller, now, time_left).await)
+    }
+
+    fn note_wait(&self, caller: Caller, arrived_at: Duration) {
+        let now = self.env.monotonic();
+        // The newest connections get the handshakes, so a login is quick however many others wait.
+        let has_overtaken = caller.kind == Kind::Login
+            && self.intake.activity().handshakes_waiting >= limits::LATE_HANDSHAKES;
+        if has_overtaken || caller.unread + (now - arrived_at) >= limits::LATE_CALL_WAIT {
+            self.state().lag.note_late_call(now);
+        }
     }
 
     async fn reject(&self, caller: Caller, arrived_at: Duration, time_left: Duration) -> Status {
@@ -269,6 +284,11 @@ impl Admission {
             return Err(errors::busy_with_terminals(&self.env));
         }
         Ok(())
+    }
+
+    /// Whether calls or new connections keep waiting here. See [`lag`].
+    pub(crate) fn is_behind(&self) -> bool {
+        self.state().lag.is_behind(self.env.monotonic())
     }
 
     /// What this gateway serves and rejects, by type of site.

@@ -91,6 +91,17 @@ pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 /// A gateway that keeps up reads a call within this time: two rounds.
 pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
+/// A call is late if it has waited this long to be read and admitted. Paced shards add no more than that.
+pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
+/// A login also counts as late while so many connections wait for their handshake.
+pub(crate) const LATE_HANDSHAKES: usize = 64;
+/// A gateway is behind when it has had late calls for this long. After an election, it catches up sooner.
+pub(crate) const LAG_BEFORE_BEHIND: Duration = Duration::from_secs(2);
+/// That time begins anew when no call was late for this long.
+pub(crate) const LAG_GAP: Duration = Duration::from_millis(500);
+/// It stays behind for this long after a late call. Larger entries end the waits, which would return at once without them.
+pub(crate) const BEHIND_TIME: Duration = Duration::from_secs(10);
+
 /// How often a waiting call looks for permits of stalled calls. A wait of this length also makes the gateway busy.
 pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -174,7 +185,7 @@ pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 pub(crate) const READS_PER_SLIP: u64 = 128;
 /// Slips wait for idle processor time for this long after the gateway has lacked it. Otherwise they begin together, which is faster.
 pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);
-/// While slips wait for longer, new uploads are rejected. Their terminals would probe the connection, and give up.
+/// While slips wait for longer, new uploads are rejected. They would time out, and be sent again.
 pub(crate) const SPARE_TIME_WAIT_MAX: Duration = Duration::from_secs(1);
 
 // Look-ups of people.

@@ -68,6 +68,32 @@ fn a_waiting_call_gets_the_permit_of_a_stalled_one() {
 }
 
 #[test]
+fn a_gateway_is_behind_when_calls_keep_waiting_to_be_read_and_admitted() {
+    let half = limits::LATE_CALL_WAIT / 2;
+    for (unread, is_behind) in [(Duration::ZERO, false), (half, true)] {
+        let (admission, pass) = with_clock();
+        for _ in 0..=limits::LAG_BEFORE_BEHIND.as_millis() / half.as_millis() {
+            assert!(!admission.is_behind());
+            let others = fill(&admission);
+            let mut sale = admission
+                .admit(
+                    Caller {
+                        unread,
+                        ..pharmacy(Kind::Sale)
+                    },
+                    Duration::MAX,
+                )
+                .boxed();
+            assert!((&mut sale).now_or_never().is_none());
+            pass(half);
+            drop(others);
+            assert!(matches!(sale.now_or_never(), Some(Ok(_))));
+        }
+        assert_eq!(admission.is_behind(), is_behind);
+    }
+}
+
+#[test]
 fn all_attempts_of_a_terminal_that_ignores_its_delay_end_within_one_deadline() {
     let ((admission, pass), time) = (with_clock(), limits::CALL_TIMEOUT_DEFAULT);
     fill(&admission).pop().unwrap().answered();

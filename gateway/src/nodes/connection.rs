@@ -212,7 +212,12 @@ async fn exchange(
 ) -> Result<Infallible, ConnectionEnd> {
     let generation = pipeline.attach(context.env.monotonic());
     let frames = frames(generation, pipeline.clone(), context.env.clone());
-    let accepted = connection.exchange(frames).await;
+    let activity = context.activity.clone();
+    let frames = frames.map(move |frame| CommandFrame {
+        is_behind: activity.as_ref().is_some_and(|it| it.is_behind()),
+        ..frame
+    });
+    let accepted = connection.exchange(frames.boxed()).await;
     let replies = accepted.map_err(ConnectionEnd::Exchange)?;
     pipeline.open(generation);
     context.directory.notify();

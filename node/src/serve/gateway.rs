@@ -57,7 +57,6 @@ impl RunningNode {
                     let Ok(permit) = Arc::clone(&outstanding).acquire_owned().await else {
                         return;
                     };
-                    let time_left = Duration::from_millis(u64::from(command.time_left_ms));
                     let place = admission.admit();
                     let refused = place.is_none().then_some(refusal::Kind::Busy);
                     let reply = ReplyTo::Gateway {
@@ -69,7 +68,7 @@ impl RunningNode {
                     };
                     let is_stale = command.policy_version > policy_version && !command.any_replica;
                     match refused.or(is_stale.then_some(refusal::Kind::NotLeader)) {
-                        None => dispatch(&replicas, command, reply, received_at + time_left),
+                        None => dispatch(&replicas, command, reply, received_at, frame.is_behind),
                         Some(kind) => reply.refuse(kind, None),
                     }
                 }
@@ -107,12 +106,22 @@ async fn await_policy(system: &System, version: u64) {
     }
 }
 
-/// `deadline`: by the monotonic clock.
-fn dispatch(replicas: &ReplicaSet, command: ShardCommand, reply: ReplyTo, deadline: Duration) {
+/// `received_at`: by the monotonic clock. `is_behind`: as its frame says.
+fn dispatch(
+    replicas: &ReplicaSet,
+    command: ShardCommand,
+    reply: ReplyTo,
+    received_at: Duration,
+    is_behind: bool,
+) {
     let Some(requests) = replicas.requests(ShardId::new(command.shard)) else {
         reply.refuse(refusal::Kind::WrongShard, None);
         return;
     };
+    if is_behind {
+        requests.note_backlog(received_at);
+    }
+    let deadline = received_at + Duration::from_millis(command.time_left_ms.into());
     match command.body {
         Some(shard_command::Body::Write(write)) => {
             match decode_command(Epoch::new(command.epoch), &write) {

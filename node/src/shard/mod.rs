@@ -1,7 +1,7 @@
 //! The replicas on this node, the request queues of their shards, and the tasks that serve them.
 //!
 //! `replica_set` opens the replicas, which `hosted` lists on the disk. Each shard has a `request_queue`: `proposer`
-//! turns queued commands into log entries, and `reader` answers queued queries; `denied_checks` counts
+//! turns queued commands into log entries, and `reader` answers queued queries, both at the shard's `pace`; `denied_checks` counts
 //! those that turn people away. `outbox_relay` delivers sales to the
 //! shards of their sites, and `flusher` makes applied state durable. `heartbeats` keeps the leadership of all groups, and
 //! `handover` gives it to other nodes. `majority` reports shards that have none. `sweeper` and `log_expiry` erase
@@ -15,6 +15,7 @@ mod hosted;
 mod log_expiry;
 mod majority;
 mod outbox_relay;
+mod pace;
 mod policy;
 mod proposer;
 mod reader;

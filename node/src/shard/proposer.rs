@@ -1,6 +1,6 @@
 //! Turns queued commands into log entries.
 //!
-//! All commands that were queued while earlier entries were being decided become one entry. No timer is involved. Each
+//! All commands that were queued by the time that the shard's [`Pace`] allows an entry become one entry. Each
 //! entry gets the time of the leader's clock, and none is proposed while that clock may be wrong.
 
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use quorate_proto::encoding;
 use quorate_proto::ids::{ClusterVersion, NodeId};
 use quorate_proto::internal::{WriteReply, refusal, shard_reply};
 use quorate_proto::outcome::Outcome;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
+use tokio::sync::mpsc;
 
+use super::pace::{Pace, Slot};
 use super::policy::Precondition;
 use super::request_queue::{PendingCommand, ReplyTo};
 use crate::clock::NodeClock;
@@ -24,10 +25,11 @@ use crate::raft::{Applied, CheckedProposal, Group, Pending, Proposed};
 pub(super) async fn run_proposer(
     group: Arc<Group>,
     mut queue: mpsc::Receiver<PendingCommand>,
+    pace: Pace,
     (env, clock): (Env, Arc<NodeClock>),
     mut precondition: impl Precondition,
 ) {
-    let slots = Arc::new(Semaphore::new(limits::BATCHES_IN_FLIGHT_MAX));
+    let mut was_full = false;
     let mut left_over: Option<PendingCommand> = None;
     loop {
         let first = match left_over.take() {
@@ -37,12 +39,9 @@ pub(super) async fn run_proposer(
                 None => return,
             },
         };
-        let Ok(slot) = Arc::clone(&slots).acquire_owned().await else {
-            return;
-        };
-        // The rest of a gateway's frame is still being queued.
-        tokio::task::yield_now().await;
+        let slot = pace.slot(was_full).await;
         let batch = next_batch(first, &mut queue, &mut left_over);
+        was_full = left_over.is_some() || batch.len() == limits::BATCH_COMMANDS_MAX;
         let leadership = group.leadership().borrow().clone();
         if leadership.here && precondition.ensure().await {
             propose(&group, batch, slot, (&env, &clock)).await;
@@ -80,7 +79,7 @@ fn next_batch(
 async fn propose(
     group: &Arc<Group>,
     mut batch: Vec<PendingCommand>,
-    slot: OwnedSemaphorePermit,
+    slot: Slot,
     (env, clock): (&Env, &NodeClock),
 ) {
     let now = env.monotonic();
@@ -151,13 +150,9 @@ fn checked(
     }
 }
 
-async fn answer_when_decided(
-    pending: Pending,
-    mut replies: Vec<ReplyTo>,
-    slot: OwnedSemaphorePermit,
-) {
+async fn answer_when_decided(pending: Pending, mut replies: Vec<ReplyTo>, slot: Slot) {
     let proposed = pending.outcome().await;
-    drop(slot);
+    slot.end(matches!(proposed, Proposed::Applied { .. }));
     match proposed {
         Proposed::Applied {
             term,
@@ -218,6 +213,7 @@ mod tests {
     use quorate_proto::internal::{SnapshotFrame, SnapshotReply};
     use quorate_proto::limits::TIME_MS_MAX;
     use quorate_proto::ring::even_split;
+    use tokio::sync::Semaphore;
     use tokio::sync::oneshot::{self, error::TryRecvError};
 
     use super::*;
@@ -373,7 +369,13 @@ mod tests {
         let env = Env::system();
         let clock = Arc::new(NodeClock::new(env.clone(), 1));
         let parts = (env.clone(), clock);
-        let proposer = run_proposer(Arc::clone(&group), queue, parts, precondition);
+        let proposer = run_proposer(
+            Arc::clone(&group),
+            queue,
+            Pace::new(env.clone()),
+            parts,
+            precondition,
+        );
         env.spawn("proposer", proposer);
         let decide = async || {
             // Its outcome is an error as long as the shard has no range with this epoch.

@@ -1,7 +1,9 @@
 //! Answers queries with linearizable reads.
 //!
-//! All queries that wait at the same time share one read: leadership is confirmed once for all of them.
+//! All queries that wait at the same time share one read: leadership is confirmed once for all of them, by heartbeats or by
+//! an entry of a [paced](super::pace) shard.
 
+use std::iter::from_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -15,9 +17,10 @@ use quorate_proto::query::{Answer, Query};
 use tokio::sync::mpsc;
 
 use super::denied_checks::PendingCounts;
+use super::pace::Pace;
 use super::policy::Precondition;
 use super::replica_set::ReplicaSet;
-use super::request_queue::PendingQuery;
+use super::request_queue::{PendingQuery, QueuedQuery};
 use crate::limits;
 use crate::raft::{Group, ReadRefused};
 use crate::system::System;
@@ -25,34 +28,51 @@ use crate::system::System;
 /// Answers the queries of one shard until its queue is closed.
 pub(super) async fn run_reader(
     group: Arc<Group>,
-    mut queue: mpsc::Receiver<PendingQuery>,
+    mut queue: mpsc::Receiver<QueuedQuery>,
+    pace: Pace,
     mut counts: PendingCounts,
     system: Arc<System>,
     mut precondition: impl Precondition,
 ) {
     let env = &system.env;
+    // Taken from the queue, oldest first.
+    let mut waiting: Vec<QueuedQuery> = Vec::new();
     loop {
-        let mut queries = Vec::new();
-        let mut next = async || queue.recv_many(&mut queries, limits::QUERY_BATCH_MAX).await;
+        let mut next = async || {
+            if waiting.is_empty() {
+                waiting.push(queue.recv().await?);
+            }
+            Some(waiting[0].0)
+        };
         let received = match counts.time_left(env.monotonic()) {
             None => Some(next().await),
             Some(Duration::ZERO) => None,
             Some(time_left) => env.timeout(time_left, next()).await.ok(),
         };
-        match received {
-            Some(0) => return,
-            Some(_) => end_step(&mut queries, "queue"),
+        let applied = match received {
+            Some(None) => return,
+            Some(Some(entry)) => pace.confirmation(entry).await,
             None => {
                 drop(counts.propose(env));
                 continue;
             }
-        }
+        };
+        let room = limits::QUERY_BATCH_MAX - waiting.len();
+        waiting.extend(from_fn(|| queue.try_recv().ok()).take(room));
+        // Heartbeats are sent only now, so they confirm all queries.
+        let confirmable =
+            waiting.extract_if(.., |(entry, _)| applied.is_none_or(|it| it >= *entry));
+        let mut queries = Vec::from_iter(confirmable.map(|(_, query)| query));
+        end_step(&mut queries, "queue");
         let reads_counts =
             |it: &PendingQuery| matches!(it.query, Query::Daily { .. } | Query::Shadow { .. });
         if queries.iter().any(reads_counts) {
             counts.propose(env).await;
         }
-        let mut confirmed = group.linearize().await;
+        let mut confirmed = match applied {
+            Some(_) => Ok(()),
+            None => group.linearize().await,
+        };
         if confirmed.is_ok() && !precondition.ensure().await {
             confirmed = Err(ReadRefused(None));
         }

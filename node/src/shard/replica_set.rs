@@ -16,6 +16,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use super::denied_checks::PendingCounts;
 use super::handover::hand_over_all;
 use super::hosted::{self, Hosted};
+use super::pace::Pace;
 use super::policy::{CatchUp, CurrentPolicy};
 use super::proposer::run_proposer;
 use super::reader::run_reader;
@@ -254,8 +255,9 @@ impl ReplicaSet {
     async fn open(&self, hosted: Hosted) -> Result<Arc<Group>, StorageError> {
         let shard = hosted.shard;
         let group = Arc::new(Group::open(shard, hosted.replica, hosted.epoch, &self.parts).await?);
-        let (requests, commands, queries) = RequestQueue::new();
         let env = &self.system.env;
+        let pace = Pace::new(env.clone());
+        let (requests, commands, queries) = RequestQueue::new(pace.clone());
         group.allow_leading(self.system.contacts.was_dialled());
         let policy = || CurrentPolicy {
             group: Arc::clone(&group),
@@ -264,11 +266,12 @@ impl ReplicaSet {
             applied: None,
         };
         let parts = (env.clone(), Arc::clone(&self.system.clock));
-        let proposer = run_proposer(Arc::clone(&group), commands, parts, policy());
+        let proposer = run_proposer(Arc::clone(&group), commands, pace.clone(), parts, policy());
         env.spawn("proposer", proposer);
         let reader = run_reader(
             Arc::clone(&group),
             queries,
+            pace,
             PendingCounts::new(requests.commands()),
             Arc::clone(&self.system),
             policy(),

@@ -9,6 +9,7 @@ use quorate_proto::internal::{Refusal, ShardReply, refusal, shard_reply};
 use quorate_proto::query::Query;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
+use super::pace::{EntryNumber, Pace};
 use crate::admission::Place;
 use crate::limits;
 
@@ -111,24 +112,34 @@ pub(crate) struct PendingQuery {
     pub(crate) reply: ReplyTo,
 }
 
+/// A query, and the first entry that can confirm it.
+pub(super) type QueuedQuery = (EntryNumber, PendingQuery);
+
 /// The queues of one shard. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct RequestQueue {
     commands: mpsc::Sender<PendingCommand>,
-    queries: mpsc::Sender<PendingQuery>,
+    queries: mpsc::Sender<QueuedQuery>,
+    pace: Pace,
 }
 
 impl RequestQueue {
     /// The queues, with the receivers for the proposer and the reader.
-    pub(super) fn new() -> (
+    pub(super) fn new(
+        pace: Pace,
+    ) -> (
         Self,
         mpsc::Receiver<PendingCommand>,
-        mpsc::Receiver<PendingQuery>,
+        mpsc::Receiver<QueuedQuery>,
     ) {
         let (commands, pending_commands) = mpsc::channel(limits::SHARD_QUEUE_COMMANDS);
         let (queries, pending_queries) = mpsc::channel(limits::SHARD_QUEUE_COMMANDS);
         (
-            Self { commands, queries },
+            Self {
+                commands,
+                queries,
+                pace,
+            },
             pending_commands,
             pending_queries,
         )
@@ -137,6 +148,11 @@ impl RequestQueue {
     /// The queue of commands alone. Unlike a clone of both, it does not keep the reader running.
     pub(super) fn commands(&self) -> mpsc::Sender<PendingCommand> {
         self.commands.clone()
+    }
+
+    /// See [`Pace::note_backlog`].
+    pub(crate) fn note_backlog(&self, now: Duration) {
+        self.pace.note_backlog(now);
     }
 
     /// Queues a command. Refuses it at once if the queue is full.
@@ -148,8 +164,9 @@ impl RequestQueue {
 
     /// Queues a query. Refuses it at once if the queue is full.
     pub(crate) fn submit_query(&self, query: PendingQuery) {
-        if let Err(error) = self.queries.try_send(query) {
-            error.into_inner().reply.refuse(refusal::Kind::Busy, None);
+        if let Err(error) = self.queries.try_send((self.pace.next_entry(), query)) {
+            let (_, query) = error.into_inner();
+            query.reply.refuse(refusal::Kind::Busy, None);
         }
     }
 }

@@ -358,6 +358,7 @@ pub(crate) async fn exchange(node: &TestNode, commands: Vec<ShardCommand>) -> Ve
         cluster_id: CLUSTER_ID.to_owned(),
         commands,
         keeps_alive: false,
+        is_behind: false,
     };
     sender.send(frame).await.unwrap();
     let mut client = ShardClient::new(node.channel.clone());

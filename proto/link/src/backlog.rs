@@ -61,6 +61,9 @@ impl Backlog {
         }
         loop {
             if let Some(newest) = self.waiting.pop_back() {
+                if let Some(intake) = &self.intake {
+                    intake.set_handshakes_waiting(self.waiting.len());
+                }
                 return Ok(newest);
             }
             let connection = self.listener.accept().await?;

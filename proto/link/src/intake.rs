@@ -61,6 +61,8 @@ pub struct Activity {
     pub is_exhausted: bool,
     /// When a round last took too long, by the monotonic clock.
     pub slow_round_at: Option<Duration>,
+    /// The accepted connections whose handshake has not begun.
+    pub handshakes_waiting: usize,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -85,6 +87,7 @@ struct State {
     slow_round_at: Option<Duration>,
     /// The reads that began in earlier rounds.
     reads_before: u64,
+    handshakes_waiting: usize,
 }
 
 #[derive(Default)]
@@ -121,6 +124,7 @@ impl Intake {
             last_round_at: Duration::ZERO,
             slow_round_at: None,
             reads_before: 0,
+            handshakes_waiting: 0,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -176,7 +180,12 @@ impl Intake {
             reads_total: state.reads_total(),
             is_exhausted: state.credit == 0,
             slow_round_at: state.slow_round_at,
+            handshakes_waiting: state.handshakes_waiting,
         }
+    }
+
+    pub(crate) fn set_handshakes_waiting(&self, count: usize) {
+        lock(&self.state).handshakes_waiting = count;
     }
 
     /// Waits until TLS handshakes may begin, and returns how many.

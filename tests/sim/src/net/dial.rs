@@ -1,5 +1,6 @@
 //! The connections of gateways to nodes.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,6 +21,10 @@ use quorate_proto::internal::{
 };
 
 use super::{Broken, Connection, Network, ProcessId};
+
+/// The seconds of each period in which gateways say that they are behind.
+const BEHIND_SECONDS: Range<u64> = 10..13;
+const BEHIND_PERIOD_SECONDS: u64 = 13;
 
 /// Connects one gateway to nodes.
 pub struct GatewayDial {
@@ -66,6 +71,15 @@ impl NodeConnection for GatewayLink {
         commands: BoxStream<'static, CommandFrame>,
     ) -> BoxFuture<'static, Result<Incoming<ReplyFrame>, LinkError>> {
         let (network, connection) = (self.network.clone(), self.connection);
+        let clock = network.clone();
+        // Admission is not simulated, but the paced shards that an overload causes are.
+        let commands = commands
+            .map(move |frame| CommandFrame {
+                is_behind: BEHIND_SECONDS
+                    .contains(&(clock.now().as_secs() % BEHIND_PERIOD_SECONDS)),
+                ..frame
+            })
+            .boxed();
         async move {
             let handler = Box::new(
                 |node: &Arc<RunningNode>, frames: BoxStream<'static, CommandFrame>| {

@@ -98,6 +98,7 @@ pub(crate) fn ask(
             cluster_id: "sim".to_owned(),
             commands: commands.collect(),
             keeps_alive: false,
+            is_behind: false,
         };
         let frames = stream::once(std::future::ready(frame)).boxed();
         let leader = leader(nodes, SOURCE).expect("the shard has a leader");

@@ -31,6 +31,7 @@ fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
     let frame = move |commands| CommandFrame {
         cluster_id: "sim".to_owned(),
         keeps_alive: false,
+        is_behind: false,
         commands: vec![
             ShardCommand {
                 correlation: 1,

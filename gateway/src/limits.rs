@@ -91,7 +91,7 @@ pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 /// A gateway that keeps up reads a call within this time: two rounds.
 pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
-/// A call is late if it has waited this long to be read and admitted. Paced shards add no more than that.
+/// A call is late if it has waited this long to be read and admitted. Paced shards add about as much.
 pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
 /// A login also counts as late while so many connections wait for their handshake.
 pub(crate) const LATE_HANDSHAKES: usize = 64;

@@ -243,9 +243,9 @@ pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
 
 /// Least time between two entries of a paced shard. With half as much, servers that shared a processor sold less, and no faster.
 pub(crate) const PACED_ENTRY_INTERVAL: Duration = Duration::from_millis(100);
-/// A shard is paced for this long after a request of such a gateway, so that those of other gateways do not end it.
+/// A shard is paced for this long after each request of a gateway that is behind, whatever other gateways send.
 pub(crate) const PACED_TIME: Duration = Duration::from_secs(1);
-/// How long a query waits for the next entry of a paced shard. Afterwards, heartbeats confirm the leadership, which need no disk.
+/// How long a query waits for the next entry of a paced shard. Afterwards, heartbeats confirm the leadership: they need no disk.
 pub(crate) const CONFIRMING_ENTRY_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// Queries answered with one linearizable read.

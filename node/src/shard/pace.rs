@@ -4,7 +4,7 @@
 //! needed for sales, and the shard is *paced*: it has one entry in flight, and proposes one per [`limits::PACED_ENTRY_INTERVAL`]. Queries
 //! then wait for the next entry, which saves the messages that would confirm the leadership.
 //!
-//! Invariant: an entry confirms only queries that arrived before it got its number, and so before it entered the log. Every write that
+//! Invariant: an entry confirms only queries that arrived before it got its slot, and so before it entered the log. Every write that
 //! had been acknowledged by then is earlier in the log, and is applied when this entry is.
 
 use std::time::Duration;

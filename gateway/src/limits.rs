@@ -69,7 +69,7 @@ pub(crate) const ANSWER_MARGIN_MAX: Duration = Duration::from_millis(150);
 // Admission.
 
 /// The mean time of calls at which a high limit stops rising. Lower limits allow more: see [`ConcurrencyLimit`](quorate_link::ConcurrencyLimit).
-pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(80);
+pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(60);
 
 /// How long a call waits for a permit, but at most for half of its time. Its sale must still end within a clerk's 5 s.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
@@ -695,7 +695,7 @@ pub(crate) const REGISTER_SINGLE_ROWS_AT_ONCE: usize = 128;
 pub(crate) const REGISTER_ROWS_READ_AT_ONCE: usize = 256;
 
 /// A command of an import that takes longer shows a busy shard, also if its sales come through other gateways. The import then
-/// rests for as long as the command took. Half of [`CALL_TIME_TARGET`].
+/// rests for as long as the command took. It is below [`CALL_TIME_TARGET`].
 pub(crate) const REGISTER_COMMAND_TIME_TARGET: Duration = Duration::from_millis(40);
 
 /// Longest such rest, and the pause before a failed command is repeated: about the time of an election.

@@ -241,8 +241,8 @@ pub(crate) const BATCH_BYTES_MAX: usize = 256 << 10;
 /// make the batches smaller.
 pub(crate) const BATCHES_IN_FLIGHT_MAX: usize = 2;
 
-/// Least time between two entries of a paced shard. With half as much, servers that shared a processor sold less, and no faster.
-pub(crate) const PACED_ENTRY_INTERVAL: Duration = Duration::from_millis(100);
+/// Least time between two entries of a paced shard. With 50 ms, servers that shared a processor sold less, and no faster.
+pub(crate) const PACED_ENTRY_INTERVAL: Duration = Duration::from_millis(70);
 /// A shard is paced for this long after each request of a gateway that is behind, whatever other gateways send.
 pub(crate) const PACED_TIME: Duration = Duration::from_secs(1);
 /// How long a query waits for the next entry of a paced shard. Afterwards, heartbeats confirm the leadership: they need no disk.

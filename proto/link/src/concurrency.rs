@@ -21,8 +21,10 @@ const PLACES_MIN: f64 = 16.0;
 /// The highest limit: each call needs about 4 KiB.
 const PLACES_MAX: f64 = 16_384.0;
 
-/// Divided by the square root of the limit, this is added to the target: 375 ms at a limit of 64, and 94 ms at 1,024.
-const BATCHING_TIME: Duration = Duration::from_secs(3);
+/// Divided by the square root of the limit, this is added to the target: 79 ms at the first limit, and 31 ms at 1,024.
+const SHARING_TIME: Duration = Duration::from_secs(1);
+/// The target at a limit so low that batches get small. It falls with the square of a higher limit, and doubles at most for a lower one.
+const SMALL_BATCHES: (f64, Duration) = (72.0, Duration::from_millis(420));
 
 /// A round ends when as many calls were answered as the limit allows, or after this time.
 const ROUND_MAX: Duration = Duration::from_millis(500);
@@ -164,7 +166,11 @@ impl ConcurrencyLimit {
     }
 
     fn target(&self) -> Duration {
-        self.target_min + self.fixed_delay + BATCHING_TIME.div_f64(self.places.sqrt())
+        let usual = self.target_min + SHARING_TIME.div_f64(self.places.sqrt());
+        let (places, time) = SMALL_BATCHES;
+        let for_batches = time.mul_f64((places / self.places).powi(2).min(2.0));
+        // Beside a long delay, the usual time would raise the limit too slowly.
+        self.fixed_delay + usual.max(for_batches).max(self.fixed_delay / 2)
     }
 
     fn advance(&mut self, now: Duration) {

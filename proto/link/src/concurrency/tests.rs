@@ -52,6 +52,13 @@ fn a_slow_cluster_gets_few_calls_and_keeps_its_batches() {
 }
 
 #[test]
+fn a_cluster_whose_batches_are_large_enough_answers_quickly() {
+    let limits = &mut [ConcurrencyLimit::new(TARGET)];
+    let (per_second, took) = overload(limits, (5 * MS, MS), 60);
+    assert!(per_second > 900 && took < 160 * MS, "{per_second} {took:?}");
+}
+
+#[test]
 fn a_delay_that_no_load_causes_does_not_close_the_limit() {
     let limits = &mut [ConcurrencyLimit::new(TARGET)];
     let (per_second, _) = overload(limits, (300 * MS, MS / 10), 60);
@@ -98,6 +105,6 @@ fn an_old_estimate_is_forgotten() {
     let mut limit = ConcurrencyLimit::new(TARGET);
     let call = limit.start_anyway(Duration::ZERO);
     limit.finish(call, 400 * MS);
-    assert!(!limit.can_end_within(400 * MS, 500 * MS));
+    assert!(!limit.can_end_within(300 * MS, 500 * MS));
     assert!(limit.can_end_within(10 * MS, 5 * SECOND));
 }

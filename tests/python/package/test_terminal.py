@@ -125,6 +125,9 @@ def test_a_long_overload_holds_back_later_calls(terminal, gateways):
         with pytest.raises(quorate.UnavailableError) as raised:
             call(CITIZEN)
         assert raised.value.reason == "OVERLOADED" and raised.value.retry_after > 30
+    with pytest.raises(quorate.UnavailableError) as raised:
+        terminal.upload([], print)
+    assert raised.value.retry_after > 99, "slips wait longer than customers"
     assert [it.method for it in gateways[0].received + gateways[1].received] == ["GetChallenge", "OpenSession", "Record"]
 
 

@@ -44,7 +44,8 @@ class Caller:
         would turn every refusal into a sale on paper.
         """
         call = call or Call.within(self.timeout())
-        if isinstance(request, CheckRequest | RecordRequest):
+        is_for_customer = isinstance(request, CheckRequest | RecordRequest)
+        if is_for_customer:
             self.pause.wait_for_customer(call)
         attempts: list[grpc.Future[Answer]] = []
         ended: SimpleQueue[grpc.Future[Answer]] = SimpleQueue()
@@ -65,6 +66,10 @@ class Caller:
 
         try:
             return self.sessions.call(call, send)
+        except UnavailableError as error:
+            if is_for_customer and error.reason == "OVERLOADED":
+                self.pause.note_rejected_customer(error.retry_after or 0)
+            raise
         finally:
             for attempt in attempts:
                 attempt.cancel()

@@ -20,6 +20,11 @@ class Pause:
             now, seconds = time.monotonic(), min(int(milliseconds) / 1000, limits.PAUSE_SECONDS_MAX)
             self._customers_until, self._uploads_until = now + seconds, now + limits.UPLOAD_PAUSE_FACTOR * seconds
 
+    def note_rejected_customer(self, retry_after: float) -> None:
+        """The connection holds all calls back for the delay itself."""
+        seconds = limits.UPLOAD_PAUSE_FACTOR * min(retry_after, limits.PAUSE_SECONDS_MAX)
+        self._uploads_until = max(self._uploads_until, time.monotonic() + seconds)
+
     def wait_for_customer(self, call: Call) -> None:
         call.wait_out_overload(lambda: self._customers_until)
 

@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 const PEAK_SAMPLES: usize = 10;
 /// A machine with less idle time than this part of its cores has none to spare.
 const IDLE_PART_MIN: f64 = 0.1;
+/// Other work takes about a tenth of a quiet machine.
+const OTHER_PART_MAX: f64 = 0.25;
 /// With less available memory than this, the operating system no longer caches the tables.
 const AVAILABLE_BYTES_MIN: u64 = 1 << 30;
 
@@ -114,6 +116,12 @@ impl Meter {
 impl Cores {
     pub(crate) const fn of(&self, kind: Kind) -> f64 {
         self.by_kind[kind as usize]
+    }
+
+    /// Whether other work, such as a compiler, has competed with the servers for processor time.
+    pub(crate) fn is_disturbed(&self) -> bool {
+        let all = self.by_kind.iter().sum::<f64>() + self.other + self.idle;
+        self.idle < IDLE_PART_MIN * all && self.other > OTHER_PART_MAX * all
     }
 
     fn between(first: &Sample, last: &Sample) -> Self {

@@ -136,8 +136,10 @@ fn against_control(today: &Series, control: &Series) -> Option<Bar> {
 }
 
 fn bar(target: String, verdict: Option<(String, bool)>) -> Bar {
-    let (measured, is_met) =
-        verdict.unwrap_or(("invalid: the generators were late".to_owned(), false));
+    let (measured, is_met) = verdict.unwrap_or((
+        "invalid: late generators, or other work on the machine".to_owned(),
+        false,
+    ));
     Bar {
         target,
         measured,

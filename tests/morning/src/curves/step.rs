@@ -110,7 +110,7 @@ async fn search_step(load: &mut Load<'_>, rate: u32, timing: Timing) -> anyhow::
     println!("search: {step}");
     ensure!(
         step.is_valid(),
-        "the generators are late before the cluster is full: lower its share"
+        "the generators are late before the cluster is full, or the machine has other work: lower the share, or end that work"
     );
     Ok(step)
 }
@@ -205,7 +205,7 @@ fn read_rejections(stage: &Stage) -> JoinHandle<Option<u64>> {
 
 impl Step {
     pub(super) fn is_valid(&self) -> bool {
-        self.generator_delay_p99 <= GENERATOR_DELAY_MAX
+        self.generator_delay_p99 <= GENERATOR_DELAY_MAX && !self.cores.is_disturbed()
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::{
     future::Future,
+    ops::Range,
     pin::pin,
     sync::{
         Arc,
@@ -15,23 +16,19 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::Mutex;
 use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
 use quorate_proto::status::ErrorReason;
 use thiserror::Error;
 use tonic::{Status, transport::Channel};
 
 use crate::{
-    deadline::Deadline,
-    dial_backoff::DialBackoff,
+    channel::not_connected,
+    deadline::{ATTEMPT_TIME_MIN, Deadline},
     error::Failed,
-    gateways::{Gateways, Link, Role},
+    gateways::{Gateways, Role, Route},
     outcome::Attempt,
     retry::{Budget, RetryPolicy},
 };
-
-/// Less time than this is not enough for another attempt. A late answer to a sale would leave its outcome unknown.
-pub(crate) const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
 
 /// How a connection behaves.
 #[derive(Clone, Copy, Debug)]
@@ -39,6 +36,7 @@ pub struct ConnectionOptions {
     /// Pauses between attempts.
     pub retry: RetryPolicy,
     /// Timeouts and windows of the channels. Without `keepalive_while_idle`, a terminal tests a silent gateway with a call, not with pings.
+    /// After `connect_timeout`, a terminal also dials the next gateway, but goes on waiting for the first.
     pub channel: ChannelOptions,
 }
 
@@ -79,8 +77,6 @@ struct Shared {
     gateways: Arc<Gateways>,
     retry: RetryPolicy,
     budget: Budget,
-    /// Only for terminals, which are many.
-    dial_backoff: Mutex<DialBackoff>,
     connect_timeout: Duration,
     retries: AtomicU64,
     env: Env,
@@ -109,7 +105,6 @@ impl Connection {
                 gateways,
                 retry: options.retry,
                 budget: Budget::new(),
-                dial_backoff: Mutex::new(DialBackoff::new(addresses.len())),
                 connect_timeout: options.channel.connect_timeout,
                 retries: AtomicU64::new(0),
                 env,
@@ -140,31 +135,49 @@ impl Connection {
         &self.shared.env
     }
 
-    /// The gateway in use, for streams: they are not repeated as a whole.
+    /// The gateway in use, for an operator's streams: they are not repeated as a whole.
     pub(crate) fn channel(&self) -> (usize, &str, Channel) {
-        let (index, address, link) = self.link();
-        (index, address, link.channel.clone())
-    }
-
-    /// The gateway in use: its index, its address, and the link for this connection's role.
-    pub(crate) fn link(&self) -> (usize, &str, Arc<Link>) {
         let (index, address) = self.shared.gateways.current();
-        (index, address, self.shared.gateways.link(index, self.role))
+        (
+            index,
+            address,
+            self.shared.gateways.operator_link(index).channel.clone(),
+        )
     }
 
-    /// As [`Self::link`], when a request may be sent. Fails if that is too late for this deadline.
-    pub(crate) async fn usable_link(
-        &self,
-        deadline: Deadline,
-    ) -> Result<(usize, &str, Arc<Link>), Failed> {
-        let pause = self.dial_pause(deadline)?;
-        if !pause.is_zero() {
-            self.env().sleep(pause).await;
+    pub(crate) fn address(&self, index: usize) -> &str {
+        self.shared.gateways.address(index)
+    }
+
+    /// The monotonic times between which the gateway in use has last left this terminal's connection unread.
+    pub(crate) fn last_deferral(&self) -> Option<Range<Duration>> {
+        let gateways = &self.shared.gateways;
+        gateways
+            .terminal_link(gateways.current().0)?
+            .last_deferral()
+    }
+
+    /// Waits until a request may be sent, or connecting has failed. Fails itself if that is too late for this deadline.
+    pub(crate) async fn route(&self, deadline: Deadline) -> Result<Route, Failed> {
+        let Shared { gateways, env, .. } = &*self.shared;
+        let Ok(route) = env
+            .timeout(deadline.left(env), gateways.route(self.role))
+            .await
+        else {
+            let status = not_connected("timed out while connecting".to_owned());
+            return Err(Failed::new(
+                Attempt::judge(&status),
+                &status,
+                self.gateway(),
+                1,
+                false,
+            ));
+        };
+        if let (_, Ok(link)) = &route {
+            let read = link.wait_until_read(deadline.left(env)).await;
+            read.inspect_err(|_| self.note_overload())?;
         }
-        let (index, address, link) = self.link();
-        let read = link.wait_until_read(deadline.left(self.env())).await;
-        read.inspect_err(|_| self.note_overload())?;
-        Ok((index, address, link))
+        Ok(route)
     }
 
     /// Makes one call: `attempt` sends the request over a channel, with the time it may take.
@@ -183,9 +196,9 @@ impl Connection {
         let mut maybe_done = false;
         let (mut was_unreachable, mut has_only_first_refused) = (false, false);
         loop {
-            let usable = self.usable_link(deadline).await;
-            let (index, address, link) = usable.map_err(|failed| Failed {
-                attempts,
+            let began_at = env.monotonic();
+            let (index, link) = self.route(deadline).await.map_err(|failed| Failed {
+                attempts: attempts + failed.attempts,
                 maybe_done,
                 ..failed
             })?;
@@ -194,10 +207,16 @@ impl Connection {
                 return Err(Failed::late(attempts, maybe_done));
             }
             attempts += 1;
-            let answer = pin!(attempt(link.channel.clone(), left));
-            let status = match env.timeout(left, link.run(answer, left)).await {
+            let is_busy = || link.as_ref().is_ok_and(|it| it.is_busy());
+            let answer = match &link {
+                Ok(link) => {
+                    let answer = pin!(attempt(link.channel.clone(), left));
+                    env.timeout(left, link.run(answer, left)).await
+                }
+                Err(status) => Ok(Err(status.clone())),
+            };
+            let status = match answer {
                 Ok(Ok(answer)) => {
-                    self.note_answer();
                     if has_only_first_refused {
                         self.shared.gateways.note_first_down();
                     }
@@ -206,7 +225,7 @@ impl Connection {
                 Ok(Err(status)) => status,
                 Err(_elapsed) => {
                     // A working gateway answers before the deadline, so the next call avoids this one.
-                    if left >= ATTEMPT_TIME_MIN && !link.is_busy() {
+                    if left >= ATTEMPT_TIME_MIN && !is_busy() {
                         self.leave(index);
                     }
                     return Err(Failed::late(attempts, true));
@@ -214,8 +233,7 @@ impl Connection {
             };
             let judged = Attempt::judge(&status);
             maybe_done |= judged.maybe_done;
-            let time = left - deadline.left(env);
-            self.note_failure(index, &judged, time);
+            let time = env.monotonic() - began_at;
             if judged.reason == Some(ErrorReason::Overloaded) {
                 self.note_overload();
                 if has_only_first_refused {
@@ -226,19 +244,20 @@ impl Connection {
             has_only_first_refused = index == 0 && is_refused && !was_unreachable;
             was_unreachable |= judged.unreachable;
             // The channel has a timer of its own for the deadline, which may end first.
-            let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && link.is_busy();
+            let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && is_busy();
             if judged.unreachable && !is_only_late {
                 self.leave(index);
             }
-            // Only another attempt can find out whether the request was carried out.
-            let needed = if maybe_done {
-                Duration::ZERO
+            let pause_max = if maybe_done {
+                // Only another attempt can find out whether the request was carried out.
+                deadline.left(env)
+            } else if judged.reason == Some(ErrorReason::Overloaded) {
+                deadline.wait_max(env)
             } else {
-                ATTEMPT_TIME_MIN
+                deadline.left(env).saturating_sub(ATTEMPT_TIME_MIN)
             };
-            let pause = self.pause_before_next(&judged, attempts);
-            match pause.filter(|_| self.dial_pause(deadline).is_ok()) {
-                Some(pause) if pause + needed < deadline.left(env) => {
+            match self.pause_before_next(&judged, attempts) {
+                Some(pause) if pause < pause_max => {
                     tracing::debug!(attempts, ?pause, message = status.message(), "retrying");
                     self.shared.retries.fetch_add(1, Ordering::Relaxed);
                     if !pause.is_zero() {
@@ -246,7 +265,13 @@ impl Connection {
                     }
                 }
                 _ => {
-                    return Err(Failed::new(judged, &status, address, attempts, maybe_done));
+                    return Err(Failed::new(
+                        judged,
+                        &status,
+                        self.address(index),
+                        attempts,
+                        maybe_done,
+                    ));
                 }
             }
         }
@@ -270,55 +295,11 @@ impl Connection {
         Some(shared.retry.pause(attempts, judged.retry_after, random))
     }
 
-    pub(crate) fn note_answer(&self) {
-        self.shared.dial_backoff.lock().answered();
-    }
-
     /// See [`Gateways::note_overload`]. Operators are too few to overload a gateway.
     pub(crate) fn note_overload(&self) {
         if self.role == Role::Terminal {
             self.shared.gateways.note_overload();
         }
-    }
-
-    /// Notes an attempt that took this `time`. Call it before leaving gateway `index`: one that was left says nothing about the next.
-    pub(crate) fn note_failure(&self, index: usize, judged: &Attempt, time: Duration) {
-        let Shared {
-            gateways,
-            dial_backoff,
-            connect_timeout,
-            env,
-            ..
-        } = &*self.shared;
-        if judged.reason.is_some() {
-            self.note_answer();
-        } else if judged.never_sent() && time >= *connect_timeout && gateways.current().0 == index {
-            dial_backoff
-                .lock()
-                .timed_out(env.monotonic(), env.random_u64());
-        }
-    }
-
-    /// Fails unless the pause leaves time to connect, and as much for the call.
-    fn dial_pause(&self, deadline: Deadline) -> Result<Duration, Failed> {
-        let Shared {
-            dial_backoff,
-            connect_timeout,
-            env,
-            ..
-        } = &*self.shared;
-        let pause = match self.role {
-            Role::Terminal => dial_backoff.lock().pause_left(env.monotonic()),
-            Role::Operator => Duration::ZERO,
-        };
-        if pause
-            > deadline
-                .left(env)
-                .saturating_sub(connect_timeout.saturating_mul(2))
-        {
-            return Err(Failed::not_dialled(pause));
-        }
-        Ok(pause)
     }
 
     fn has_untried(&self, attempts: u32) -> bool {

@@ -193,15 +193,6 @@ impl Failed {
         }
     }
 
-    /// The terminal will dial again only after this time. Nothing was sent.
-    pub(crate) fn not_dialled(wait: Duration) -> Self {
-        let mut failed = Self::sent_back(wait);
-        failed.last.reason = None;
-        "the last attempts to connect have timed out; nothing was sent"
-            .clone_into(&mut failed.message);
-        failed
-    }
-
     fn into_outage(self) -> Outage {
         Outage {
             reason: self.last.reason,

@@ -1,35 +1,28 @@
-//! The channels to the gateways, and which gateway is in use.
+//! The links to the gateways, and which gateway is in use.
 //!
-//! Operators have long streams, so their channels are tested by pings. Those of terminals have a [`Liveness`].
+//! A terminal [dials](crate::dial) in a task of its own. So a connection that is too late for one customer is there for the next.
 
 use std::{
-    future::{poll_fn, ready},
-    ops::Range,
+    future::ready,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
-    time::Duration,
 };
 
-use bytes::Bytes;
-use futures_util::{FutureExt as _, future::BoxFuture};
-use http::{Request, header::CONTENT_TYPE};
-use http_body_util::Full;
+use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use parking_lot::Mutex;
-use quorate_link::{
-    ChannelOptions, Env, TlsClient, certs::GATEWAY_SERVER_NAME, deferral::Deferral,
-};
-use tokio::runtime::Handle;
-use tonic::{Status, body::Body, codegen::Service as _, transport::Channel};
+use quorate_link::{ChannelOptions, Env, TlsClient};
+use tokio::{runtime::Handle, sync::watch};
+use tonic::Status;
 
 use crate::{
-    error::Failed,
-    liveness::{Liveness, Probe},
+    channel::{Link, not_connected},
+    dial,
 };
 
-/// The end of a deferral is not known in advance, but asking again sends nothing.
-const DEFERRED_RETRY_AFTER: Duration = Duration::from_secs(1);
+/// The index of a gateway, and a link to it or the reason why there is none.
+pub(crate) type Route = (usize, Result<Arc<Link>, Status>);
 
 /// Who makes the calls of a channel.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,18 +39,13 @@ pub(crate) struct Gateways {
     was_first_down: AtomicBool,
     /// By that index and by [`Role`]. Each is made when it is first used, and again when it is lost.
     links: Mutex<Vec<[Option<Arc<Link>>; 2]>>,
+    /// While a terminal dials: where the outcome will be. Dropping the last receiver ends the dialling.
+    dialling: Mutex<Option<watch::Receiver<Option<Route>>>>,
     tls: TlsClient,
     options: ChannelOptions,
     /// Drives the channels, whichever thread uses them first.
     runtime: Handle,
     env: Env,
-}
-
-/// A channel, and what is known of its other end.
-pub(crate) struct Link {
-    pub(crate) channel: Channel,
-    /// `None` if the channel has pings, or the options ask for no test at all.
-    liveness: Option<Liveness>,
 }
 
 impl Gateways {
@@ -72,6 +60,7 @@ impl Gateways {
             in_use: AtomicUsize::new(0),
             was_first_down: AtomicBool::new(false),
             links: Mutex::new(vec![[None, None]; addresses.len()]),
+            dialling: Mutex::default(),
             tls: tls.clone(),
             options,
             runtime: Handle::current(),
@@ -89,10 +78,56 @@ impl Gateways {
         (index, &self.addresses[index])
     }
 
-    pub(crate) fn link(self: &Arc<Self>, index: usize, role: Role) -> Arc<Link> {
-        let link = &mut self.links.lock()[index][role as usize];
-        link.take_if(|it| it.liveness.as_ref().is_some_and(Liveness::is_lost));
-        link.get_or_insert_with(|| self.open(index, role)).clone()
+    pub(crate) fn address(&self, index: usize) -> &str {
+        &self.addresses[index]
+    }
+
+    pub(crate) fn operator_link(&self, index: usize) -> Arc<Link> {
+        let open = || {
+            let _runtime = self.runtime.enter();
+            Arc::new(Link::for_operator(
+                self.address(index),
+                &self.tls,
+                self.options,
+            ))
+        };
+        self.links.lock()[index][Role::Operator as usize]
+            .get_or_insert_with(open)
+            .clone()
+    }
+
+    /// `None`: there is no connection to this gateway.
+    pub(crate) fn terminal_link(&self, index: usize) -> Option<Arc<Link>> {
+        let link = &mut self.links.lock()[index][Role::Terminal as usize];
+        link.take_if(|it| it.is_lost());
+        link.clone()
+    }
+
+    /// The link to the gateway in use. A terminal without one waits until any gateway is connected, or the dialling has failed.
+    pub(crate) async fn route(self: &Arc<Self>, role: Role) -> Route {
+        let (index, _) = self.current();
+        if role == Role::Operator {
+            return (index, Ok(self.operator_link(index)));
+        }
+        if let Some(link) = self.terminal_link(index) {
+            return (index, Ok(link));
+        }
+        let mut dialling = self
+            .dialling
+            .lock()
+            .get_or_insert_with(|| self.begin_dialling())
+            .clone();
+        let route = dialling
+            .wait_for(Option::is_some)
+            .await
+            .ok()
+            .and_then(|it| it.clone());
+        route.unwrap_or_else(|| {
+            (
+                index,
+                Err(not_connected("the runtime has stopped".to_owned())),
+            )
+        })
     }
 
     /// Switches from gateway `index` to a later one, unless another call has left it already.
@@ -120,36 +155,72 @@ impl Gateways {
     /// Notes that the gateway in use is overloaded, and tries the first one again if that was down. After its restart, it would
     /// otherwise stay idle. A first gateway that was only slow is not tried: it is probably as busy, and a handshake adds to that.
     pub(crate) fn note_overload(&self) {
+        let (index, _) = self.current();
+        if let Some(link) = self.terminal_link(index) {
+            link.note_overload();
+        }
         if self.was_first_down.swap(false, Relaxed) {
-            let (index, _) = self.current();
             self.leave(index, self.count() - index);
         }
     }
 
-    fn open(self: &Arc<Self>, index: usize, role: Role) -> Arc<Link> {
-        let (_runtime, mut options) = (self.runtime.enter(), self.options);
-        let is_probed = role == Role::Terminal && !options.keepalive_while_idle;
-        let interval = options.keepalive_interval.take_if(|_| is_probed);
-        let (mut tls, deferral) = (self.tls.clone(), Deferral::new(self.env.clone()));
-        if interval.is_some() {
-            tls = tls.deferrable(deferral.clone());
+    fn begin_dialling(self: &Arc<Self>) -> watch::Receiver<Option<Route>> {
+        let (outcome, receiver) = watch::channel(None);
+        let (first, count, head_start) =
+            (self.current().0, self.count(), self.options.connect_timeout);
+        let (gateways, env) = (Arc::downgrade(self), self.env.clone());
+        let task = async move {
+            let dial = |steps| {
+                Self::reach(&gateways, (first + steps) % count).map_ok(move |link| (steps, link))
+            };
+            let connected = tokio::select! {
+                biased;
+                () = outcome.closed() => return,
+                connected = dial::race(count, head_start, &env, dial) => connected,
+            };
+            if let Some(gateways) = gateways.upgrade() {
+                let route = match connected {
+                    Ok((steps, link)) => (gateways.adopt(first, steps, link.clone()), Ok(link)),
+                    Err(status) => (first, Err(status)),
+                };
+                *gateways.dialling.lock() = None;
+                outcome.send_replace(Some(route));
+            }
+        };
+        let _runtime = self.runtime.enter();
+        drop(self.env.spawn("dial", task));
+        receiver
+    }
+
+    /// The terminal's link to a gateway, or else a new one.
+    fn reach(gateways: &Weak<Self>, index: usize) -> BoxFuture<'static, Result<Arc<Link>, Status>> {
+        let Some(gateways) = gateways.upgrade() else {
+            return ready(Err(not_connected("the terminal is closed".to_owned()))).boxed();
+        };
+        match gateways.terminal_link(index) {
+            Some(link) => ready(Ok(link)).boxed(),
+            None => gateways.connect(index),
         }
-        let channel = tls
-            .connect_lazy(&self.addresses[index], GATEWAY_SERVER_NAME, options)
-            .expect("the name of gateways is a host name");
-        let (probed, gateways) = (channel.clone(), Arc::downgrade(self));
-        // As late as possible, because a probe adds load. The last quarter of the timeout is for the new connection.
-        let probe = interval.map(|interval| Probe {
-            after: interval.saturating_add(options.keepalive_timeout / 2),
-            head_start: options.keepalive_timeout / 4,
-            send: Box::new(move || check_health(probed.clone()).map(drop).boxed()),
-            replace: Box::new(move |attempt| match gateways.upgrade() {
-                Some(gateways) => gateways.replace(index, attempt as usize),
-                None => ready(true).boxed(),
-            }),
+    }
+
+    fn connect(self: &Arc<Self>, index: usize) -> BoxFuture<'static, Result<Arc<Link>, Status>> {
+        let gateways = Arc::downgrade(self);
+        let replace = Box::new(move |attempt: u32| match gateways.upgrade() {
+            Some(gateways) => gateways.replace(index, attempt as usize),
+            None => ready(true).boxed(),
         });
-        let liveness = probe.map(|probe| Liveness::new(probe, deferral, &self.env));
-        Arc::new(Link { channel, liveness })
+        let (address, tls) = (self.address(index).to_owned(), self.tls.clone());
+        Link::for_terminal(address, tls, self.options, replace, self.env.clone())
+            .map_ok(Arc::new)
+            .boxed()
+    }
+
+    /// Puts a terminal's link to use, to the gateway that is so many `steps` after `index`. Returns the index of that gateway.
+    fn adopt(&self, index: usize, steps: usize, link: Arc<Link>) -> usize {
+        let next = (index + steps) % self.count();
+        self.links.lock()[next][Role::Terminal as usize] = Some(link);
+        self.leave(index, steps);
+        next
     }
 
     /// Returns whether a terminal can do without its silent link to gateway `index`. With one address, the new link is to the same.
@@ -158,68 +229,19 @@ impl Gateways {
             if self.current().0 != index {
                 return true;
             }
-            let next = (index + steps) % self.count();
-            let link = self.open(next, Role::Terminal);
+            let answering = async {
+                let link = self.connect((index + steps) % self.count()).await.ok()?;
+                link.answers().await.then_some(link)
+            };
             let time = self
                 .options
                 .connect_timeout
                 .saturating_add(self.options.keepalive_timeout);
-            let answer = self
-                .env
-                .timeout(time, check_health(link.channel.clone()))
-                .await;
-            let has_answered = matches!(answer, Ok(Ok(())));
-            if has_answered {
-                self.links.lock()[next][Role::Terminal as usize] = Some(link);
-                self.leave(index, steps);
-            }
-            has_answered
+            let Ok(Some(link)) = self.env.timeout(time, answering).await else {
+                return false;
+            };
+            self.adopt(index, steps, link);
+            true
         })
     }
-}
-
-impl Link {
-    /// Runs a call on this channel. It fails as on a broken connection if the gateway is gone. The caller enforces `time_limit`.
-    pub(crate) async fn run<T>(
-        &self,
-        call: impl Future<Output = Result<T, Status>> + Unpin,
-        time_limit: Duration,
-    ) -> Result<T, Status> {
-        let Some(liveness) = &self.liveness else {
-            return call.await;
-        };
-        let answer = liveness.during(call, time_limit).await;
-        answer.ok_or_else(|| Status::unavailable("it has stopped answering"))?
-    }
-
-    /// Fails if the gateway has deferred the connection, and does not read it again soon. The other gateways are probably as busy.
-    pub(crate) async fn wait_until_read(&self, time_limit: Duration) -> Result<(), Failed> {
-        match &self.liveness {
-            Some(liveness) if !liveness.is_read_within(time_limit / 2).await => {
-                Err(Failed::sent_back(DEFERRED_RETRY_AFTER))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// See [`Deferral::ended`].
-    pub(crate) fn last_deferral(&self) -> Option<Range<Duration>> {
-        self.liveness.as_ref()?.deferral().ended()
-    }
-
-    /// Whether a missing answer is no reason to leave the gateway: the connection is or was just deferred, or a probe will decide.
-    pub(crate) fn is_busy(&self) -> bool {
-        self.liveness.as_ref().is_some_and(Liveness::is_busy)
-    }
-}
-
-/// The cheapest call: it needs no session, permit or node.
-async fn check_health(mut channel: Channel) -> Result<(), tonic::transport::Error> {
-    let empty_message = Bytes::from_static(&[0; 5]);
-    let request = Request::post("/grpc.health.v1.Health/Check")
-        .header(CONTENT_TYPE, "application/grpc")
-        .body(Body::new(Full::new(empty_message)))
-        .expect("the request is valid");
-    poll_fn(|context| channel.poll_ready(context)).await?;
-    channel.call(request).await.map(drop)
 }

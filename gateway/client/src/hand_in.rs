@@ -29,8 +29,7 @@ impl Terminal {
     }
 
     fn note_last_deferral(&self) {
-        let (_, _, link) = self.connection().link();
-        if let Some(deferral) = link.last_deferral() {
+        if let Some(deferral) = self.connection().last_deferral() {
             self.turn().was_deferred(deferral);
         }
     }
@@ -63,9 +62,8 @@ impl Terminal {
                 .await;
             let session = session.inspect_err(|error| self.turn().login_failed(error, env));
             let session = session.map_err(ReadError::Session)?;
-            let usable = connection.usable_link(Deadline::after(env, patience)).await;
-            let (gateway, address, link) = usable.map_err(Failed::into_read)?;
-            let (address, began_at) = (address.to_owned(), env.monotonic());
+            let route = connection.route(Deadline::after(env, patience)).await;
+            let (gateway, link) = route.map_err(Failed::into_read)?;
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
             });
@@ -73,6 +71,7 @@ impl Terminal {
             let mut open: BTreeSet<_> = slips.iter().map(SignedSlip::request_id).collect();
             let mut is_busy = false;
             let streamed = async {
+                let link = link?;
                 let mut request = Request::new(tokio_stream::iter(messages));
                 session.authorize(&mut request);
                 let mut client = SlipsClient::new(link.channel.clone());
@@ -100,13 +99,11 @@ impl Terminal {
                 Ok::<(), Status>(())
             };
             let Err(status) = streamed.await else {
-                connection.note_answer();
                 self.turn().answered(env);
                 return Ok(());
             };
             self.turn().attempt_failed(&status, env);
             let judged = Attempt::judge(&status);
-            connection.note_failure(gateway, &judged, env.monotonic() - began_at);
             if judged.unreachable && !is_busy {
                 connection.leave(gateway);
             }
@@ -116,7 +113,9 @@ impl Terminal {
                 replaced = true;
                 continue;
             }
-            return Err(Failed::new(judged, &status, &address, 1, false).into_read());
+            return Err(
+                Failed::new(judged, &status, connection.address(gateway), 1, false).into_read(),
+            );
         }
     }
 }

@@ -33,6 +33,7 @@
 #![forbid(unsafe_code)]
 
 mod builder;
+mod channel;
 mod connection;
 pub mod context;
 mod deadline;
@@ -40,7 +41,7 @@ mod decimal_stock;
 #[doc(hidden)]
 pub mod decoders;
 mod device_key;
-mod dial_backoff;
+mod dial;
 mod error;
 mod gateways;
 mod hand_in;

@@ -15,8 +15,9 @@ use tokio::sync::{Notify, watch};
 /// A deferral after a short stall ends within this time. No customer waits for a longer one.
 const SHORT_DEFERRAL: Duration = Duration::from_secs(3);
 
-/// A gateway counts as overloaded for this long after a deferral. It answers the deferred call late, and may defer the next one.
-const OVERLOAD_REMEMBERED: Duration = Duration::from_secs(30);
+/// A gateway counts as overloaded for this long after a deferral, a rejection or a pause: beyond the longest delay that it asks for. It
+/// may answer the next call late, or defer it.
+const OVERLOAD_REMEMBERED: Duration = Duration::from_secs(90);
 /// A probe of such a gateway has so many further head starts, because the notice of its deferral takes longer than one.
 const OVERLOAD_HEAD_STARTS: u32 = 3;
 
@@ -63,6 +64,8 @@ struct Calls {
     is_being_replaced: bool,
     /// The shortest time of a call that has succeeded. A failed one may not have left this machine.
     round_trip: Option<Duration>,
+    /// The end of the time for which the last rejection or pause is remembered.
+    overloaded_until: Duration,
 }
 
 struct OpenCall<'a>(&'a Shared);
@@ -118,6 +121,11 @@ impl Liveness {
 
     pub(crate) fn deferral(&self) -> &Deferral {
         &self.shared.deferral
+    }
+
+    pub(crate) fn note_overload(&self) {
+        self.shared.calls.lock().overloaded_until =
+            self.shared.env.monotonic() + OVERLOAD_REMEMBERED;
     }
 
     pub(crate) fn is_busy(&self) -> bool {
@@ -206,7 +214,9 @@ impl Shared {
     }
 
     fn is_overloaded(&self) -> bool {
-        self.was_deferred_after(self.env.monotonic().saturating_sub(OVERLOAD_REMEMBERED))
+        let now = self.env.monotonic();
+        now < self.calls.lock().overloaded_until
+            || self.was_deferred_after(now.saturating_sub(OVERLOAD_REMEMBERED))
     }
 
     fn was_deferred_after(&self, time: Duration) -> bool {

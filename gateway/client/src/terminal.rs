@@ -14,8 +14,8 @@ use quorate_proto::{
 use tonic::{Request, Status, Streaming, transport::Channel};
 
 use crate::{
-    connection::{ATTEMPT_TIME_MIN, Connection},
-    deadline::Deadline,
+    connection::Connection,
+    deadline::{ATTEMPT_TIME_MIN, Deadline},
     error::{Failed, MalformedAnswer, ReadError, SessionError, WriteError},
     national_id::NationalId,
     order::{Order, SaleLine},

@@ -12,7 +12,6 @@ use quorate_proto::status::{ErrorReason, reason_of, retry_after_of};
 use tonic::Status;
 
 use crate::{
-    connection::ATTEMPT_TIME_MIN,
     deadline::Deadline,
     error::{Failed, SessionError},
     line::{Line, Place},
@@ -61,7 +60,7 @@ impl Turn {
                 }
                 is_first = false;
             }
-            let spare = deadline.left(env).saturating_sub(ATTEMPT_TIME_MIN);
+            let spare = deadline.wait_max(env);
             if wait > spare {
                 return Err(Failed::sent_back(wait));
             }
@@ -180,7 +179,7 @@ async fn wait_until(end: &RwLock<Duration>, deadline: Deadline, env: &Env) -> Re
         if wait.is_zero() {
             return Ok(());
         }
-        if wait + ATTEMPT_TIME_MIN > deadline.left(env) {
+        if wait > deadline.wait_max(env) {
             return Err(Failed::sent_back(wait));
         }
         env.sleep(wait).await;

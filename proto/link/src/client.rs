@@ -85,6 +85,18 @@ impl Default for ChannelOptions {
     }
 }
 
+/// Tells whether a channel has a connection.
+#[derive(Debug)]
+pub struct Connectivity(watch::Sender<()>);
+
+impl Connectivity {
+    /// If not, the channel's next call connects again.
+    #[must_use]
+    pub fn is_connected(&self) -> bool {
+        !self.0.is_closed()
+    }
+}
+
 /// Opens TLS connections; cheap to clone.
 #[derive(Clone)]
 pub struct TlsClient {
@@ -158,13 +170,27 @@ impl TlsClient {
         options: ChannelOptions,
     ) -> Result<Channel, ConnectError> {
         let (endpoint, connector) = self.prepare(address, server_name, options)?;
-        endpoint
-            .connect_with_connector(connector)
-            .await
-            .map_err(|source| ConnectError::Connect {
-                address: address.to_owned(),
-                source,
-            })
+        connect_now(&endpoint, connector, address).await
+    }
+
+    /// As [`TlsClient::connect`], for a slow line or a busy server. The last address of a name has 10 s to accept the connection, and
+    /// two minutes for the handshake. Reconnecting has the usual limit.
+    ///
+    /// # Errors
+    /// As for [`TlsClient::connect`].
+    pub async fn connect_patiently(
+        &self,
+        address: &str,
+        server_name: &str,
+        options: ChannelOptions,
+    ) -> Result<(Channel, Connectivity), ConnectError> {
+        let (endpoint, mut connector) = self.prepare(address, server_name, options)?;
+        connector.is_patient = true;
+        let connectivity = Connectivity(connector.connections.clone());
+        Ok((
+            connect_now(&endpoint, connector, address).await?,
+            connectivity,
+        ))
     }
 
     /// As [`TlsClient::connect`], but connects when the first call is made.
@@ -217,6 +243,8 @@ impl TlsClient {
             tunnel: self.proxy.clone().map(|proxy| (proxy, address.to_owned())),
             name,
             timeout: options.connect_timeout,
+            is_patient: false,
+            connections: watch::Sender::default(),
             deferral: self.deferral.clone(),
             env: self.env.clone(),
         };
@@ -247,6 +275,18 @@ pub(crate) fn config_with_certificate(
         .map_err(TlsError::Mismatch)?;
     // The certificate is presented on every connection.
     Ok(finish(config, Resumption::disabled()))
+}
+
+async fn connect_now(
+    endpoint: &Endpoint,
+    connector: Connector,
+    address: &str,
+) -> Result<Channel, ConnectError> {
+    let channel = endpoint.connect_with_connector(connector).await;
+    channel.map_err(|source| ConnectError::Connect {
+        address: address.to_owned(),
+        source,
+    })
 }
 
 fn finish(mut config: ClientConfig, resumption: Resumption) -> Arc<ClientConfig> {

@@ -45,14 +45,16 @@ pub const KEPT_FOR_OTHERS_PART: usize = 8;
 /// which leaves room for outgoing connections and storage.
 pub const CONNECTIONS_MAX: usize = 16_384;
 
-/// Connections that wait for their handshake. Beyond this, the oldest is closed: its client has probably given up.
-pub(crate) const BACKLOG_MAX: usize = 2048;
+/// Connections that wait for their handshake, each an open file: a quarter of a gateway's usual limit. Beyond this, the oldest is closed.
+pub(crate) const BACKLOG_MAX: usize = 8192;
+/// Those whose clients have given up are closed after so many new ones.
+pub(crate) const ACCEPTS_PER_SWEEP: u32 = 256;
 /// Connections that are accepted for each handshake that begins. The operating system turns the others away, which costs nothing.
 pub(crate) const ACCEPTS_PER_HANDSHAKE: usize = 8;
 
 /// While the runtime needs longer to run each of its ready tasks once, fewer connections are read in such a round. A call takes about
 /// eight rounds.
-pub(crate) const ROUND_TIME_TARGET: Duration = Duration::from_millis(40);
+pub(crate) const ROUND_TIME_TARGET: Duration = Duration::from_millis(20);
 /// The fewest reads of a round. Their calls share the frames to the nodes.
 pub(crate) const READS_PER_ROUND_MIN: u32 = 8;
 /// The most: further ones would make no frame cheaper.
@@ -104,6 +106,12 @@ pub const TICKETS_KEPT_MAX: usize = 8;
 
 /// Default limit for the TCP connection and the TLS handshake together.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for the TCP connection of a patient client. The operating system repeats its attempts ever more rarely, so a longer time would
+/// delay the connection after a broken line is repaired.
+pub(crate) const PATIENT_TCP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for all of its connecting. A waiting connection costs a busy server nothing, and a new one costs as much as a call.
+pub(crate) const PATIENT_CONNECT_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A connection waits this long for a look-up before it uses the last known addresses. A name server that works is faster.
 pub const LOOKUP_GRACE: Duration = Duration::from_millis(100);

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod dialling;
 mod gateway;
 mod history;
 mod operators;
@@ -195,27 +196,6 @@ async fn without_any_gateway_nothing_was_recorded() {
 }
 
 #[tokio::test]
-async fn after_connections_have_timed_out_a_later_call_makes_none() {
-    let testbed = Testbed::new();
-    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let terminal = testbed.terminal(&[silent.local_addr().unwrap().to_string()]);
-    for _ in 0..10 {
-        let (_, answer) = record(&testbed, &terminal, Duration::from_secs(5)).await;
-        let Err(WriteError::Session(SessionError::Unavailable(outage))) = answer else {
-            panic!("{answer:?}");
-        };
-        if outage.attempts == 0 {
-            assert!(
-                outage.retry_after.is_some() && outage.reason.is_none(),
-                "{outage:?}"
-            );
-            return;
-        }
-    }
-    panic!("every call has dialled");
-}
-
-#[tokio::test]
 async fn a_client_connects_only_to_a_gateway_for_terminals() {
     let testbed = Testbed::new();
     let (gateway, _) = testbed.gateway(vec![], Act::Grant).await;
@@ -352,6 +332,16 @@ async fn the_requested_delay_is_kept() {
         panic!("nothing was done: {answer:?}");
     };
     assert_eq!(outage.retry_after, Some(HOUR));
+}
+
+#[tokio::test]
+async fn a_turn_is_not_spent_on_a_customer_whose_time_is_almost_over() {
+    let testbed = Testbed::new();
+    let script = vec![Act::RefuseFor(ErrorReason::Overloaded, TIME_LIMIT * 2 / 3)];
+    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
+    let (_, answer) = record(&testbed, &testbed.terminal(&[address]), TIME_LIMIT).await;
+    assert!(matches!(answer, Err(WriteError::Unavailable(_))));
+    assert_eq!(gateway.seen().len(), 1);
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use std::{
     io,
     net::SocketAddr,
+    pin::pin,
     sync::Arc,
     task::{Context, Poll},
     time::Duration,
@@ -27,6 +28,7 @@ use crate::{
     deferral::{Deferral, NoticeReader},
     env::{BoxFuture, Elapsed, Env},
     gathered::Gathered,
+    limits,
 };
 
 type Stream = Gathered<InspectReader<Accepted<TlsStream<TcpStream>>, Inspector>>;
@@ -41,6 +43,10 @@ pub(super) struct Connector {
     pub(super) tunnel: Option<(HttpProxy, String)>,
     pub(super) name: ServerName<'static>,
     pub(super) timeout: Duration,
+    /// Whether the next connection may take longer than `timeout`. Later ones may not, because calls wait for them.
+    pub(super) is_patient: bool,
+    /// Each open connection holds a receiver.
+    pub(super) connections: watch::Sender<()>,
     pub(super) deferral: Option<Deferral>,
     pub(super) env: Env,
 }
@@ -50,20 +56,16 @@ impl Connector {
     async fn connect(&self) -> io::Result<Stream> {
         let Candidates { addresses, stale } = self.address.candidates(self.timeout).await?;
         let (mut failures, mut has_waited) = (Vec::new(), false);
-        for candidate in &addresses {
+        for (index, candidate) in addresses.iter().enumerate() {
             if has_waited && candidate.silent_at.is_some() {
                 break;
             }
-            let attempt = self.address.attempt(candidate.address);
-            let dial = self.dial(candidate.address);
-            let error = match self.env.timeout(self.timeout, dial).await {
-                Ok(outcome) => {
-                    attempt.answered();
-                    match outcome {
-                        Ok(stream) => return Ok(stream),
-                        Err(error) => causes::of_handshake(error),
-                    }
-                }
+            let is_last = addresses[index + 1..]
+                .iter()
+                .all(|it| it.silent_at.is_some());
+            let error = match self.attempt(candidate.address, is_last).await {
+                Ok(Ok(stream)) => return Ok(stream),
+                Ok(Err(error)) => causes::of_handshake(error),
                 Err(Elapsed) => {
                     has_waited = true;
                     io::ErrorKind::TimedOut.into()
@@ -74,8 +76,40 @@ impl Connector {
         Err(combine(failures, stale))
     }
 
-    async fn dial(&self, address: SocketAddr) -> io::Result<Stream> {
-        let mut socket = TcpStream::connect(address).await?;
+    async fn attempt(
+        &self,
+        address: SocketAddr,
+        is_last: bool,
+    ) -> Result<io::Result<Stream>, Elapsed> {
+        let (attempt, mut dial) = (self.address.attempt(address), pin!(self.dial(address)));
+        match self.env.timeout(self.timeout, &mut dial).await {
+            Ok(outcome) => {
+                let outcome = outcome?;
+                attempt.answered();
+                Ok(outcome)
+            }
+            Err(Elapsed) if self.is_patient && is_last => {
+                // Meanwhile, other connections to this name prefer its other addresses.
+                drop(attempt);
+                self.env
+                    .timeout(limits::PATIENT_CONNECT_TIMEOUT, dial)
+                    .await?
+            }
+            Err(Elapsed) => Err(Elapsed),
+        }
+    }
+
+    async fn dial(&self, address: SocketAddr) -> Result<io::Result<Stream>, Elapsed> {
+        let time = self.timeout.max(limits::PATIENT_TCP_TIMEOUT);
+        Ok(
+            match self.env.timeout(time, TcpStream::connect(address)).await? {
+                Ok(socket) => self.handshake(socket).await,
+                Err(error) => Err(error),
+            },
+        )
+    }
+
+    async fn handshake(&self, mut socket: TcpStream) -> io::Result<Stream> {
         // Frames are written whole, so Nagle's algorithm would only add delay.
         socket.set_nodelay(true)?;
         if let Some((proxy, target)) = &self.tunnel {
@@ -91,8 +125,11 @@ impl Connector {
             Accepted::at_once(stream)
         };
         let notices = self.deferral.clone().map(NoticeReader);
-        let inspector: Inspector =
-            Box::new(move |bytes| notices.iter().for_each(|it| it.read(bytes)));
+        let open = self.connections.subscribe();
+        let inspector: Inspector = Box::new(move |bytes| {
+            let _lives_as_long_as_the_stream = &open;
+            notices.iter().for_each(|it| it.read(bytes));
+        });
         Ok(Gathered::new(InspectReader::new(stream, inspector)))
     }
 }
@@ -120,6 +157,7 @@ impl Service<Uri> for Connector {
     /// Ignores the URI: the address is fixed.
     fn call(&mut self, _: Uri) -> Self::Future {
         let connector = self.clone();
+        self.is_patient = false;
         let connect = async move {
             match (connector.connect().await, &connector.tunnel) {
                 (Err(error), Some((proxy, _))) => {

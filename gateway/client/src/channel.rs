@@ -1,0 +1,151 @@
+//! A channel to one gateway, and what is known of its other end.
+//!
+//! Operators have long streams, so their channels are tested by pings. Those of terminals have a [`Liveness`].
+
+use std::{future::poll_fn, ops::Range, time::Duration};
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use http::{Request, header::CONTENT_TYPE};
+use http_body_util::Full;
+use quorate_link::{
+    ChannelOptions, Env, TlsClient,
+    certs::GATEWAY_SERVER_NAME,
+    client::{ConnectError, Connectivity, cause_of},
+    deferral::Deferral,
+};
+use tonic::{Status, body::Body, codegen::Service as _, transport::Channel};
+
+use crate::{
+    error::Failed,
+    liveness::{Liveness, Probe, Replace},
+};
+
+/// The end of a deferral is not known in advance, but asking again sends nothing.
+const DEFERRED_RETRY_AFTER: Duration = Duration::from_secs(1);
+
+pub(crate) struct Link {
+    pub(crate) channel: Channel,
+    /// `None` for an operator, whose channel connects again by itself.
+    connectivity: Option<Connectivity>,
+    /// `None` if the channel has pings, or the options ask for no test at all.
+    liveness: Option<Liveness>,
+}
+
+impl Link {
+    /// It connects with its first call.
+    pub(crate) fn for_operator(address: &str, tls: &TlsClient, options: ChannelOptions) -> Self {
+        let channel = tls.connect_lazy(address, GATEWAY_SERVER_NAME, options);
+        Self {
+            channel: channel.expect("the name of gateways is a host name"),
+            connectivity: None,
+            liveness: None,
+        }
+    }
+
+    /// Connects. The error is that of a call which was never sent.
+    pub(crate) async fn for_terminal(
+        address: String,
+        mut tls: TlsClient,
+        mut options: ChannelOptions,
+        replace: Replace,
+        env: Env,
+    ) -> Result<Self, Status> {
+        let is_probed = !options.keepalive_while_idle;
+        let interval = options.keepalive_interval.take_if(|_| is_probed);
+        let deferral = Deferral::new(env.clone());
+        if interval.is_some() {
+            tls = tls.deferrable(deferral.clone());
+        }
+        let connected = tls
+            .connect_patiently(&address, GATEWAY_SERVER_NAME, options)
+            .await;
+        let (channel, connectivity) = connected.map_err(|error| match error {
+            ConnectError::Connect { source, .. } => {
+                let cause = std::error::Error::source(&source).unwrap_or(&source);
+                not_connected(cause_of(cause))
+            }
+            ConnectError::Name(error) => not_connected(error.to_string()),
+        })?;
+        let probed = channel.clone();
+        // As late as possible, because a probe adds load. The last quarter of the timeout is for the new connection.
+        let probe = interval.map(|interval| Probe {
+            after: interval.saturating_add(options.keepalive_timeout / 2),
+            head_start: options.keepalive_timeout / 4,
+            send: Box::new(move || check_health(probed.clone()).map(drop).boxed()),
+            replace,
+        });
+        Ok(Self {
+            channel,
+            connectivity: Some(connectivity),
+            liveness: probe.map(|probe| Liveness::new(probe, deferral, &env)),
+        })
+    }
+
+    /// Runs a call on this channel. It fails as on a broken connection if the gateway is gone. The caller enforces `time_limit`.
+    pub(crate) async fn run<T>(
+        &self,
+        call: impl Future<Output = Result<T, Status>> + Unpin,
+        time_limit: Duration,
+    ) -> Result<T, Status> {
+        let Some(liveness) = &self.liveness else {
+            return call.await;
+        };
+        let answer = liveness.during(call, time_limit).await;
+        answer.ok_or_else(|| Status::unavailable("it has stopped answering"))?
+    }
+
+    /// Whether the gateway answers a health check, whatever it says.
+    pub(crate) async fn answers(&self) -> bool {
+        check_health(self.channel.clone()).await.is_ok()
+    }
+
+    /// Fails if the gateway has deferred the connection, and does not read it again soon. The other gateways are probably as busy.
+    pub(crate) async fn wait_until_read(&self, time_limit: Duration) -> Result<(), Failed> {
+        match &self.liveness {
+            Some(liveness) if !liveness.is_read_within(time_limit / 2).await => {
+                Err(Failed::sent_back(DEFERRED_RETRY_AFTER))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// See [`Deferral::ended`].
+    pub(crate) fn last_deferral(&self) -> Option<Range<Duration>> {
+        self.liveness.as_ref()?.deferral().ended()
+    }
+
+    /// Notes that the gateway has rejected a call, or has asked for a pause.
+    pub(crate) fn note_overload(&self) {
+        self.liveness.iter().for_each(Liveness::note_overload);
+    }
+
+    /// Whether a missing answer is no reason to leave the gateway: it is known to be overloaded, or a probe will decide.
+    pub(crate) fn is_busy(&self) -> bool {
+        self.liveness.as_ref().is_some_and(Liveness::is_busy)
+    }
+
+    /// Whether the next call needs a new link.
+    pub(crate) fn is_lost(&self) -> bool {
+        self.connectivity
+            .as_ref()
+            .is_some_and(|it| !it.is_connected())
+            || self.liveness.as_ref().is_some_and(Liveness::is_lost)
+    }
+}
+
+/// The status of a call that was never sent, for lack of a connection.
+pub(crate) fn not_connected(cause: String) -> Status {
+    Status::from_error(Box::new(tonic::ConnectError(cause.into())))
+}
+
+/// The cheapest call: it needs no session, permit or node.
+async fn check_health(mut channel: Channel) -> Result<(), tonic::transport::Error> {
+    let empty_message = Bytes::from_static(&[0; 5]);
+    let request = Request::post("/grpc.health.v1.Health/Check")
+        .header(CONTENT_TYPE, "application/grpc")
+        .body(Body::new(Full::new(empty_message)))
+        .expect("the request is valid");
+    poll_fn(|context| channel.poll_ready(context)).await?;
+    channel.call(request).await.map(drop)
+}

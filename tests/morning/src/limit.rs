@@ -3,7 +3,7 @@
 mod cgroups;
 mod slow_disk;
 
-use std::{fmt, time::Duration};
+use std::{fmt, ops::Range, time::Duration};
 
 use clap::{Args, ValueEnum};
 use quorate_harness::cluster::Process;
@@ -12,6 +12,9 @@ use serde::{Deserialize, Serialize};
 use crate::stage::Stage;
 pub(crate) use cgroups::{Cgroups, confined_processor};
 pub(crate) use slow_disk::SlowDisk;
+
+/// Shares that fit on one processor, and leave little of it.
+const FULL_PROCESSOR: Range<f64> = 0.9..1.0;
 
 /// The resource that runs out first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
@@ -90,6 +93,14 @@ impl Confinement<'_> {
 
     pub(crate) fn lift(self, stage: &Stage) -> anyhow::Result<()> {
         self.set(stage, None, Duration::ZERO)
+    }
+
+    /// Keeps a generator off a processor that the servers fill. They go first there, so it would be late while another one is idle.
+    pub(crate) fn place_generator(self, pid: u32) -> anyhow::Result<()> {
+        if self.shares.limit == Limit::Together && FULL_PROCESSOR.contains(&self.shares.cores) {
+            cgroups::pin_elsewhere(pid)?;
+        }
+        Ok(())
     }
 
     /// Kills a server outside its share, in which freeing its memory and sockets would block the caller for seconds.

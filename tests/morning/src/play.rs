@@ -32,6 +32,11 @@ pub(crate) async fn play(
     let victim = stage.cluster.busiest_leader().await?;
     confinement.map_or(Ok(()), |it| it.impose(stage))?;
     let mut crowd = Crowd::start(stage, &env::current_exe()?).await?;
+    if let Some(confinement) = confinement {
+        crowd
+            .pids()
+            .try_for_each(|it| confinement.place_generator(it))?;
+    }
     println!(
         "playing {} s: {} customers, {} generators",
         country.size.end().as_secs(),

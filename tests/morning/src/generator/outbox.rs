@@ -130,6 +130,8 @@ impl Outbox {
             let Shared {
                 sealing_key, env, ..
             } = &*shared;
+            // The threads for blocking work do nothing else.
+            env.lower_priority();
             let sealed = sales.iter().map(|(paper, lines)| {
                 SignedSlip::write_lines(paper, lines, None, &identity, sealing_key, env)
             });

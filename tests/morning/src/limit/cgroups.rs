@@ -147,9 +147,22 @@ pub(super) fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
         processors = CpuSet::new();
         processors.set(confined_processor()?);
     }
+    set_processors(pid, &processors)
+}
+
+/// Keeps a process off the processor of the [pinned](pin) servers, if there is another one.
+pub(super) fn pin_elsewhere(pid: u32) -> anyhow::Result<()> {
+    let mut processors = sched_getaffinity(None)?;
+    if processors.count() > 1 {
+        processors.unset(confined_processor()?);
+    }
+    set_processors(pid, &processors)
+}
+
+fn set_processors(pid: u32, processors: &CpuSet) -> anyhow::Result<()> {
     for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
         let thread = Pid::from_raw(thread?.file_name().to_string_lossy().parse()?);
-        let _has_ended = sched_setaffinity(thread, &processors);
+        let _has_ended = sched_setaffinity(thread, processors);
     }
     Ok(())
 }

@@ -117,7 +117,7 @@ pub(crate) const CALLS_PER_REJECTION: u64 = 12;
 pub(crate) const ANSWER_RATE_SECONDS: usize = 5;
 /// A rejection during a terminal's delay lengthens it as so many other rejected terminals would. With less, a few busy terminals keep a
 /// gateway rejecting; with more, they leave it idle.
-pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 4;
+pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 2;
 
 /// While a lane sends no terminal away, its next delay halves in this time. A lasting overload has such gaps of a few seconds.
 pub(crate) const DELAY_HALF_LIFE: Duration = Duration::from_secs(5);

@@ -67,14 +67,24 @@ fn small_sites_sell_beside_an_overloaded_one_with_many_terminals() {
 
 #[test]
 fn a_few_busy_terminals_that_obey_their_delays_keep_the_cluster_busy() {
-    for (load, least) in [(3.0, 0.75), (10.0, 0.55)] {
+    // The higher load differs much from seed to seed.
+    for (seed, load, least) in [
+        (1, 3.0, 0.75),
+        (1, 10.0, 0.55),
+        (2, 10.0, 0.55),
+        (3, 10.0, 0.55),
+    ] {
         let mut crowd = Crowd::new(SiteType::MART, 64, 64, load);
         (crowd.calls, crowd.time_limit, crowd.plain_one_in) =
             (&[Kind::Sale], 2 * SECOND, usize::MAX);
-        let [seen] = stage(Limit::Together).play([crowd]);
+        let stage = Stage {
+            seed,
+            ..stage(Limit::Together)
+        };
+        let [seen] = stage.play([crowd]);
         // Without checks, the cluster has twice its capacity. Such terminals have sent many calls before the first is rejected, so
         // they miss the aims of 0.9 and 0.8. These bounds only guard against a collapse.
-        assert!(seen.sales >= 2.0 * least, "{seen:?}");
+        assert!(seen.sales >= 2.0 * least, "seed {seed}: {seen:?}");
     }
 }
 

@@ -22,7 +22,6 @@ use thiserror::Error;
 use tonic::{Status, transport::Channel};
 
 use crate::{
-    channel::not_connected,
     deadline::{ATTEMPT_TIME_MIN, Deadline},
     error::Failed,
     gateways::{Gateways, Role, Route},
@@ -36,7 +35,7 @@ pub struct ConnectionOptions {
     /// Pauses between attempts.
     pub retry: RetryPolicy,
     /// Timeouts and windows of the channels. Without `keepalive_while_idle`, a terminal tests a silent gateway with a call, not with pings.
-    /// After `connect_timeout`, a terminal also dials the next gateway, but goes on waiting for the first.
+    /// After `connect_timeout`, or half the time of a short call, a terminal also dials the next gateway, but goes on waiting for the first.
     pub channel: ChannelOptions,
 }
 
@@ -160,19 +159,9 @@ impl Connection {
     /// Waits until a request may be sent, or connecting has failed. Fails itself if that is too late for this deadline.
     pub(crate) async fn route(&self, deadline: Deadline) -> Result<Route, Failed> {
         let Shared { gateways, env, .. } = &*self.shared;
-        let Ok(route) = env
-            .timeout(deadline.left(env), gateways.route(self.role))
-            .await
-        else {
-            let status = not_connected("timed out while connecting".to_owned());
-            return Err(Failed::new(
-                Attempt::judge(&status),
-                &status,
-                self.gateway(),
-                1,
-                false,
-            ));
-        };
+        let left = deadline.left(env);
+        let route = env.timeout(left, gateways.route(self.role, left)).await;
+        let route = route.map_err(|_| Failed::unconnected(self.gateway(), gateways.count()))?;
         if let (_, Ok(link)) = &route {
             let read = link.wait_until_read(deadline.left(env)).await;
             read.inspect_err(|_| self.note_overload())?;

@@ -193,6 +193,19 @@ impl Failed {
         }
     }
 
+    /// The deadline passed while a terminal with so many `gateways` was connecting.
+    pub(crate) fn unconnected(first: &str, gateways: usize) -> Self {
+        let others = if gateways > 1 {
+            ", and no other gateway has answered"
+        } else {
+            ""
+        };
+        Self {
+            message: format!("gateway {first}: connecting has timed out{others}; nothing was sent"),
+            ..Self::late(1, false)
+        }
+    }
+
     fn into_outage(self) -> Outage {
         Outage {
             reason: self.last.reason,

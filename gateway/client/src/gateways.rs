@@ -8,6 +8,7 @@ use std::{
         Arc, Weak,
         atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed},
     },
+    time::Duration,
 };
 
 use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
@@ -18,6 +19,7 @@ use tonic::Status;
 
 use crate::{
     channel::{Link, not_connected},
+    deadline::ATTEMPT_TIME_MIN,
     dial,
 };
 
@@ -104,7 +106,8 @@ impl Gateways {
     }
 
     /// The link to the gateway in use. A terminal without one waits until any gateway is connected, or the dialling has failed.
-    pub(crate) async fn route(self: &Arc<Self>, role: Role) -> Route {
+    /// The caller enforces `time_limit`.
+    pub(crate) async fn route(self: &Arc<Self>, role: Role, time_limit: Duration) -> Route {
         let (index, _) = self.current();
         if role == Role::Operator {
             return (index, Ok(self.operator_link(index)));
@@ -115,7 +118,7 @@ impl Gateways {
         let mut dialling = self
             .dialling
             .lock()
-            .get_or_insert_with(|| self.begin_dialling())
+            .get_or_insert_with(|| self.begin_dialling(time_limit))
             .clone();
         let route = dialling
             .wait_for(Option::is_some)
@@ -164,10 +167,13 @@ impl Gateways {
         }
     }
 
-    fn begin_dialling(self: &Arc<Self>) -> watch::Receiver<Option<Route>> {
+    fn begin_dialling(self: &Arc<Self>, time_limit: Duration) -> watch::Receiver<Option<Route>> {
         let (outcome, receiver) = watch::channel(None);
-        let (first, count, head_start) =
-            (self.current().0, self.count(), self.options.connect_timeout);
+        let (first, count) = (self.current().0, self.count());
+        // A short call keeps half of its time for the next gateway.
+        let head_start = (time_limit / 2)
+            .max(ATTEMPT_TIME_MIN)
+            .min(self.options.connect_timeout);
         let (gateways, env) = (Arc::downgrade(self), self.env.clone());
         let task = async move {
             let dial = |steps| {

@@ -167,7 +167,7 @@ impl Admission {
     ) -> Result<Permit, Status> {
         let now = self.env.monotonic();
         if self.state().policy.is_too_short(time_left, now) {
-            self.state().counts(caller).rejected_total += 1;
+            self.count_rejection(caller);
             return Err(errors::too_many(&self.env));
         }
         let wait_max = limits::WAIT_MAX - caller.unread.min(limits::WAIT_MAX / 2);
@@ -177,6 +177,11 @@ impl Admission {
             return Ok(permit);
         }
         Err(self.reject(caller, now, time_left).await)
+    }
+
+    /// Counts a call that was rejected before it could wait for a permit.
+    fn count_rejection(&self, caller: Caller) {
+        self.state().counts(caller).rejected_total += 1;
     }
 
     fn note_wait(&self, caller: Caller, arrived_at: Duration) {

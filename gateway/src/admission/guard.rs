@@ -240,7 +240,11 @@ impl Gate {
         let caller = self.caller(kind_of(path), session, address_of(request))?;
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
-        let call = self.open_calls.open(owner, peer.filter(|_| in_time))?;
+        let call = self.open_calls.open(owner, peer.filter(|_| in_time));
+        if let (Err(_), Some(caller)) = (&call, caller) {
+            self.admission.count_rejection(caller);
+        }
+        let call = call?;
         let streams = takes_a_stream(path);
         let body = std::mem::take(request.body_mut());
         let (body, permit) = match caller {

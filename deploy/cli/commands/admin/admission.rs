@@ -19,8 +19,9 @@ use super::gateways::recent_per_second;
 /// Gateways count since they started, so they are asked twice.
 const MEASURED: Duration = Duration::from_secs(1);
 
-/// A gateway answers from its memory. One that is down must not delay the report about the others.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(3);
+/// A gateway answers from its memory, and one that is down must not delay the report about the others for long. So each gets this
+/// time, or a third of a longer time limit.
+const ANSWER_TIME: Duration = Duration::from_secs(3);
 
 #[derive(Debug, Serialize)]
 struct Report {
@@ -95,7 +96,7 @@ async fn reported(context: &CliContext, asked: &[Gateway]) -> Vec<Gateway> {
     let Ok(operator) = context.operator() else {
         return Vec::new();
     };
-    let time_limit = context.time_limit.min(ANSWER_TIME_MAX);
+    let time_limit = answer_time(context);
     let status = operator.call(GetStatusRequest {}, AdminClient::get_status, time_limit);
     not_asked(status.await.unwrap_or_default().gateways, asked)
 }
@@ -135,7 +136,7 @@ async fn measure(
     context: &CliContext,
 ) -> Result<Gateway, Failure> {
     let (env, method) = (&context.env, AdminClient::get_admission);
-    let time_limit = context.time_limit.min(ANSWER_TIME_MAX);
+    let time_limit = answer_time(context);
     let ask = || operator.call(GetAdmissionRequest {}, method, time_limit);
     let before = ask().await?;
     let started = env.monotonic();
@@ -149,6 +150,13 @@ async fn measure(
         places: now.places,
         site_types: site_types.map(|it| since(&before, it, time)).collect(),
     })
+}
+
+fn answer_time(context: &CliContext) -> Duration {
+    context
+        .time_limit
+        .min(ANSWER_TIME)
+        .max(context.time_limit / 3)
 }
 
 fn since(before: &GetAdmissionResponse, now: &SiteTypeAdmission, time: Duration) -> Calls {

@@ -88,7 +88,7 @@ pub(crate) const PAUSE_WEIGHT_MAX: f64 = 4.0;
 pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(1500);
 /// One in so many of those calls is served all the same.
 pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
-/// A gateway that keeps up reads a call within this time: two rounds.
+/// A gateway that keeps up reads a call within this time: four rounds.
 pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
 /// A call is late if it has waited this long to be read and admitted. Paced shards add about as much.

@@ -1,8 +1,8 @@
 //! When a terminal without a connection dials which gateway.
 //!
 //! A gateway that is down refuses a connection at once. One that leaves it waiting may be frozen, busy, or behind a slow line. So the
-//! waiting connection is kept, the other gateways are dialled too, and the first handshake wins. However long that takes, a gateway
-//! has one waiting connection from each terminal.
+//! waiting connection is kept, the other gateways are dialled too, and the first handshake wins. However long that takes, each of
+//! several addresses has one waiting connection from a terminal, and a single address has three.
 
 use std::{collections::VecDeque, time::Duration};
 

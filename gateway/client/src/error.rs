@@ -193,7 +193,7 @@ impl Failed {
         }
     }
 
-    /// The deadline passed while a terminal with so many `gateways` was connecting.
+    /// The deadline passed while a terminal with so many `gateways` was connecting. An earlier attempt may have been sent.
     pub(crate) fn unconnected(first: &str, gateways: usize) -> Self {
         let others = if gateways > 1 {
             ", and no other gateway has answered"
@@ -201,7 +201,7 @@ impl Failed {
             ""
         };
         Self {
-            message: format!("gateway {first}: connecting has timed out{others}; nothing was sent"),
+            message: format!("gateway {first}: connecting has timed out{others}"),
             ..Self::late(1, false)
         }
     }

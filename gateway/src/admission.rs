@@ -54,9 +54,10 @@ use caller::Class;
 use holder_reads::HolderReads;
 use lag::Lag;
 use lists::{ListPlace, Lists};
-use policy::{Decision, Policy, Rejection, Ticket};
+use policy::{Decision, Policy, Ticket};
 use reject_rate::RejectRateLimiter;
 use spare_time::SpareTime;
+use terminals::Rejection;
 
 /// The limits on the calls of one gateway.
 pub(crate) struct Admission {
@@ -189,27 +190,31 @@ impl Admission {
         // The newest connections get the handshakes, so a login is quick however many others wait.
         let has_overtaken = caller.kind == Kind::Login
             && self.intake.activity().handshakes_waiting >= limits::LATE_HANDSHAKES;
-        if has_overtaken || caller.unread + (now - arrived_at) >= limits::LATE_CALL_WAIT {
-            self.state().lag.note_late_call(now);
-        }
+        let is_late = has_overtaken || caller.unread + (now - arrived_at) >= limits::LATE_CALL_WAIT;
+        self.state().lag.note_call(is_late, now);
     }
 
     async fn reject(&self, caller: Caller, arrived_at: Duration, time_left: Duration) -> Status {
         let (now, jitter) = (self.env.monotonic(), self.jitter());
-        let Rejection { delay, is_repeated } = self.state().reject(caller, now, jitter);
+        let rejection @ Rejection { delay, .. } = self.state().reject(caller, now, jitter);
         let time = time_left
             .min(limits::CALL_TIMEOUT_DEFAULT)
             .saturating_sub(limits::HELD_REJECTION_MARGIN);
-        let held_until = self
-            .state()
-            .policy
-            .terminals
-            .hold_until(caller, arrived_at, time);
-        // A terminal that ignores its delays can only be slowed down by a late answer.
-        if is_repeated && let Ok(_held) = self.held_rejections.try_acquire() {
-            let held = held_until.saturating_sub(now).min(delay);
+        let held = self.state().policy.terminals.hold(
+            caller,
+            rejection,
+            arrived_at..arrived_at + time,
+            now,
+        );
+        if !held.is_zero()
+            && let Ok(_held) = self.held_rejections.try_acquire()
+        {
             self.env.sleep(held).await;
-            return errors::overloaded((delay - held).max(limits::RETRY_AFTER_OVERLOADED / 2));
+            return errors::overloaded(
+                delay
+                    .saturating_sub(held)
+                    .max(limits::RETRY_AFTER_OVERLOADED / 2),
+            );
         }
         errors::overloaded(delay)
     }

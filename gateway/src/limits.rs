@@ -99,8 +99,12 @@ pub(crate) const LATE_HANDSHAKES: usize = 64;
 pub(crate) const LAG_BEFORE_BEHIND: Duration = Duration::from_secs(2);
 /// That time begins anew when no call was late for this long.
 pub(crate) const LAG_GAP: Duration = Duration::from_millis(500);
-/// It stays behind for this long after a late call. Larger entries end the waits, which would return at once without them.
+/// It stays behind for this long after a late call, or after a second with much load.
 pub(crate) const BEHIND_TIME: Duration = Duration::from_secs(10);
+/// That load, as a part of the one at which it fell behind.
+pub(crate) const BEHIND_LOAD_PART: f64 = 0.7;
+/// Load keeps it behind for at most this long after a late call. The cause may have been a fault that is over.
+pub(crate) const BEHIND_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// How often a waiting call looks for permits of stalled calls. A wait of this length also makes the gateway busy.
 pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);

@@ -19,7 +19,7 @@ use super::{
     caller::{Caller, Kind, Lane},
     fair_queue::FairQueue,
     retry_schedule::RetrySchedule,
-    terminals::Terminals,
+    terminals::{Rejection, Terminals},
 };
 use crate::limits;
 
@@ -45,14 +45,6 @@ pub(super) enum Decision {
 /// Identifies a waiting call.
 #[derive(Clone, Copy)]
 pub(super) struct Ticket(u64);
-
-/// What the terminal of a rejected call is due.
-pub(super) struct Rejection {
-    /// Its retry-after delay.
-    pub(super) delay: Duration,
-    /// Whether the delay of its last rejection has not passed yet.
-    pub(super) is_repeated: bool,
-}
 
 struct LaneCalls<T> {
     /// By ticket.

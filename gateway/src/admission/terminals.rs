@@ -3,13 +3,22 @@
 //! Each answered check entitles its terminal to one sale that continues a visit, and each answered sale to one such correction. So a
 //! terminal cannot get more than three calls for each of its turns, and no message has to be read.
 
-use std::{collections::HashMap, time::Duration};
+use std::{collections::HashMap, ops::Range, time::Duration};
 
 use super::caller::{Caller, Kind, Source};
 use crate::limits;
 
 #[derive(Default)]
 pub(super) struct Terminals(HashMap<Source, Terminal>);
+
+/// What the terminal of a rejected call is due.
+#[derive(Clone, Copy)]
+pub(super) struct Rejection {
+    /// Its retry-after delay.
+    pub(super) delay: Duration,
+    /// Whether the delay of its last rejection has not passed yet.
+    pub(super) is_repeated: bool,
+}
 
 /// A counter has one visit at a time, but a device can be a server with many counters.
 #[derive(Default)]
@@ -20,16 +29,21 @@ struct Terminal {
     away_until: Duration,
     /// When it has got that delay, if only as a pause, which clients need not understand.
     paused_at: Option<Duration>,
-    /// See [`Terminals::hold_until`].
-    held_until: Duration,
+    /// Until when it waits for the call that it is expected to repeat. See [`Terminals::hold`].
+    waits_until: Duration,
 }
 
 impl Terminals {
     pub(super) fn note_answer(&mut self, caller: Caller) {
-        let visits = match caller.kind {
-            Kind::Check => &mut self.of(caller).checked,
-            Kind::Sale => &mut self.of(caller).sold,
-            Kind::Correction | Kind::Login | Kind::Slip => return,
+        if !matches!(caller.kind, Kind::Check | Kind::Sale) {
+            return;
+        }
+        let terminal = self.of(caller);
+        terminal.waits_until = Duration::ZERO;
+        let visits = if caller.kind == Kind::Check {
+            &mut terminal.checked
+        } else {
+            &mut terminal.sold
         };
         *visits = visits.saturating_add(1);
     }
@@ -71,21 +85,37 @@ impl Terminals {
                 .is_none_or(|at| now > at + limits::WAIT_MAX)
     }
 
-    /// Until when a rejection may be held back whose call can wait for this `time`. A terminal probably has one deadline for all its
-    /// attempts, even if it states none, and closes its connection when that passes.
-    pub(super) fn hold_until(
+    /// How long a rejection is held back. A terminal that ignores its delays can only be slowed down by a late answer. `call` lasts
+    /// from its arrival until it must be answered.
+    ///
+    /// A terminal probably has one deadline for all its attempts, even if it states none, and closes its connection when that passes.
+    /// So the answer either leaves it time for a whole attempt, or for none.
+    pub(super) fn hold(
         &mut self,
         caller: Caller,
-        arrived_at: Duration,
-        time: Duration,
+        rejection: Rejection,
+        call: Range<Duration>,
+        now: Duration,
     ) -> Duration {
         let Some(terminal) = self.0.get_mut(&caller.source) else {
-            return arrived_at;
+            return Duration::ZERO;
         };
-        if arrived_at >= terminal.held_until {
-            terminal.held_until = arrived_at + time;
+        let is_same_call = call.start < terminal.waits_until;
+        let end = if is_same_call {
+            call.end
+                .min(terminal.waits_until - limits::HELD_REJECTION_MARGIN)
+        } else {
+            call.end
+        };
+        terminal.waits_until = end + limits::HELD_REJECTION_MARGIN;
+        if !rejection.is_repeated {
+            Duration::ZERO
+        } else if now + rejection.delay + (call.end - call.start) / 2 <= end {
+            rejection.delay
+        } else {
+            terminal.waits_until = Duration::ZERO;
+            end.saturating_sub(now)
         }
-        terminal.held_until.min(arrived_at + time)
     }
 
     /// `None`: no delay applies to this call. An upload of slips goes on when a customer is rejected.

@@ -111,6 +111,32 @@ fn all_attempts_of_a_terminal_that_ignores_its_delay_end_within_one_deadline() {
 }
 
 #[test]
+fn a_held_rejection_leaves_time_for_a_whole_attempt_or_for_none() {
+    let (caller, ms) = (pharmacy(Kind::Check), Duration::from_millis);
+    // The arrival of each attempt, its delay, and how long it is held.
+    for attempts in [
+        [(0, 1000, 1000), (2000, 1000, 2000), (4100, 9000, 4000)],
+        [(0, 3000, 4000), (4100, 1000, 1000), (20_000, 9000, 4000)],
+        [(0, 2000, 2000), (4500, 9000, 0), (4600, 9000, 4000)],
+    ] {
+        let mut terminals = terminals::Terminals::default();
+        terminals.note_answer(caller);
+        for (at, delay, held) in attempts {
+            let rejection = Rejection {
+                delay: ms(delay),
+                is_repeated: true,
+            };
+            let call = ms(at)..ms(at + 4000);
+            assert_eq!(
+                terminals.hold(caller, rejection, call, ms(at)),
+                ms(held),
+                "at {at} of {attempts:?}"
+            );
+        }
+    }
+}
+
+#[test]
 fn uploads_are_few_only_while_customers_wait() {
     let (admission, pass) = with_clock();
     let _sales = fill(&admission);

@@ -3,7 +3,7 @@
 //! Reading a call costs almost as much as serving it. A server that read whatever has arrived would, under overload, only read, and
 //! its calls in progress would wait behind all new ones. So only some reads begin in each round of the runtime's tasks, as many as
 //! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads, and
-//! one that is overloaded gets half a share.
+//! one that is overloaded gets half a share. New connections get less, and least while a class is overloaded.
 
 mod queue;
 #[cfg(test)]
@@ -286,19 +286,14 @@ impl State {
             queue.forget_closed();
             queue.defer_late(self.last_round_at);
         }
-        // A class that has only stalled beside an overloaded one keeps its share, or it could not catch up.
-        let longest = self
-            .queues
-            .range(Class::Known(0)..)
-            .map(|it| it.1.lag(now))
-            .max();
-        let overloaded_from = limits::READ_WAIT_OVERLOADED.max(longest.unwrap_or_default() / 2);
-        while self.credit > 0 && self.grant_next(overloaded_from, now).is_some() {}
+        let known = self.queues.range(Class::Known(0)..);
+        let longest_lag = known.map(|it| it.1.lag(now)).max().unwrap_or_default();
+        while self.credit > 0 && self.grant_next(longest_lag, now).is_some() {}
         self.last_round_at = now;
     }
 
-    /// `None`: no reader waits. A class with a lag of `overloaded_from` gets half a share.
-    fn grant_next(&mut self, overloaded_from: Duration, now: Duration) -> Option<()> {
+    /// `None`: no reader waits. `longest_lag` is that of any known class.
+    fn grant_next(&mut self, longest_lag: Duration, now: Duration) -> Option<()> {
         let waiting = self.queues.iter_mut().filter(|it| it.1.has_readers());
         let (class, queue) = waiting.min_by_key(|it| it.1.served)?;
         let oldest = queue.oldest().unwrap_or(now);
@@ -306,7 +301,8 @@ impl State {
         let least = queue
             .lag(self.last_round_at)
             .min(limits::READ_WAIT_BEFORE_DEFERRAL);
-        let is_overloaded = queue.lag(now) >= overloaded_from;
+        // A class that has only stalled beside an overloaded one keeps its share, or it could not catch up.
+        let is_overloaded = queue.lag(now) >= limits::READ_WAIT_OVERLOADED.max(longest_lag / 2);
         let Waiting {
             reader,
             cost,
@@ -317,7 +313,10 @@ impl State {
         queue.served += u64::from(match class {
             Class::Known(_) if !is_overloaded => cost,
             Class::Known(_) => 2 * cost,
-            Class::Unknown => cost * limits::UNKNOWN_CLIENTS_PART,
+            Class::Unknown if longest_lag < limits::READ_WAIT_OVERLOADED => {
+                cost * limits::UNKNOWN_CLIENTS_PART
+            }
+            Class::Unknown => cost * limits::OVERLOADED_UNKNOWN_PART,
         });
         let mut reader = lock(&reader);
         let [own, class] = [since, oldest].map(|it| self.last_round_at.saturating_sub(it));

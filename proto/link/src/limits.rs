@@ -63,6 +63,8 @@ pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
 pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
 /// Handshakes and connections without a class together get one read for so many of each class.
 pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
+/// The same while a class is overloaded. A new client then adds no sale, and costs several.
+pub(crate) const OVERLOADED_UNKNOWN_PART: u32 = 16;
 /// Reads of a connection that may go ahead in a row. After a check without a sale, the next check takes one, and its sale needs another.
 pub(crate) const READS_AHEAD_MAX: u8 = 2;
 /// A class whose oldest bytes have waited this long asks for more than its share.

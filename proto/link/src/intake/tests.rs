@@ -47,6 +47,14 @@ fn classes_share_the_reads_however_many_connections_they_have() {
 }
 
 #[test]
+fn new_connections_get_few_reads_while_a_class_is_overloaded() {
+    let intake = Intake::new(Env::system());
+    let classes = [Class::Known(1), Class::Unknown].map(|class| waiting(&intake, class, 100));
+    lock(&intake.state).begin_round(45, intake.env.monotonic() + limits::READ_WAIT_OVERLOADED);
+    assert_eq!(classes.map(|it| turns(&it)), [40, 5]);
+}
+
+#[test]
 fn reads_are_counted_whether_or_not_they_have_waited() {
     let intake = Intake::new(Env::system());
     let seen = || {

@@ -34,19 +34,19 @@ pub(crate) enum Limit {
 #[command(next_help_heading = "Shares")]
 pub(crate) struct ShareOptions {
     /// Cores of each node under the limit `nodes`
-    #[arg(long, default_value_t = 0.12, value_parser = cores)]
+    #[arg(long, default_value_t = 0.075, value_parser = cores)]
     node_share: f64,
 
     /// Cores of each gateway under the limit `gateways`
-    #[arg(long, default_value_t = 0.16, value_parser = cores)]
+    #[arg(long, default_value_t = 0.1, value_parser = cores)]
     gateway_share: f64,
 
     /// Cores of all of them under the limit `together`
-    #[arg(long, default_value_t = 0.7, value_parser = cores)]
+    #[arg(long, default_value_t = 0.45, value_parser = cores)]
     together_share: f64,
 
     /// Cores of each node under the limit `disks`. One sync serves a whole batch, so slow syncs alone hardly limit the rate
-    #[arg(long, default_value_t = 0.12, value_parser = cores)]
+    #[arg(long, default_value_t = 0.075, value_parser = cores)]
     disk_node_share: f64,
 
     /// Time that is added to each sync under the limit `disks`

@@ -85,7 +85,7 @@ pub(crate) struct Row {
     generator_late_p99: f64,
     /// Milliseconds a second for which the cores of a virtual machine waited for their host.
     stolen: f64,
-    /// The speed of the cluster's core, percent of its highest.
+    /// The speed of the cluster's core, percent of the reference core's.
     core_speed: f64,
 }
 

@@ -2,7 +2,8 @@
 //! of its speed for seconds or minutes without any stolen time.
 
 use std::{
-    hint::black_box,
+    io::{self, Read as _, Write as _},
+    os::unix::net::UnixStream,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread,
     time::Duration,
@@ -13,10 +14,12 @@ use rustix::{
     time::{ClockId, clock_gettime},
 };
 
-/// Between two samples. They take about a thousandth of the core.
+/// Between two samples. They take about a hundredth of the core.
 const INTERVAL: Duration = Duration::from_millis(40);
-/// Steps of the computation in a sample.
-const STEPS: u64 = 20_000;
+/// The messages of a sample, and the numbers in each.
+const MESSAGES: (u32, u32) = (30, 10);
+/// The time of a sample on the reference core: one of a Xeon with 2.0 GHz, which no other guest uses.
+const REFERENCE: Duration = Duration::from_micros(180);
 
 /// Repeats a short computation on one core and notes the processor time that it takes, until it is dropped.
 pub struct SpeedMeter {
@@ -31,7 +34,7 @@ impl SpeedMeter {
     /// Starts a thread on this core.
     ///
     /// # Panics
-    /// That thread panics if the process may not use the core.
+    /// That thread panics if the process may not use the core, or cannot open a socket.
     #[must_use]
     pub fn start(core: usize) -> Self {
         let samples = Arc::new(Mutex::new(Vec::new()));
@@ -40,13 +43,14 @@ impl SpeedMeter {
             let mut cores = CpuSet::new();
             cores.set(core);
             sched_setaffinity(None, &cores).expect("the cluster runs on this core");
+            let sockets = UnixStream::pair().expect("two sockets are left");
             loop {
                 #[allow(
                     clippy::disallowed_methods,
                     reason = "a thread of its own, on one core"
                 )]
                 thread::sleep(INTERVAL);
-                let sample = sample();
+                let sample = sample(&sockets).expect("both sockets are open");
                 match noted.upgrade() {
                     Some(samples) => lock(&samples).push(sample),
                     None => return,
@@ -62,11 +66,17 @@ impl SpeedMeter {
         Mark(lock(&self.samples).len())
     }
 
-    /// The mean speed since the mark, as a share of the highest one so far. The best sample in a hundred counts as that, because
-    /// single ones can be too short.
+    /// The mean speed since the mark, as a multiple of that of the reference core.
     #[must_use]
     pub fn since(&self, mark: Mark) -> f64 {
         relative_speed(&lock(&self.samples), mark)
+    }
+
+    /// The same for the last second.
+    #[must_use]
+    pub fn current(&self) -> f64 {
+        let samples = INTERVAL.as_secs_f64().recip() as usize;
+        self.since(Mark(self.mark().0.saturating_sub(samples)))
     }
 }
 
@@ -75,22 +85,23 @@ fn relative_speed(samples: &[Duration], Mark(first): Mark) -> f64 {
     if since.is_empty() {
         return 1.0;
     }
-    let mut all = samples.to_vec();
-    let (_, fastest, _) = all.select_nth_unstable(samples.len() / 100);
-    since.len() as f64 * fastest.div_duration_f64(since.iter().sum())
+    since.len() as f64 * REFERENCE.div_duration_f64(since.iter().sum())
 }
 
-/// The chains are independent, so that they keep all execution units busy.
-fn sample() -> Duration {
-    let started = thread_time();
-    let mut chains = black_box([1_u64, 2, 3, 4, 5, 6]);
-    for step in 0..STEPS {
-        for (chain, bits) in chains.iter_mut().zip(1..) {
-            *chain = chain.wrapping_add(chain.rotate_left(bits) ^ step);
+/// Formats numbers and sends them through a socket. Beside another guest, arithmetic slows down more than a server does, and the
+/// kernel less.
+fn sample((sender, receiver): &(UnixStream, UnixStream)) -> io::Result<Duration> {
+    let (mut sender, mut receiver, started) = (sender, receiver, thread_time());
+    let ((messages, numbers), mut message) = (MESSAGES, Vec::new());
+    for first in 0..messages {
+        message.clear();
+        for number in first * numbers..(first + 1) * numbers {
+            write!(message, "{}", f64::from(number).sqrt())?;
         }
+        sender.write_all(&message)?;
+        receiver.read_exact(&mut message)?;
     }
-    black_box(chains);
-    thread_time() - started
+    Ok(thread_time() - started)
 }
 
 fn thread_time() -> Duration {
@@ -107,8 +118,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn later_samples_are_compared_with_the_fastest_of_all() {
-        let samples = [40, 20, 30, 50].map(Duration::from_micros);
+    fn later_samples_are_compared_with_the_reference() {
+        let samples = [4, 2, 3, 5].map(|halves| REFERENCE * halves / 2);
         let percent = |first| (100.0 * relative_speed(&samples, Mark(first))).round();
         assert_eq!([2, 3, 4].map(percent), [50.0, 40.0, 100.0]);
     }

@@ -91,7 +91,7 @@ pub(crate) struct Phase {
     pub(crate) busy: f64,
     /// Milliseconds a second; see [`stolen_time`].
     pub(crate) stolen: f64,
-    /// Of the cluster's core, 0 to 1; see [`SpeedMeter`].
+    /// Of the cluster's core; see [`SpeedMeter`].
     pub(crate) speed: f64,
 }
 

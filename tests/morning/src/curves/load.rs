@@ -106,7 +106,12 @@ impl<'a> Load<'a> {
     /// Returns the window in which these customers come, shortly before it ends.
     pub(super) async fn offer(&mut self, demand: Demand, seconds: u32) -> anyhow::Result<Window> {
         let (from, size) = (self.next, self.stage.country.size);
+        let Subject {
+            confinement, speed, ..
+        } = self.subject;
         for _ in 0..seconds {
+            // A virtual processor changes its speed by more than the targets allow sales to fall.
+            confinement.cgroups.compensate(speed.current())?;
             let second = Window {
                 from: self.next,
                 to: self.next + SECOND,

@@ -79,7 +79,8 @@ pub(super) fn targets(results: &Results) -> Targets {
 pub(super) fn to_markdown(results: &Results) -> String {
     let mut text = format!(
         "# Sales against load\n\nA sale is a customer whom the ledger checked within 5 s. Figures are medians of the valid runs. \
-         The targets are for today's binary; `released` is an earlier release, and `control` has no admission.\n\n\
+         The targets are for today's binary; `released` is an earlier release, and `control` has no admission. \
+         Shares are of the reference core, so a server gets more time while its processor is slower.\n\n\
          ![Sales against offered load, for each limit](curves.svg)\n\n{}",
         targets(results)
     );

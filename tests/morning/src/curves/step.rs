@@ -65,7 +65,7 @@ pub(super) struct Step {
     /// The same for the terminals with our client library.
     pub(super) connections_per_library_terminal: f64,
     pub(super) cores: Cores,
-    /// The speed of the confined servers' processor, in percent of its highest.
+    /// The speed of the confined servers' processor, in percent of the reference core's.
     pub(super) speed_percent: f64,
     pub(super) generator_delay_p99: Duration,
 }

@@ -1,6 +1,7 @@
 //! The control groups of a run, with the cpu controller of version 1 or 2. They are removed when the run ends.
 
 use std::{
+    collections::BTreeMap,
     fmt::Display,
     fs,
     path::{Path, PathBuf},
@@ -9,6 +10,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use parking_lot::Mutex;
 use rustix::{
     process::Pid,
     thread::{CpuSet, sched_getaffinity, sched_setaffinity},
@@ -36,6 +38,8 @@ pub(crate) struct Cgroups {
     root: PathBuf,
     /// The group in which this process was started.
     origin: PathBuf,
+    /// The cores of each group; `None`: no limit.
+    shares: Mutex<BTreeMap<PathBuf, Option<f64>>>,
 }
 
 impl Cgroups {
@@ -50,23 +54,38 @@ impl Cgroups {
         let group = self.root.join(name);
         fs::create_dir_all(&group)?;
         self.weigh(&group, cores.map_or(1, |_| CONFINED_WEIGHT))?;
+        self.set_quota(&group, cores)?;
+        self.shares.lock().insert(group.clone(), cores);
+        write(&group, "cgroup.procs", pid)
+    }
+
+    /// Gives each confined group as much time as its share needs on a processor of this relative speed.
+    pub(crate) fn compensate(&self, speed: f64) -> anyhow::Result<()> {
+        for (group, cores) in &*self.shares.lock() {
+            if let Some(cores) = cores {
+                self.set_quota(group, Some(cores / speed))?;
+            }
+        }
+        Ok(())
+    }
+
+    fn set_quota(&self, group: &Path, cores: Option<f64>) -> anyhow::Result<()> {
         let period_us = cores.map_or(PERIOD_US, |it| PERIOD_US.max(QUOTA_US_MIN / it).ceil());
         let quota_us = cores.map(|it| (it * period_us).round().to_string());
         if self.is_v1 {
-            write(&group, "cpu.cfs_period_us", period_us)?;
+            write(group, "cpu.cfs_period_us", period_us)?;
             write(
-                &group,
+                group,
                 "cpu.cfs_quota_us",
                 quota_us.as_deref().unwrap_or("-1"),
-            )?;
+            )
         } else {
             write(
-                &group,
+                group,
                 "cpu.max",
                 format!("{} {period_us}", quota_us.as_deref().unwrap_or("max")),
-            )?;
+            )
         }
-        write(&group, "cgroup.procs", pid)
     }
 
     fn create() -> anyhow::Result<Self> {
@@ -93,6 +112,7 @@ impl Cgroups {
             is_v1,
             root,
             origin,
+            shares: Mutex::default(),
         };
         if !is_v1 {
             write(&groups.root, "cgroup.subtree_control", "+cpu")?;

@@ -58,6 +58,10 @@ impl Row {
         median(self.rounds.iter().map(value))
     }
 
+    pub(crate) fn p99_ms(&self) -> f64 {
+        self.median(|round| round.p99_ms)
+    }
+
     pub(crate) fn per_second(&self) -> f64 {
         self.median(|round| round.per_second)
     }
@@ -136,7 +140,7 @@ impl Report {
                 row.system.name(),
                 thousands(row.per_second().round() as u64),
                 row.median(|round| round.p50_ms),
-                row.median(|round| round.p99_ms),
+                row.p99_ms(),
                 row.processor_us(Role::Client),
                 row.processor_us(Role::Front),
                 row.processor_us(Role::Store),

@@ -91,6 +91,7 @@ pub(crate) enum Kind {
 impl Load {
     pub(crate) const ONE_SITE: Self = Self::new(512, Kind::OneSite);
     pub(crate) const COUNTED: Self = Self::new(64, Kind::Counted);
+    pub(crate) const SEPARATE: Self = Self::new(2_000, Kind::Separate);
     pub(crate) const ZONES: Self = Self::new(64, Kind::Zones);
     pub(crate) const FUEL: Self = Self::new(512, Kind::Fuel);
 
@@ -102,7 +103,7 @@ impl Load {
         Self::sales(512),
         Self::ONE_SITE,
         Self::COUNTED,
-        Self::new(2_000, Kind::Separate),
+        Self::SEPARATE,
         Self::new(512, Kind::Checks),
         Self::ZONES,
         Self::FUEL,

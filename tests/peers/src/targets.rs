@@ -26,6 +26,12 @@ const PROCESSOR: [(Role, &str, f64); 2] = [
 /// The least rate of sales at many sites, as a share of that at one.
 const MANY_SITES_MIN: f64 = 0.95;
 
+/// The least rate with a connection for each client, as a multiple of that of PostgreSQL behind the front.
+const SEPARATE_MIN: f64 = 1.5;
+
+/// The least rate of fuel with a year of history, as a share of that of masks.
+const FUEL_MIN: f64 = 0.35;
+
 #[derive(Clone, Copy)]
 enum Bound {
     AtLeast(f64),
@@ -67,6 +73,24 @@ pub(crate) fn table(report: &Report) -> String {
         format!("{}, against the same at one site", busy.name()),
         Bound::AtLeast(MANY_SITES_MIN),
         measured,
+    );
+    let (separate, peer) = (Load::SEPARATE, System::PostgresFront);
+    let against_peer =
+        |value: &dyn Fn(&Row) -> f64| ratio(separate, report.row(peer, separate), value);
+    add(
+        format!("{}, against {}", separate.name(), peer.name()),
+        Bound::AtLeast(SEPARATE_MIN),
+        against_peer(&Row::per_second),
+    );
+    add(
+        "their p99, against the same".to_owned(),
+        Bound::AtMost(1.0),
+        against_peer(&Row::p99_ms),
+    );
+    add(
+        format!("{}, against masks", Load::FUEL.name()),
+        Bound::AtLeast(FUEL_MIN),
+        ratio(Load::FUEL, own(busy), &Row::per_second),
     );
     text
 }

@@ -187,9 +187,8 @@ impl Admission {
 
     fn note_wait(&self, caller: Caller, arrived_at: Duration) {
         let now = self.env.monotonic();
-        // The newest connections get the handshakes, so a login is quick however many others wait.
-        let has_overtaken = caller.kind == Kind::Login
-            && self.intake.activity().handshakes_waiting >= limits::LATE_HANDSHAKES;
+        // The newest connections get the handshakes, and open ones go first, so a call is quick however many terminals wait.
+        let has_overtaken = self.intake.activity().handshakes_waiting >= limits::LATE_HANDSHAKES;
         let is_late = has_overtaken || caller.unread + (now - arrived_at) >= limits::LATE_CALL_WAIT;
         self.state().lag.note_call(is_late, now);
     }

@@ -93,7 +93,7 @@ pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
 /// A call is late if it has waited this long to be read and admitted. Paced shards add about as much.
 pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
-/// A login also counts as late while so many connections wait for their handshake.
+/// Every call counts as late while so many connections wait for their handshake.
 pub(crate) const LATE_HANDSHAKES: usize = 64;
 /// A gateway is behind when it has had late calls for this long. After an election, it catches up sooner.
 pub(crate) const LAG_BEFORE_BEHIND: Duration = Duration::from_secs(2);

@@ -10,6 +10,8 @@ use quorate_proto::{
     ids::RequestId,
     v1::{UploadSlipsRequest, UploadSlipsResponse, slips_client::SlipsClient},
 };
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::{Request, Status};
 
 use crate::{
@@ -19,6 +21,13 @@ use crate::{
     slip::SignedSlip,
     terminal::Terminal,
 };
+
+/// Slips that are sent before the gateway has accepted the upload: about one read. After an outage it rejects most uploads, and
+/// reading all their slips would take the time of customers.
+const SLIPS_AHEAD_MAX: usize = 8;
+
+/// The messages of an upload that are not sent yet. Dropping it ends the upload without them.
+struct HeldBack<T>(Vec<T>, mpsc::UnboundedSender<T>);
 
 impl Terminal {
     /// The time for which [`Terminal::hand_in`] sends nothing, because a gateway was overloaded.
@@ -67,12 +76,12 @@ impl Terminal {
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
             });
-            let messages: Vec<_> = messages.collect();
+            let (messages, held_back) = begin_upload(messages.collect());
             let mut open: BTreeSet<_> = slips.iter().map(SignedSlip::request_id).collect();
             let mut is_busy = false;
             let streamed = async {
                 let link = link?;
-                let mut request = Request::new(tokio_stream::iter(messages));
+                let mut request = Request::new(messages);
                 session.authorize(&mut request);
                 let mut client = SlipsClient::new(link.channel.clone());
                 let late = |_| Status::unavailable("no answer in time");
@@ -80,6 +89,9 @@ impl Terminal {
                 let stream = env.timeout(patience, link.run(opened, patience)).await;
                 is_busy = stream.is_err() && link.is_busy();
                 let mut stream = stream.map_err(late)??.into_inner();
+                if let Some(rest) = held_back {
+                    rest.send();
+                }
                 while !open.is_empty() {
                     // Slips wait behind customers, so silence is usual here, and a probe would only add load and connections.
                     // If the gateway is gone, the next call finds that out.
@@ -117,5 +129,49 @@ impl Terminal {
                 Failed::new(judged, &status, connection.address(gateway), 1, false).into_read(),
             );
         }
+    }
+}
+
+/// Returns a stream that has the first few messages, and the others if there are any.
+fn begin_upload<T>(mut messages: Vec<T>) -> (UnboundedReceiverStream<T>, Option<HeldBack<T>>) {
+    let (sender, receiver) = mpsc::unbounded_channel();
+    let rest = (messages.len() > SLIPS_AHEAD_MAX)
+        .then(|| HeldBack(messages.split_off(SLIPS_AHEAD_MAX), sender.clone()));
+    HeldBack(messages, sender).send();
+    (receiver.into(), rest)
+}
+
+impl<T> HeldBack<T> {
+    fn send(self) {
+        let Self(messages, sender) = self;
+        for message in messages {
+            let _call_has_ended = sender.send(message);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::{FutureExt as _, StreamExt as _};
+
+    use super::*;
+
+    #[test]
+    fn a_long_upload_is_sent_whole_only_if_it_is_accepted() {
+        for (is_accepted, expected) in [(true, 100 - SLIPS_AHEAD_MAX), (false, 0)] {
+            let (mut messages, rest) = begin_upload(vec![(); 100]);
+            let ahead = std::iter::from_fn(|| messages.next().now_or_never()?);
+            assert_eq!(ahead.count(), SLIPS_AHEAD_MAX);
+            if let Some(rest) = rest.filter(|_| is_accepted) {
+                rest.send();
+            }
+            assert_eq!(messages.count().now_or_never(), Some(expected));
+        }
+    }
+
+    #[test]
+    fn a_short_upload_ends_without_waiting() {
+        let (messages, _rest) = begin_upload(vec![(); SLIPS_AHEAD_MAX]);
+        assert_eq!(messages.count().now_or_never(), Some(SLIPS_AHEAD_MAX));
     }
 }

@@ -89,7 +89,8 @@ impl Terminals {
     /// from its arrival until it must be answered.
     ///
     /// A terminal probably has one deadline for all its attempts, even if it states none, and closes its connection when that passes.
-    /// So the answer either leaves it time for a whole attempt, or for none.
+    /// So the answer either leaves it time for a whole attempt, or for none. A short delay is never exceeded: its terminal may obey
+    /// it, and only have had several calls under way.
     pub(super) fn hold(
         &mut self,
         caller: Caller,
@@ -110,8 +111,10 @@ impl Terminals {
         terminal.waits_until = end + limits::HELD_REJECTION_MARGIN;
         if !rejection.is_repeated {
             Duration::ZERO
-        } else if now + rejection.delay + (call.end - call.start) / 2 <= end {
-            rejection.delay
+        } else if rejection.delay < limits::WAIT_MAX
+            || now + rejection.delay + (call.end - call.start) / 2 <= end
+        {
+            rejection.delay.min(end.saturating_sub(now))
         } else {
             terminal.waits_until = Duration::ZERO;
             end.saturating_sub(now)

@@ -115,7 +115,8 @@ fn a_held_rejection_leaves_time_for_a_whole_attempt_or_for_none() {
     let (caller, ms) = (pharmacy(Kind::Check), Duration::from_millis);
     // The arrival of each attempt, its delay, and how long it is held.
     for attempts in [
-        [(0, 1000, 1000), (2000, 1000, 2000), (4100, 9000, 4000)],
+        [(0, 1000, 1000), (2000, 1500, 2000), (4100, 9000, 4000)],
+        [(0, 1000, 1000), (2000, 1000, 1000), (3500, 1000, 500)],
         [(0, 3000, 4000), (4100, 1000, 1000), (20_000, 9000, 4000)],
         [(0, 2000, 2000), (4500, 9000, 0), (4600, 9000, 4000)],
     ] {

@@ -24,6 +24,7 @@ mod reject_rate;
 #[cfg(test)]
 mod replay;
 mod retry_schedule;
+mod site_demand;
 mod spare_time;
 mod terminals;
 #[cfg(test)]
@@ -177,6 +178,11 @@ impl Admission {
             self.note_wait(caller, now);
             return Ok(permit);
         }
+        // Pauses take effect only at the next customers. Fewer new connections free processor time at once.
+        if caller.finds_gateway_busy && self.env.monotonic() >= until {
+            self.intake
+                .slow_handshakes(until + limits::SLOW_HANDSHAKES_TIME);
+        }
         Err(self.reject(caller, now, time_left).await)
     }
 
@@ -240,6 +246,18 @@ impl Admission {
                 .sleep(limits::WAIT_CHECK_INTERVAL.min(deadline - now))
                 .await;
         }
+    }
+
+    /// Notes a successful login, so that the terminal's first customer goes ahead.
+    pub(crate) fn note_login(&self, session: &Session) {
+        let caller = Caller::new(session, Kind::Check);
+        self.state().policy.terminals.note_login(caller);
+    }
+
+    /// See [`Policy::upload_pause`].
+    pub(crate) fn upload_pause(&self) -> Option<Duration> {
+        let (state, now) = (self.state(), self.env.monotonic());
+        state.policy.upload_pause(now, || self.jitter())
     }
 
     /// Slows a new connection down if its network floods the gateway.
@@ -327,17 +345,19 @@ impl Admission {
     }
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
-    pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
+    pub(crate) fn admit_slip_stream(&self, caller: Caller) -> Result<OwnedSemaphorePermit, Status> {
         let wait = self.spare_time.longest_wait(self.env.monotonic());
         let has_enough = if self.is_busy() {
             wait > limits::UNREAD_USUAL || self.state().policy.has_enough_slips()
         } else {
             wait > limits::SPARE_TIME_WAIT_MAX
         };
-        if has_enough {
-            return Err(errors::too_many(&self.env));
+        if !has_enough && let Ok(permit) = self.slip_streams.clone().try_acquire_owned() {
+            return Ok(permit);
         }
-        self.or_overloaded(self.slip_streams.clone().try_acquire_owned())
+        let (mut state, now) = (self.state(), self.env.monotonic());
+        state.policy.reject_upload(caller, now);
+        Err(errors::too_many(&self.env))
     }
 
     /// Delays the rejection of an upload until shortly before its deadline, if its terminal ignores a delay. It would try again at once.
@@ -417,6 +437,10 @@ impl Admission {
             started,
             is_answered: false,
         })
+    }
+
+    fn lacks_time(&self) -> bool {
+        spare_time::is_lacking(self.intake.activity(), self.env.monotonic())
     }
 
     /// Whether work that can wait should give way to customers.

@@ -74,16 +74,23 @@ pub(crate) const CALL_TIME_TARGET: Duration = Duration::from_millis(60);
 /// How long a call waits for a permit, but at most for half of its time. Its sale must still end within a clerk's 5 s.
 pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 
-/// While calls of its type of site wait for longer to be read, a terminal is asked to pause after its sale.
-pub(crate) const UNREAD_BEFORE_PAUSE: Duration = Duration::from_millis(200);
+/// A gateway that lacks processor time makes few handshakes for this long after a call has waited for a permit in vain.
+pub(crate) const SLOW_HANDSHAKES_TIME: Duration = Duration::from_secs(1);
+/// While calls of its type of site wait for longer in such a gateway, a terminal is asked to pause after its sale.
+pub(crate) const LAG_BEFORE_PAUSE: Duration = Duration::from_millis(200);
 /// They must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
 pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
 /// The same while other terminals of that type are away, or have just returned.
 pub(crate) const BEHIND_BEFORE_PAUSE: Duration = Duration::from_secs(1);
-/// The longest pause. Most terminals then call again before they are pinged.
-pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(48);
+/// The longest pause. A counter has a customer about every minute, so pauses of a minute could keep only 43 % of the customers away, and
+/// the others would have to be rejected.
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(120);
 /// A pause lengthens the delays of its lane as up to so many rejections would. A lane has fewer sales than it could have rejections.
 pub(crate) const PAUSE_WEIGHT_MAX: f64 = 4.0;
+/// A site is modest if the site of an average visit has so many times its visits. Equal sites rarely differ as much by chance.
+pub(crate) const MODEST_SITE_PART: u64 = 4;
+/// After this time, a visit counts half in that comparison.
+pub(crate) const SITE_DEMAND_HALF_LIFE: Duration = Duration::from_secs(30);
 /// A new visit is rejected if its call has waited for longer to be read. Pings wait in the same way, and older clients allow them 2 s.
 pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(1500);
 /// One in so many of those calls is served all the same.
@@ -126,7 +133,7 @@ pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 2;
 /// While a lane sends no terminal away, its next delay halves in this time. A lasting overload has such gaps of a few seconds.
 pub(crate) const DELAY_HALF_LIFE: Duration = Duration::from_secs(5);
 
-/// Longest retry-after delay. All terminals ask again within this time of the end of an overload.
+/// Longest retry-after delay. All rejected terminals ask again within this time of the end of an overload.
 pub(crate) const RETRY_AFTER_MAX: Duration = Duration::from_secs(60);
 
 /// Rejections that are answered late, because their terminals ignore delays. They count among [`OPEN_CALLS_MAX`].
@@ -185,9 +192,15 @@ pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 /// Uploads of slips that may wait in that time. Slips then get few permits, and each upload needs one before its terminal gives up.
 pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 
-/// A gateway without idle processor time begins one slip for so many reads. Slips then take about 3 % of its time.
-pub(crate) const READS_PER_SLIP: u64 = 128;
-/// Slips wait for idle processor time for this long after the gateway has lacked it. Otherwise they begin together, which is faster.
+/// A rejected upload lengthens the delays of its lane as so many rejections would. Rejected uploads then take about 1 % of a gateway's time.
+pub(crate) const REJECTED_UPLOAD_WEIGHT: f64 = 8.0;
+/// A pause of uploads is at most so many times the mean delay of that lane: six minutes. In a minute, nearly every terminal would try.
+pub(crate) const UPLOAD_PAUSE_FACTOR: u32 = 8;
+
+/// A gateway without idle processor time begins one slip for so many reads. A slip costs as much as six calls, so slips then take 1 % of its time.
+pub(crate) const READS_PER_SLIP: u64 = 512;
+/// A gateway counts as short of processor time for this long after a slow round of reads. One that takes its time from a node on the
+/// same machine has few such rounds.
 pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);
 /// While slips wait for longer, new uploads are rejected. They would time out, and be sent again.
 pub(crate) const SPARE_TIME_WAIT_MAX: Duration = Duration::from_secs(1);

@@ -245,6 +245,11 @@ test("a check is repeated after a rejection, a lost call and an expired session"
   await page.context().close();
 });
 
+const withHeader = (name, value) => async (route) => {
+  const response = await route.fetch();
+  await route.fulfill({ response, headers: { ...response.headers(), [name]: value } });
+};
+
 test("a till says that the ledger is busy, and sends nothing until the delay has passed", async () => {
   const page = await open({ serviceWorkers: "block", locale: "en-US" });
   await enrol(page, site);
@@ -253,7 +258,9 @@ test("a till says that the ledger is busy, and sends nothing until the delay has
     const stoppedAt = performance.now();
     performance.now = () => stoppedAt + (globalThis.passedMs ?? 0);
   });
-  await page.route("**/Check", (route) => route.fulfill(rejection(8, "OVERLOADED", 3000)), { times: 1 });
+  const rejected = rejection(8, "OVERLOADED", 3000);
+  rejected.headers["quorate-upload-pause-ms"] = "600000";
+  await page.route("**/Check", (route) => route.fulfill(rejected), { times: 1 });
   await show(page, customer(101));
   await page.locator(".state", { hasText: "busy" }).waitFor();
   const calls = await callsOf(page);
@@ -263,10 +270,11 @@ test("a till says that the ledger is busy, and sends nothing until the delay has
   assert.deepEqual(await calls.jsonValue(), []);
   assert.match(await page.locator(".state").innerText(), /busy · 1 slip/);
   await page.evaluate(() => (globalThis.passedMs = 3500));
-  // Customers go first: slips wait four times as long.
+  // Slips wait for their own pause, which the answer to a sale renews or ends.
+  await page.route("**/Record", withHeader("quorate-upload-pause-ms", "600000"), { times: 1 });
   await sell(page, customer(142));
   assert.equal(quorate("history", customer(102)).purchases.length, 0);
-  await page.evaluate(() => (globalThis.passedMs = 14_000));
+  await sell(page, customer(143));
   await roundNow(page);
   await page.locator(".state.good").waitFor();
   assert.equal(quorate("history", customer(102)).purchases.length, 1);
@@ -276,18 +284,14 @@ test("a till says that the ledger is busy, and sends nothing until the delay has
 test("after a sale whose answer asks for a pause, a till sells on a slip until that has passed", async () => {
   const page = await open({ serviceWorkers: "block", locale: "en-US" });
   await enrol(page, site);
-  const withPause = async (route) => {
-    const response = await route.fetch();
-    await route.fulfill({ response, headers: { ...response.headers(), "quorate-pause-ms": "60000" } });
-  };
-  await page.route("**/Record", withPause, { times: 1 });
+  await page.route("**/Record", withHeader("quorate-pause-ms", "60000"), { times: 1 });
   await sell(page, customer(140));
   await page.locator(".state", { hasText: "busy" }).waitFor();
   await sell(page, customer(141), "paper");
   assert.equal(quorate("history", customer(141)).purchases.length, 0);
   await page.evaluate(() => {
     const now = performance.now.bind(performance);
-    performance.now = () => now() + 240_000;
+    performance.now = () => now() + 60_000;
   });
   await roundNow(page);
   await page.locator(".state.good").waitFor();

@@ -17,7 +17,7 @@ const SHORT_DEFERRAL: Duration = Duration::from_secs(3);
 
 /// A gateway counts as overloaded for this long after a deferral, a rejection or a pause: beyond the longest delay that it asks for. It
 /// may answer the next call late, or defer it.
-const OVERLOAD_REMEMBERED: Duration = Duration::from_secs(90);
+const OVERLOAD_REMEMBERED: Duration = Duration::from_secs(150);
 /// A probe of such a gateway has so many further head starts, because the notice of its deferral takes longer than one.
 const OVERLOAD_HEAD_STARTS: u32 = 3;
 

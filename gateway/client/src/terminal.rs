@@ -237,9 +237,14 @@ impl Terminal {
         Box::pin(async move {
             let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
             let time_left = time_left.map_err(|it| it.into_write(request_id))?;
-            let Recorded { answer, pause } = self
+            let Recorded {
+                answer,
+                pause,
+                upload_pause,
+            } = self
                 .write(request_id, request, pause::record, time_left)
                 .await?;
+            self.turn.pause_uploads(upload_pause, self.env());
             if let Some(pause) = pause {
                 self.turn.pause(pause, self.env());
                 self.connection.note_overload();

@@ -15,14 +15,15 @@ use crate::{
     deadline::Deadline,
     error::{Failed, SessionError},
     line::{Line, Place},
+    pause,
 };
 
 /// Longest pause after a first call without an answer; it doubles with each further one.
 const SILENCE_PAUSE_FIRST: Duration = Duration::from_millis(500);
 const SILENCE_PAUSE_MAX: Duration = Duration::from_secs(8);
 
-/// Uploads wait so many times as long as customers, so that a terminal uses its turn for customers.
-const UPLOAD_WAIT_FACTOR: u32 = 4;
+/// A deferral has no headers that could ask for a pause of uploads. So they wait for so many times its length.
+const DEFERRED_UPLOAD_FACTOR: u32 = 4;
 
 /// Holds back a terminal's calls until a gateway's retry-after delay has passed.
 #[derive(Debug, Default)]
@@ -31,7 +32,7 @@ pub(crate) struct Turn {
     until: RwLock<Option<Duration>>,
     /// The end of a pause that the answer to a sale has asked for. It holds back only checks and sales.
     customers_until: RwLock<Duration>,
-    /// The same for uploads of slips, after a pause, a delay or a deferral.
+    /// The same for uploads of slips, by the latest sale, rejection or deferral.
     uploads_until: RwLock<Duration>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Line,
@@ -80,11 +81,14 @@ impl Turn {
         deadline: Deadline,
         env: &Env,
     ) -> Result<(), Failed> {
-        wait_until(&self.uploads_until, deadline, env).await
+        wait_until(|| self.upload_delay(env), deadline, env).await
     }
 
+    /// Slips wait for at least as long as customers.
     pub(crate) fn upload_delay(&self, env: &Env) -> Duration {
-        self.uploads_until.read().saturating_sub(env.monotonic())
+        let paused_until = (*self.uploads_until.read()).max(*self.customers_until.read());
+        let paused = paused_until.saturating_sub(env.monotonic());
+        paused.max(self.time_to_wait(env))
     }
 
     /// Waits for the end of a pause, and returns what is left of the time limit. Fails if too little would be.
@@ -94,23 +98,25 @@ impl Turn {
         env: &Env,
     ) -> Result<Duration, Failed> {
         let deadline = Deadline::after(env, time_limit);
-        wait_until(&self.customers_until, deadline, env).await?;
+        let paused = || self.customers_until.read().saturating_sub(env.monotonic());
+        wait_until(paused, deadline, env).await?;
         Ok(deadline.left(env))
     }
 
     pub(crate) fn pause(&self, time: Duration, env: &Env) {
         postpone(&self.customers_until, env.monotonic() + time);
-        postpone(
-            &self.uploads_until,
-            env.monotonic() + UPLOAD_WAIT_FACTOR * time,
-        );
+    }
+
+    /// Replaces an earlier pause of uploads, so that slips follow soon when the gateway has time again.
+    pub(crate) fn pause_uploads(&self, time: Duration, env: &Env) {
+        *self.uploads_until.write() = env.monotonic() + time;
     }
 
     /// Notes the monotonic times between which a gateway has not read the connection.
     pub(crate) fn was_deferred(&self, Range { start, end }: Range<Duration>) {
         postpone(
             &self.uploads_until,
-            start + UPLOAD_WAIT_FACTOR * end.saturating_sub(start),
+            start + DEFERRED_UPLOAD_FACTOR * end.saturating_sub(start),
         );
     }
 
@@ -129,16 +135,13 @@ impl Turn {
             && let Some(wait) = retry_after_of(status)
         {
             self.sent_back(wait, env);
+            self.pause_uploads(pause::of_uploads(status.metadata()), env);
         }
     }
 
     fn sent_back(&self, wait: Duration, env: &Env) {
         let mut until = self.until.write();
         *until = (*until).max(Some(env.monotonic() + wait));
-        postpone(
-            &self.uploads_until,
-            env.monotonic() + UPLOAD_WAIT_FACTOR * wait,
-        );
     }
 
     /// Notes why a login failed.
@@ -172,10 +175,14 @@ fn postpone(end: &RwLock<Duration>, to: Duration) {
     *end = to.max(*end);
 }
 
-/// The end may be postponed meanwhile.
-async fn wait_until(end: &RwLock<Duration>, deadline: Deadline, env: &Env) -> Result<(), Failed> {
+/// Waits until no time is `left`. The end may be postponed meanwhile.
+async fn wait_until(
+    left: impl Fn() -> Duration,
+    deadline: Deadline,
+    env: &Env,
+) -> Result<(), Failed> {
     loop {
-        let wait = end.read().saturating_sub(env.monotonic());
+        let wait = left();
         if wait.is_zero() {
             return Ok(());
         }

@@ -16,6 +16,8 @@ pub(crate) struct Caller {
     pub(super) source: Source,
     /// How long calls of its class wait before the gateway has time to read them.
     pub(super) unread: Duration,
+    /// Whether the gateway has lately lacked processor time. A rejection then takes time from sales.
+    pub(super) finds_gateway_busy: bool,
 }
 
 /// Callers whose calls operators see together.
@@ -82,6 +84,7 @@ impl Caller {
             class: Class::Sites(session.site.site_type),
             kind,
             unread: Duration::ZERO,
+            finds_gateway_busy: false,
             source: Source {
                 origin: Origin::Site(session.site.code),
                 device: Some(session.device),
@@ -95,6 +98,7 @@ impl Caller {
             class: Class::Logins,
             kind: Kind::Login,
             unread: Duration::ZERO,
+            finds_gateway_busy: false,
             source: Source {
                 origin: Origin::Connection(address),
                 device: None,
@@ -121,6 +125,13 @@ impl From<Class> for Lane {
 }
 
 impl Source {
+    pub(super) fn site(self) -> Option<SiteCode> {
+        match self.origin {
+            Origin::Site(site) => Some(site),
+            Origin::Connection(_) => None,
+        }
+    }
+
     pub(super) fn group(self) -> Group {
         match self.origin {
             Origin::Site(site) => Group::Site(site),

@@ -15,7 +15,7 @@ use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
 use http::{Request, Response};
 use quorate_link::{
     Env, PeerInfo, deferral,
-    intake::{Inlet, PAUSE_HEADER},
+    intake::{Inlet, PAUSE_HEADER, UPLOAD_PAUSE_HEADER},
     trace::{Span, SpanKind, Tracer},
 };
 use quorate_proto::status::{ErrorReason, reason_of};
@@ -41,6 +41,8 @@ use crate::{
 const SESSIONS: &str = "/quorate.v1.Sessions/";
 
 const CHECK: &str = "/quorate.v1.Ration/Check";
+
+const RECORD: &str = "/quorate.v1.Ration/Record";
 
 const HOLDERS: &str = "/quorate.v1.Holders/";
 
@@ -108,6 +110,7 @@ where
             waited.class,
         );
         let expects_sale = inlet.filter(|_| request.uri().path() == CHECK);
+        let is_sale = request.uri().path() == RECORD;
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);
@@ -127,11 +130,11 @@ where
                 Ok(admitted) => admitted,
                 Err(status) => {
                     meter.finish(CallEnd::Failed(errors::own_reason(&status)));
-                    return Ok(status.into_http());
+                    return Ok(gate.with_upload_pause(status.into_http(), is_sale));
                 }
             };
             let response = service.call(request).await.map(response_with_reason)?;
-            let mut response = gate.with_readiness(response);
+            let mut response = gate.with_upload_pause(gate.with_readiness(response), is_sale);
             // An error has its status in the headers.
             if (permit.is_some() || matches!(owner, Owner::HolderApp(_)))
                 && !response.headers().contains_key(Status::GRPC_STATUS)
@@ -252,7 +255,12 @@ impl Gate {
                 let time = time_left().min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
                 let _waiting = Span::in_current("admission queue", SpanKind::Internal);
-                let caller = Caller { unread, ..caller };
+                let finds_gateway_busy = self.admission.lacks_time();
+                let caller = Caller {
+                    unread,
+                    finds_gateway_busy,
+                    ..caller
+                };
                 let permit = self.admission.admit(caller, time_left()).await?;
                 (body, Some(permit))
             }
@@ -276,6 +284,17 @@ impl Gate {
             && reason_of(&status) == Some(ErrorReason::ShardUnavailable)
         {
             return errors::not_ready(why, &self.env).into_http();
+        }
+        response
+    }
+
+    /// A visit ends with a sale or an error, so those answers tell its terminal when to upload slips.
+    fn with_upload_pause(&self, mut response: Response<Body>, is_sale: bool) -> Response<Body> {
+        let headers = response.headers_mut();
+        if (is_sale || headers.contains_key(Status::GRPC_STATUS))
+            && let Some(pause) = self.admission.upload_pause()
+        {
+            headers.insert(UPLOAD_PAUSE_HEADER, (pause.as_millis() as u64).into());
         }
         response
     }

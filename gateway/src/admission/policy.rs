@@ -4,7 +4,9 @@
 //! 2. A free permit goes to the lane that has lately had the fewest for its weight.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
-//! 5. A gateway that stays behind with reading sends such a delay with the answer to a sale, as a pause. That saves it a rejection.
+//! 5. While the calls of a lane keep waiting in a busy gateway, the answer to a sale has such a delay too, as a pause. That saves a rejection.
+//!    Sites that [ask for little](super::site_demand) get none.
+//! 6. While uploads are rejected, answers also ask for a pause of uploads.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
@@ -19,6 +21,7 @@ use super::{
     caller::{Caller, Kind, Lane},
     fair_queue::FairQueue,
     retry_schedule::RetrySchedule,
+    site_demand::SiteDemand,
     terminals::{Rejection, Terminals},
 };
 use crate::limits;
@@ -49,17 +52,18 @@ pub(super) struct Ticket(u64);
 struct LaneCalls<T> {
     /// By ticket.
     continuing: BTreeMap<u64, T>,
-    beginning: FairQueue<T>,
-    /// The calls in both.
-    waiting: usize,
+    beginning: FairQueue<(u64, T)>,
+    /// When each call in those two has arrived, by ticket.
+    waiting: BTreeMap<u64, Duration>,
     /// Recent permits, divided by the lane's weight.
     usage: f64,
     /// Counts the calls that were read late.
     late: u64,
-    /// From the first to the last of its latest calls that were not read in the usual time.
+    /// From the first to the last of its latest calls that found a longer lag than usual.
     behind: Option<Range<Duration>>,
     /// The mean delay of its terminals when it fell behind.
     delay_before: Duration,
+    demand: SiteDemand,
 }
 
 impl<T> Policy<T> {
@@ -91,13 +95,20 @@ impl<T> Policy<T> {
         let continues = self.terminals.resume(caller);
         let delay = self.retries.length(caller.lane(), now);
         let lane = self.lane(caller.lane());
-        lane.note_read(caller.unread, now, delay);
-        let others_wait = lane.waiting > 0 || caller.unread > limits::UNREAD_USUAL;
+        lane.note_lag(lane.lag(caller, now), now, delay);
+        if let Some(site) = caller
+            .source
+            .site()
+            .filter(|_| lane.behind.is_some() && !continues)
+        {
+            lane.demand.note_visit(site, now);
+        }
+        let others_wait = !lane.waiting.is_empty() || lane.behind.is_some();
         let is_early = others_wait && self.terminals.is_early(caller, now);
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
         }
-        let all_waiting: usize = self.lanes.values().map(|it| it.waiting).sum();
+        let all_waiting: usize = self.lanes.values().map(|it| it.waiting.len()).sum();
         if all_waiting == 0
             && let Some(started) = self.limit.start(now)
         {
@@ -110,35 +121,40 @@ impl<T> Policy<T> {
         let lane = self.lane(caller.lane());
         if continues {
             lane.continuing.insert(number, waiter());
-        } else if all_waiting.min(lane.waiting * lanes) >= limits::WAITING_MAX {
+        } else if all_waiting.min(lane.waiting.len() * lanes) >= limits::WAITING_MAX {
             // The queues are full, and this lane has its part of them.
             return Decision::Reject;
         } else {
             lane.beginning.set_overloaded(is_overloaded);
-            lane.beginning.push(caller.source, number, waiter());
+            lane.beginning
+                .push(caller.source, number, (number, waiter()));
         }
-        lane.waiting += 1;
+        lane.waiting.insert(number, now);
         Decision::Wait(Ticket(number))
     }
 
     /// Gives a free permit to the call whose turn it is. `None`: no permit is free, or no call waits.
     pub(super) fn next(&mut self, now: Duration) -> Option<(T, Started)> {
-        let waiting = self.lanes.iter_mut().filter(|(_, it)| it.waiting > 0);
+        let waiting = self
+            .lanes
+            .iter_mut()
+            .filter(|(_, it)| !it.waiting.is_empty());
         let (&lane, calls) = waiting.min_by(|one, other| one.1.usage.total_cmp(&other.1.usage))?;
         let started = self.limit.start(now)?;
-        let continuing = calls.continuing.pop_first().map(|(_, waiter)| waiter);
-        let waiter = continuing.or_else(|| calls.beginning.pop());
-        calls.waiting -= 1;
+        let call = calls.continuing.pop_first();
+        let call = call.or_else(|| calls.beginning.pop());
+        let (number, waiter) = call.expect("the lane has a waiting call");
+        calls.waiting.remove(&number);
         self.charge(lane, now);
-        Some((waiter.expect("the lane has a waiting call"), started))
+        Some((waiter, started))
     }
 
     /// Removes a call that no longer waits, unless it has got a permit.
     pub(super) fn give_up(&mut self, caller: Caller, Ticket(number): Ticket) {
         let lane = self.lane(caller.lane());
-        let continuing = lane.continuing.remove(&number);
-        let removed = continuing.or_else(|| lane.beginning.remove(caller.source, number));
-        lane.waiting -= usize::from(removed.is_some());
+        lane.continuing.remove(&number);
+        lane.beginning.remove(caller.source, number);
+        lane.waiting.remove(&number);
     }
 
     /// Takes a permit back.
@@ -163,9 +179,12 @@ impl<T> Policy<T> {
         let left = self.terminals.delay_left(caller, now);
         let is_repeated = left.is_some() && self.terminals.paused_at(caller).is_none();
         let delay = match left {
-            None => self.retries.add(caller, 1.0, now).mul_f64(1.0 + jitter),
+            None => self
+                .retries
+                .add(caller, 1.0, limits::RETRY_AFTER_MAX, now)
+                .mul_f64(1.0 + jitter),
             Some(left) if is_repeated => self.retries.extend(caller, left, now),
-            Some(left) => left,
+            Some(left) => left.min(limits::RETRY_AFTER_MAX),
         };
         self.terminals.send_away(caller, now + delay);
         Rejection { delay, is_repeated }
@@ -178,13 +197,17 @@ impl<T> Policy<T> {
         now: Duration,
         jitter: impl FnOnce() -> f64,
     ) -> Option<Duration> {
-        let lateness = caller.unread.div_duration_f64(limits::UNREAD_BEFORE_PAUSE);
+        let lag = self.lane(caller.lane()).lag(caller, now);
+        let lateness = lag.div_duration_f64(limits::LAG_BEFORE_PAUSE);
         if caller.kind != Kind::Sale || lateness <= 1.0 || !self.stays_behind(caller.lane(), now) {
             return None;
         }
         let lane = self.lane(caller.lane());
+        if lane.is_modest(caller) {
+            return None;
+        }
         // A pause lowers the load only at its terminal's next customer. Without this bound, pauses would reach their maximum before
-        // the first has had any effect, and an overload of seconds would leave customers unchecked for a minute.
+        // the first has had any effect, and an overload of seconds would leave customers unchecked for minutes.
         let mean_max = lane.delay_before + (now - lane.behind.as_ref()?.start);
         self.terminals.delay_left(caller, now).or_else(|| {
             let is_long_enough = self.retries.length(caller.lane(), now) >= mean_max;
@@ -195,18 +218,38 @@ impl<T> Policy<T> {
             };
             let pause = self
                 .retries
-                .add(caller, weight, now)
-                .min(limits::PAUSE_MAX / 2)
+                .add(caller, weight, limits::PAUSE_MAX, now)
                 .mul_f64(1.0 + jitter());
             self.terminals.pause(caller, now, pause);
             Some(pause)
         })
     }
 
+    /// Notes that an upload of slips was rejected.
+    pub(super) fn reject_upload(&mut self, caller: Caller, now: Duration) {
+        self.retries.add(
+            caller,
+            limits::REJECTED_UPLOAD_WEIGHT,
+            limits::RETRY_AFTER_MAX,
+            now,
+        );
+    }
+
+    /// The time for which a terminal should send no slips. It starts at zero, so that some uploads always arrive and are served.
+    /// `jitter`: see [`Self::reject`].
+    pub(super) fn upload_pause(
+        &self,
+        now: Duration,
+        jitter: impl FnOnce() -> f64,
+    ) -> Option<Duration> {
+        let longest = limits::UPLOAD_PAUSE_FACTOR * self.retries.length(Lane::Slips, now);
+        (longest > limits::RETRY_AFTER_OVERLOADED).then(|| longest.mul_f64(jitter()))
+    }
+
     /// Whether slips use more than their share beside the busiest lane, or several of them wait.
     pub(super) fn has_enough_slips(&self) -> bool {
         self.lanes.get(&Lane::Slips).is_some_and(|slips| {
-            slips.waiting >= limits::BUSY_SLIP_STREAMS_MAX
+            slips.waiting.len() >= limits::BUSY_SLIP_STREAMS_MAX
                 || (slips.usage > 1.0 && self.lanes.values().all(|it| it.usage <= slips.usage))
         })
     }
@@ -252,31 +295,49 @@ impl<T> Policy<T> {
         self.lanes.entry(lane).or_insert_with(|| LaneCalls {
             continuing: BTreeMap::new(),
             beginning: FairQueue::new(),
-            waiting: 0,
+            waiting: BTreeMap::new(),
             usage: 0.0,
             late: 0,
             behind: None,
             delay_before: Duration::ZERO,
+            demand: SiteDemand::default(),
         })
     }
 }
 
 impl<T> LaneCalls<T> {
+    /// How far the lane is behind: the time that its calls wait to be read, and then for a permit. A gateway with idle time ignores
+    /// the latter. It can afford rejections, and unlike pauses they leave no permit unused.
+    fn lag(&self, caller: Caller, now: Duration) -> Duration {
+        let oldest = self
+            .waiting
+            .first_key_value()
+            .filter(|_| caller.finds_gateway_busy);
+        caller.unread + oldest.map_or(Duration::ZERO, |(_, since)| now - *since)
+    }
+
     /// One timely call does not show that the lane has caught up: the first of a connection waits in another queue.
-    fn note_read(&mut self, unread: Duration, now: Duration, delay: Duration) {
+    fn note_lag(&mut self, lag: Duration, now: Duration, delay: Duration) {
         if self.behind.is_none() {
             self.delay_before = delay;
         }
-        if unread > limits::UNREAD_USUAL {
+        if lag > limits::UNREAD_USUAL {
             self.behind.get_or_insert(now..now).end = now;
         }
         self.behind
-            .take_if(|it| now > it.end + limits::UNREAD_BEFORE_PAUSE);
+            .take_if(|it| now > it.end + limits::LAG_BEFORE_PAUSE);
+    }
+
+    fn is_modest(&self, caller: Caller) -> bool {
+        caller
+            .source
+            .site()
+            .is_some_and(|it| self.demand.is_modest(it))
     }
 
     /// A few late calls are served, because there can be more than the gateway could ever reject.
     fn is_too_late(&mut self, caller: Caller) -> bool {
-        let is_late = caller.unread > limits::UNREAD_MAX;
+        let is_late = caller.unread > limits::UNREAD_MAX && !self.is_modest(caller);
         self.late += u64::from(is_late);
         is_late && !self.late.is_multiple_of(limits::LATE_CALLS_PER_SERVED)
     }

@@ -58,11 +58,18 @@ fn more_load_never_gives_fewer_sales_and_pharmacies_are_served() {
 
 #[test]
 fn small_sites_sell_beside_an_overloaded_one_with_many_terminals() {
-    let large = Crowd::new(SiteType::MART, 1, 2000, 3.5);
-    let small = Crowd::new(SiteType::MART, 200, 200, 0.5);
-    let [large, small] = stage(Limit::Nodes).play([large, small]);
-    assert!(is_served_well(&small), "{small:?}");
-    assert!(large.sales + small.sales >= 0.8, "{large:?}");
+    // Only permits are given by turn. Reads are not, so small sites get less where those are the limit.
+    for (limit, load) in [
+        (Limit::Nodes, 0.5),
+        (Limit::Gateways, 0.3),
+        (Limit::Together, 0.3),
+    ] {
+        let large = Crowd::new(SiteType::MART, 1, 2000, 3.5);
+        let small = Crowd::new(SiteType::MART, 200, 200, load);
+        let [large, small] = stage(limit).play([large, small]);
+        assert!(is_served_well(&small), "{limit:?}: {small:?}");
+        assert!(large.sales + small.sales >= 0.8, "{limit:?}: {large:?}");
+    }
 }
 
 #[test]

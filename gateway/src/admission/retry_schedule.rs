@@ -29,13 +29,20 @@ impl RetrySchedule {
         }
     }
 
-    /// Adds a terminal that counts as `weight` rejected ones. Its delay is between the result and twice as much.
-    pub(super) fn add(&mut self, caller: Caller, weight: f64, now: Duration) -> Duration {
-        let (lane, mean_max) = (caller.lane(), limits::RETRY_AFTER_MAX * 3 / 4);
-        let mean = mean_max.min(self.length(lane, now) + self.spacing(caller, now).mul_f64(weight));
+    /// Adds a terminal that counts as `weight` rejected ones. Its delay is between the result and twice as much, which is at most `longest`.
+    pub(super) fn add(
+        &mut self,
+        caller: Caller,
+        weight: f64,
+        longest: Duration,
+        now: Duration,
+    ) -> Duration {
+        let (lane, length) = (caller.lane(), self.length(caller.lane(), now));
+        let mean = (length + self.spacing(caller, now).mul_f64(weight)).min(longest * 3 / 4);
         let overload = Overload {
             last_rejection_at: now,
-            last_return_at: now + mean,
+            // A rejection must not shorten the pauses of its lane, which can be longer.
+            last_return_at: now + mean.max(length),
         };
         self.lanes.insert(lane, overload);
         (mean * 2 / 3).max(limits::RETRY_AFTER_OVERLOADED / 2)
@@ -109,7 +116,8 @@ mod tests {
     }
 
     fn longest_delay(schedule: &mut RetrySchedule, terminals: u32, now: Duration) -> Duration {
-        let delays = (0..terminals).map(|_| 2 * schedule.add(Caller::login(None), 1.0, now));
+        let delays = (0..terminals)
+            .map(|_| 2 * schedule.add(Caller::login(None), 1.0, limits::RETRY_AFTER_MAX, now));
         delays.max().unwrap_or_default()
     }
 

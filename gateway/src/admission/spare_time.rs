@@ -24,8 +24,7 @@ pub(super) struct SpareTime {
 impl SpareTime {
     /// Waits until a slip may begin. `activity` is that of the gateway's intake.
     pub(super) async fn turn(&self, now: Duration, activity: impl Fn() -> Activity) {
-        let slow_round_at = activity().slow_round_at;
-        if slow_round_at.is_none_or(|at| now >= at + limits::SHORT_OF_TIME_KEPT) {
+        if !is_lacking(activity(), now) {
             return;
         }
         let _next = self.next.lock().await;
@@ -50,6 +49,13 @@ impl SpareTime {
             Err(_) => now.saturating_sub(*self.next_since.lock()),
         }
     }
+}
+
+/// Whether the gateway with this intake has lately had too little processor time.
+pub(super) fn is_lacking(activity: Activity, now: Duration) -> bool {
+    activity
+        .slow_round_at
+        .is_some_and(|at| now < at + limits::SHORT_OF_TIME_KEPT)
 }
 
 #[cfg(test)]

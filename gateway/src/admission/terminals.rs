@@ -1,7 +1,8 @@
 //! What is remembered of each terminal: its visits that have begun, and its retry-after delay. Pure.
 //!
 //! Each answered check entitles its terminal to one sale that continues a visit, and each answered sale to one such correction. So a
-//! terminal cannot get more than three calls for each of its turns, and no message has to be read.
+//! terminal cannot get more than three calls for each of its turns, and no message has to be read. The first login of a terminal also
+//! begins a visit, because its connection and its login have cost more than the rest of that visit will.
 
 use std::{collections::HashMap, ops::Range, time::Duration};
 
@@ -23,6 +24,8 @@ pub(super) struct Rejection {
 /// A counter has one visit at a time, but a device can be a server with many counters.
 #[derive(Default)]
 struct Terminal {
+    /// Whether it has made no check or sale since its first login.
+    is_new: bool,
     checked: u8,
     sold: u8,
     /// Monotonic time.
@@ -34,6 +37,13 @@ struct Terminal {
 }
 
 impl Terminals {
+    /// Only the first login counts, or a terminal could log in to get ahead of the queue.
+    pub(super) fn note_login(&mut self, caller: Caller) {
+        if !self.0.contains_key(&caller.source) {
+            self.of(caller).is_new = true;
+        }
+    }
+
     pub(super) fn note_answer(&mut self, caller: Caller) {
         if !matches!(caller.kind, Kind::Check | Kind::Sale) {
             return;
@@ -51,6 +61,9 @@ impl Terminals {
     /// Returns whether the call continues a visit. No other call can then continue the same one.
     pub(super) fn resume(&mut self, caller: Caller) -> bool {
         let visits = match (caller.kind, self.0.get_mut(&caller.source)) {
+            (Kind::Check | Kind::Sale, Some(terminal)) if terminal.is_new => {
+                return std::mem::take(&mut terminal.is_new);
+            }
             (Kind::Sale, Some(terminal)) => &mut terminal.checked,
             (Kind::Correction, Some(terminal)) => &mut terminal.sold,
             _ => return false,
@@ -82,7 +95,7 @@ impl Terminals {
         self.delay_left(caller, now).is_some()
             && self
                 .paused_at(caller)
-                .is_none_or(|at| now > at + limits::WAIT_MAX)
+                .is_none_or(|at| now > at + caller.unread)
     }
 
     /// How long a rejection is held back. A terminal that ignores its delays can only be slowed down by a late answer. `call` lasts

@@ -138,6 +138,7 @@ impl Sessions for Services {
         let card_keys = keys.cards.public_keys();
         let card_keys = card_keys.map(|key| Bytes::copy_from_slice(&key));
         let (paper_list_key, previous_paper_list_key) = shared.paper_list_keys(&site_code)?;
+        shared.admission.note_login(&session);
         shared.metrics.sessions_opened.add(site.site_type);
         Ok(Response::new(OpenSessionResponse {
             token,

@@ -25,6 +25,9 @@ const ATTEMPTS_MAX = 3;
 const ATTEMPT_MIN_MS = 1000;
 /** Gateways ask for at most a minute. A wrong value must not stop the till for the day. */
 const DELAY_MAX_MS = 60_000;
+/** The same for a pause, and for a pause of uploads. */
+const PAUSE_MAX_MS = 120_000;
+const UPLOAD_PAUSE_MAX_MS = 600_000;
 
 const contract = fetch("/contract.bin")
   .then((answer) => answer.arrayBuffer())
@@ -147,20 +150,22 @@ async function openSession() {
 /** How far this machine's clock is ahead of the gateway's, by the last answer, milliseconds. NaN: not known. */
 export let aheadOfGatewayMs = Number.NaN;
 
-function onHeader(header) {
-  aheadOfGatewayMs = Date.now() - Date.parse(header.get("date"));
-  notePause(Number(header.get("quorate-pause-ms")));
+/** When the pauses end that a gateway has asked for, by `performance.now()`. */
+const pauseEnds = { customers: -Infinity, uploads: -Infinity };
+
+/** @param {Headers} headers those of the answer to a sale, or of a rejection */
+function notePauses(headers) {
+  const end = (name, maxMs) => performance.now() + Math.min(Number(headers.get(name)) || 0, maxMs);
+  pauseEnds.customers = Math.max(pauseEnds.customers, end("quorate-pause-ms", PAUSE_MAX_MS));
+  pauseEnds.uploads = end("quorate-upload-pause-ms", UPLOAD_PAUSE_MAX_MS);
 }
 
-/** @param {number} ms */
-function notePause(ms) {
-  if (ms > 0) pause = { since: performance.now(), ms: Math.min(ms, DELAY_MAX_MS) };
+/** @param {string} method */
+function pauseEndOf(method) {
+  if (method === "handInSlips") return Math.max(pauseEnds.customers, pauseEnds.uploads);
+  return ["check", "record"].includes(method) ? pauseEnds.customers : -Infinity;
 }
 
-/** The last pause that a gateway has asked for in the answer to a sale, or the last delay of a rejected customer. */
-let pause = { since: -Infinity, ms: 0 };
-/** The methods that a pause holds back, and for how many times its length. Slips wait longer, so that the next turn goes to customers. */
-const PAUSE_FACTORS = { check: 1, record: 1, handInSlips: 4 };
 /** The rejection that a call would get during a pause. Its detail is field 1, with ten bytes. */
 const PAUSED = Object.assign(new ConnectError("the gateway is overloaded", Code.ResourceExhausted), {
   details: [{ type: "google.rpc.ErrorInfo", value: new TextEncoder().encode("\x0a\x0aOVERLOADED") }],
@@ -172,7 +177,7 @@ let reportBusy = () => {};
 
 /** @param {(isBusy: boolean) => void} listener is called after each attempt */
 export function watchBusy(listener) {
-  reportBusy = () => listener(performance.now() < Math.max(overload.until, pause.since + pause.ms));
+  reportBusy = () => listener(performance.now() < Math.max(overload.until, pauseEnds.customers));
 }
 
 /**
@@ -198,11 +203,15 @@ export const ONCE = { isWanted: (attempts) => attempts === 0 };
 export async function call(name, method, request, options = {}) {
   const { timeoutMs = 5000, withinMs = timeoutMs, isWanted = (attempts) => attempts < ATTEMPTS_MAX, read = (it) => it } = options;
   const [client, needsSession] = [await service(name), name !== "Sessions"];
+  const onHeader = (headers) => {
+    aheadOfGatewayMs = Date.now() - Date.parse(headers.get("date"));
+    if (method === "record") notePauses(headers);
+  };
   let deadline = performance.now() + withinMs;
   let [failure, attempts, retryAt, isUnknown, wasSessionRefused] = [null, 0, 0, false, false];
   for (;;) {
     const now = performance.now();
-    const pausedUntil = pause.since + pause.ms * (PAUSE_FACTORS[method] ?? 0);
+    const pausedUntil = pauseEndOf(method);
     const startAt = Math.max(now, retryAt, overload.until, pausedUntil);
     if (now < pausedUntil) failure = PAUSED;
     if (now < overload.until) failure = overload.error;
@@ -240,7 +249,7 @@ export async function call(name, method, request, options = {}) {
       // A login has noted its own delay.
       const isOwn = used || !needsSession;
       if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };
-      if (used && isOverload(error) && PAUSE_FACTORS[method] === 1) notePause(retryAt - performance.now());
+      if (used && isOverload(error)) notePauses(error.metadata);
       if (!isOwn && isOverload(error)) retryAt = overload.until;
     } finally {
       reportBusy();

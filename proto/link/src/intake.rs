@@ -3,7 +3,8 @@
 //! Reading a call costs almost as much as serving it. A server that read whatever has arrived would, under overload, only read, and
 //! its calls in progress would wait behind all new ones. So only some reads begin in each round of the runtime's tasks, as many as
 //! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads, and
-//! one that is overloaded gets half a share. New connections get less, and least while a class is overloaded.
+//! one that is overloaded gets half a share. New connections get less, and least while a class is overloaded,
+//! or while calls that were read find no turn.
 
 mod queue;
 #[cfg(test)]
@@ -25,6 +26,9 @@ use queue::{Queue, Waiting};
 
 /// In the answer to a sale, from an overloaded gateway: the milliseconds for which the terminal should begin no visit.
 pub const PAUSE_HEADER: &str = "quorate-pause-ms";
+
+/// In the answer to a sale or in an error, from a gateway that rejects uploads: the milliseconds for which the terminal should send no slips.
+pub const UPLOAD_PAUSE_HEADER: &str = "quorate-upload-pause-ms";
 
 /// Gives turns to the connections of one process. [`Intake::run`] must run for as long as they do.
 pub struct Intake {
@@ -88,6 +92,8 @@ struct State {
     /// The reads that began in earlier rounds.
     reads_before: u64,
     handshakes_waiting: usize,
+    /// See [`Intake::slow_handshakes`].
+    handshakes_slow_until: Duration,
 }
 
 #[derive(Default)]
@@ -125,6 +131,7 @@ impl Intake {
             slow_round_at: None,
             reads_before: 0,
             handshakes_waiting: 0,
+            handshakes_slow_until: Duration::ZERO,
         };
         Arc::new(Self {
             state: Mutex::new(state),
@@ -184,6 +191,12 @@ impl Intake {
         }
     }
 
+    /// Until this monotonic time, gives handshakes only their least share, even if no reader waits. The time that they would take is
+    /// then left for calls, also in other processes of this machine.
+    pub fn slow_handshakes(&self, until: Duration) {
+        lock(&self.state).handshakes_slow_until = until;
+    }
+
     pub(crate) fn set_handshakes_waiting(&self, count: usize) {
         lock(&self.state).handshakes_waiting = count;
     }
@@ -191,7 +204,18 @@ impl Intake {
     /// Waits until TLS handshakes may begin, and returns how many.
     pub(crate) async fn handshake_turn(self: &Arc<Self>) -> u32 {
         let inlet = self.inlet();
-        let handshakes = lock(&self.state).reads / limits::READS_PER_ROUND_MIN;
+        let reads = || lock(&self.state).reads_total();
+        let is_slowed = || self.env.monotonic() < lock(&self.state).handshakes_slow_until;
+        let due =
+            reads() + u64::from(limits::READS_PER_HANDSHAKE * limits::OVERLOADED_UNKNOWN_PART);
+        while is_slowed() && reads() < due {
+            self.env.sleep(limits::ROUND_TIME_TARGET).await;
+        }
+        let handshakes = if is_slowed() {
+            1
+        } else {
+            lock(&self.state).reads / limits::READS_PER_ROUND_MIN
+        };
         poll_fn(|cx| inlet.poll_turn(handshakes * limits::READS_PER_HANDSHAKE, cx)).await;
         handshakes
     }

@@ -39,7 +39,7 @@ def certificate(days=365):
 TLS_KEY, CERTIFICATE = certificate()
 
 
-def error(reason, retry_after=None, **metadata):
+def error(reason, retry_after=None, headers=(), **metadata):
     """A step of a script: an error with its details."""
 
     def fail(context, _answer):
@@ -47,7 +47,7 @@ def error(reason, retry_after=None, **metadata):
         status.details.add().Pack(error_details_pb2.ErrorInfo(domain="quorate.v1", reason=reason, metadata=metadata))
         if retry_after is not None:
             status.details.add().Pack(error_details_pb2.RetryInfo(retry_delay=timedelta(seconds=retry_after)))
-        context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString())])
+        context.set_trailing_metadata([("grpc-status-details-bin", status.SerializeToString()), *headers])
         context.abort(grpc.StatusCode.FAILED_PRECONDITION, reason.lower())
 
     return fail

@@ -127,7 +127,7 @@ def test_a_long_overload_holds_back_later_calls(terminal, gateways):
         assert raised.value.reason == "OVERLOADED" and raised.value.retry_after > 30
     with pytest.raises(quorate.UnavailableError) as raised:
         terminal.upload([], print)
-    assert raised.value.retry_after > 99, "slips wait longer than customers"
+    assert raised.value.retry_after > 30
     assert [it.method for it in gateways[0].received + gateways[1].received] == ["GetChallenge", "OpenSession", "Record"]
 
 
@@ -137,9 +137,25 @@ def test_a_pause_holds_back_customers_and_uploads_but_no_other_call(terminal, ga
     for call in (terminal.sell, terminal.check, lambda _: terminal.upload([], print)):
         with pytest.raises(quorate.UnavailableError) as raised:
             call(CITIZEN)
-        assert raised.value.reason == "OVERLOADED" and raised.value.retry_after <= 240
+        assert raised.value.reason == "OVERLOADED" and raised.value.retry_after <= 120
     terminal.rules()
     assert [it.method for it in gateway.received][2:] == ["Record", "GetRules"]
+
+
+@pytest.mark.parametrize("is_rejected", [True, False])
+def test_the_latest_sale_or_rejection_says_how_long_uploads_pause(terminal, gateway, is_rejected):
+    headers = [("quorate-upload-pause-ms", "99999999")]
+    if is_rejected:
+        gateway.script["Check"] = [error("OVERLOADED", 0, headers)]
+    else:
+        gateway.script["Record"] = [lambda context, _: context.send_initial_metadata(headers)]
+        assert terminal.sell(CITIZEN)
+    assert terminal.check(CITIZEN)
+    with pytest.raises(quorate.UnavailableError) as raised:
+        terminal.upload([], print)
+    assert 120 < raised.value.retry_after <= 600 and not gateway.requests("UploadSlips")
+    assert terminal.sell(CITIZEN)
+    terminal.upload([], print)
 
 
 def test_retries_are_limited_by_a_budget(terminal, gateway, monkeypatch):

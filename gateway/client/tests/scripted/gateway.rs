@@ -60,8 +60,8 @@ struct Shared {
     history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
-    /// The answer to each sale asks for it.
-    pause: Mutex<Option<Duration>>,
+    /// The answer to each sale has this header, which asks for this pause.
+    pause: Mutex<Option<(&'static str, Duration)>>,
     device_key: [u8; 32],
     env: Env,
 }
@@ -176,7 +176,12 @@ impl Gateway {
     }
 
     pub(crate) fn ask_for_pauses(&self, pause: Duration) {
-        *self.shared.pause.lock().expect("not poisoned") = Some(pause);
+        *self.shared.pause.lock().expect("not poisoned") = Some(("quorate-pause-ms", pause));
+    }
+
+    pub(crate) fn ask_for_upload_pauses(&self, pause: Option<Duration>) {
+        *self.shared.pause.lock().expect("not poisoned") =
+            pause.map(|it| ("quorate-upload-pause-ms", it));
     }
 
     /// Logins, with those that were rejected.
@@ -308,10 +313,10 @@ impl Ration for Gateway {
             repeated_answer: false,
             ..v1::RecordResponse::default()
         });
-        if let Some(pause) = *self.shared.pause.lock().expect("not poisoned") {
+        if let Some((header, pause)) = *self.shared.pause.lock().expect("not poisoned") {
             response
                 .metadata_mut()
-                .insert("quorate-pause-ms", (pause.as_millis() as u64).into());
+                .insert(header, (pause.as_millis() as u64).into());
         }
         Ok(response)
     }

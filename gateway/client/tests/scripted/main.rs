@@ -165,7 +165,7 @@ async fn an_overload_sends_a_terminal_back_to_its_first_gateway_unless_that_was_
             addresses[usize::from(is_slow)],
             "{fault:?}"
         );
-        assert!(terminal.upload_delay() > HOUR / 60);
+        assert!(terminal.upload_delay() > TIME_LIMIT);
     }
 }
 
@@ -385,7 +385,7 @@ async fn a_pause_holds_back_customers_and_uploads_but_no_settlement() {
 
     let (_, second) = record(&testbed, &terminal, TIME_LIMIT).await;
     assert!(
-        matches!(second, Err(WriteError::Unavailable(outage)) if outage.retry_after <= Some(HOUR / 60))
+        matches!(second, Err(WriteError::Unavailable(outage)) if outage.retry_after <= Some(HOUR / 30))
     );
     terminal.check(&sale(), TIME_LIMIT).await.unwrap_err();
     let upload = terminal.hand_in(&[], TIME_LIMIT, |_, _| {}).await;
@@ -397,6 +397,23 @@ async fn a_pause_holds_back_customers_and_uploads_but_no_settlement() {
         .settle(terminal.new_request_id(), &sold, &[], TIME_LIMIT)
         .await
         .unwrap();
+}
+
+#[tokio::test]
+async fn a_pause_of_uploads_holds_back_no_customer_and_the_next_sale_can_end_it() {
+    let testbed = Testbed::new();
+    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let terminal = testbed.terminal(&[address]);
+    gateway.ask_for_upload_pauses(Some(HOUR));
+    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
+    terminal.check(&sale(), TIME_LIMIT).await.unwrap();
+    assert!((HOUR / 30..=HOUR / 6).contains(&terminal.upload_delay()));
+    let upload = terminal.hand_in(&[], TIME_LIMIT, |_, _| {}).await;
+    assert!(matches!(upload, Err(ReadError::Unavailable(outage)) if outage.attempts == 0));
+
+    gateway.ask_for_upload_pauses(None);
+    record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
+    assert_eq!(terminal.upload_delay(), Duration::ZERO);
 }
 
 #[tokio::test]

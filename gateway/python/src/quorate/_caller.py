@@ -44,8 +44,7 @@ class Caller:
         would turn every refusal into a sale on paper.
         """
         call = call or Call.within(self.timeout())
-        is_for_customer = isinstance(request, CheckRequest | RecordRequest)
-        if is_for_customer:
+        if isinstance(request, CheckRequest | RecordRequest):
             self.pause.wait_for_customer(call)
         attempts: list[grpc.Future[Answer]] = []
         ended: SimpleQueue[grpc.Future[Answer]] = SimpleQueue()
@@ -60,16 +59,14 @@ class Caller:
                 except Empty:
                     raise TimeoutError from None
                 if attempt is attempts[-1] or attempt.exception() is None:
-                    answer = attempt.result()
-                    self.pause.note(cast(grpc.Call, attempt).initial_metadata())
+                    with self.pause.noting_rejection():
+                        answer = attempt.result()
+                    if isinstance(request, RecordRequest):
+                        self.pause.note(cast(grpc.Call, attempt).initial_metadata())
                     return answer
 
         try:
             return self.sessions.call(call, send)
-        except UnavailableError as error:
-            if is_for_customer and error.reason == "OVERLOADED":
-                self.pause.note_rejected_customer(error.retry_after or 0)
-            raise
         finally:
             for attempt in attempts:
                 attempt.cancel()

@@ -21,9 +21,9 @@ CALL_YIELDS_TO_FORK_SECONDS = 0.25
 BACKOFF_SECONDS_FIRST = 0.05
 BACKOFF_SECONDS_MAX = 1.0
 # Gateways ask for no longer pause. A wrong value must not stop a terminal for the day.
-PAUSE_SECONDS_MAX = 60.0
-# Uploads wait for so many times a pause, so that the terminal's next turn goes to customers.
-UPLOAD_PAUSE_FACTOR = 4
+PAUSE_SECONDS_MAX = 120.0
+# The same for a pause of uploads.
+UPLOAD_PAUSE_SECONDS_MAX = 600.0
 # Retries that can be saved up: enough for one terminal to get through an election, too few to matter to a cluster.
 RETRIES_SAVED_MAX = 10.0
 # However long an outage lasts, a terminal adds at most a tenth to its calls.

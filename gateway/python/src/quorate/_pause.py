@@ -1,10 +1,17 @@
-"""The pause that an overloaded gateway asks for in the answer to a sale."""
+"""The pauses that an overloaded gateway asks for in the headers of an answer."""
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from typing import cast
+
+import grpc
 
 from quorate import _limits as limits
 from quorate._connection import Call
+from quorate._failure import judge
+
+Headers = Iterable[tuple[str, str | bytes]]
 
 
 class Pause:
@@ -13,20 +20,29 @@ class Pause:
     def __init__(self) -> None:
         self._customers_until = self._uploads_until = 0.0
 
-    def note(self, headers: Iterable[tuple[str, str | bytes]]) -> None:
-        """Reads the headers of an answer."""
-        milliseconds = dict(headers).get("quorate-pause-ms", "")
-        if milliseconds.isdigit():
-            now, seconds = time.monotonic(), min(int(milliseconds) / 1000, limits.PAUSE_SECONDS_MAX)
-            self._customers_until, self._uploads_until = now + seconds, now + limits.UPLOAD_PAUSE_FACTOR * seconds
+    def note(self, headers: Headers) -> None:
+        """Reads the headers of the answer to a sale, or those of a rejection."""
+        now, values = time.monotonic(), dict(headers)
+        pause = min(_seconds(values.get("quorate-pause-ms", "")), limits.PAUSE_SECONDS_MAX)
+        self._customers_until = max(self._customers_until, now + pause)
+        self._uploads_until = now + min(_seconds(values.get("quorate-upload-pause-ms", "")), limits.UPLOAD_PAUSE_SECONDS_MAX)
 
-    def note_rejected_customer(self, retry_after: float) -> None:
-        """The connection holds all calls back for the delay itself."""
-        seconds = limits.UPLOAD_PAUSE_FACTOR * min(retry_after, limits.PAUSE_SECONDS_MAX)
-        self._uploads_until = max(self._uploads_until, time.monotonic() + seconds)
+    @contextmanager
+    def noting_rejection(self) -> Iterator[None]:
+        """Notes the headers of an attempt that fails with `OVERLOADED`."""
+        try:
+            yield
+        except grpc.RpcError as error:
+            if judge(error, gateway="").error.reason == "OVERLOADED":
+                self.note(cast("Headers", error.trailing_metadata() or ()))
+            raise
 
     def wait_for_customer(self, call: Call) -> None:
         call.wait_out_overload(lambda: self._customers_until)
 
     def wait_for_upload(self, call: Call) -> None:
-        call.wait_out_overload(lambda: self._uploads_until)
+        call.wait_out_overload(lambda: max(self._customers_until, self._uploads_until))
+
+
+def _seconds(milliseconds: str | bytes) -> float:
+    return int(milliseconds) / 1000 if milliseconds.isdigit() else 0.0

@@ -183,12 +183,13 @@ class Terminal:
 
         def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> None:
             requests = [UploadSlipsRequest(slip=slip) for slip in unanswered.values()]
-            for answer in SlipsStub(channel).UploadSlips(iter(requests), timeout=timeout, metadata=metadata):
-                if unanswered.pop(answer.request_id, None) is not None:
-                    answered(answer)
+            self._caller.pause.wait_for_upload(Call.within(self.timeout))
+            with self._caller.pause.noting_rejection():
+                for answer in SlipsStub(channel).UploadSlips(iter(requests), timeout=timeout, metadata=metadata):
+                    if unanswered.pop(answer.request_id, None) is not None:
+                        answered(answer)
 
         seconds = self.timeout + len(slips) * limits.SLIP_SECONDS
-        self._caller.pause.wait_for_upload(Call.within(self.timeout))
         self._sessions.call(Call.within(seconds, attempt_seconds_max=seconds), send, for_slips=True)
 
     def close(self) -> None:

@@ -24,7 +24,9 @@ impl Full {
 
     fn overload(&mut self, caller: Caller) {
         self.policy.retries.note_answer(NOW);
-        self.policy.retries.add(caller, 1.0, NOW);
+        self.policy
+            .retries
+            .add(caller, 1.0, limits::RETRY_AFTER_MAX, NOW);
     }
 
     fn queue(&mut self, caller: Caller, letters: &str) {
@@ -53,6 +55,7 @@ fn pharmacy(site: u32, till: u32, kind: Kind) -> Caller {
         class: Class::Sites(SiteType::PHARMACY),
         kind,
         unread: Duration::ZERO,
+        finds_gateway_busy: true,
         source: Source {
             origin: Origin::Site(SiteCode::parse(&format!("site-{site}")).unwrap()),
             device: DeviceId::parse(&format!("till-{till}")).ok(),
@@ -193,7 +196,7 @@ fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_de
     let (mut policy, sale) = (Policy::new(), pharmacy(1, 1, Kind::Sale));
     let late = |kind| Caller {
         kind,
-        unread: 2 * limits::UNREAD_BEFORE_PAUSE,
+        unread: 2 * limits::LAG_BEFORE_PAUSE,
         ..sale
     };
     policy.retries.note_answer(NOW);
@@ -219,4 +222,50 @@ fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_de
         (first.delay, first.is_repeated, second.is_repeated),
         (pause / 2, false, true)
     );
+}
+
+#[test]
+fn only_the_first_login_of_a_terminal_lets_its_customer_go_ahead() {
+    let (mut it, new) = (Full::new(), pharmacy(1, 1, Kind::Check));
+    for order in ["a1b", "1ab"] {
+        it.policy.terminals.note_login(new);
+        it.queue(pharmacy(2, 1, Kind::Check), "1");
+        it.queue(new, "ab");
+        assert_eq!(it.serve(), order);
+    }
+}
+
+#[test]
+fn sales_get_pauses_while_calls_keep_waiting_for_permits_unless_their_site_is_small() {
+    let (mut it, now) = (
+        Full::new(),
+        limits::BEHIND_BEFORE_FIRST_PAUSE + limits::WAIT_MAX,
+    );
+    it.queue(pharmacy(1, 1, Kind::Check), "a");
+    for at in [[limits::WAIT_MAX; 10], [now; 10]].concat() {
+        it.policy.arrive(pharmacy(1, 1, Kind::Check), at, || 'b');
+    }
+    let mut is_paused = |caller| it.policy.pause(caller, now, || 0.0).is_some();
+    assert!(is_paused(pharmacy(1, 2, Kind::Sale)));
+    assert!(!is_paused(pharmacy(2, 1, Kind::Sale)), "a small site");
+    assert!(!is_paused(post_office()), "another lane");
+    let finds_gateway_idle = Caller {
+        finds_gateway_busy: false,
+        ..pharmacy(1, 3, Kind::Sale)
+    };
+    assert!(!is_paused(finds_gateway_idle));
+}
+
+#[test]
+fn pauses_of_uploads_grow_with_their_rejections_and_end_after_them() {
+    let mut policy = Policy::<()>::new();
+    (0..1000).for_each(|_| policy.retries.note_answer(NOW));
+    let mut pause_after = |rejections, now| {
+        (0..rejections).for_each(|_| policy.reject_upload(pharmacy(1, 1, Kind::Slip), now));
+        policy.upload_pause(now, || 1.0).map(|it| it.as_secs())
+    };
+    assert_eq!(pause_after(0, NOW), None);
+    assert_eq!(pause_after(10, NOW), Some(7));
+    assert_eq!(pause_after(1000, NOW), Some(360));
+    assert_eq!(pause_after(0, limits::RETRY_AFTER_MAX), None);
 }

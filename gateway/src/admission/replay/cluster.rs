@@ -146,8 +146,13 @@ impl Cluster {
             .or_default()
             .push(call, follows_check, sent_at);
         let unread = read.await.expect("every call is read");
+        let finds_gateway_busy = matches!(self.limit, Limit::Gateways | Limit::Together);
         let (caller, time) = (
-            Caller { unread, ..caller },
+            Caller {
+                unread,
+                finds_gateway_busy,
+                ..caller
+            },
             time.saturating_sub(self.env.monotonic() - sent_at),
         );
         let admitted = self.gateways[gateway].admit(caller, time).await;

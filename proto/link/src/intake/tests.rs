@@ -157,6 +157,22 @@ fn handshakes_wait_behind_the_connections_that_they_have_made() {
 }
 
 #[tokio::test]
+async fn slowed_handshakes_wait_for_their_share_although_no_reader_waits() {
+    let (env, intake) = (Env::system(), Intake::new(Env::system()));
+    let share = limits::READS_PER_HANDSHAKE * limits::OVERLOADED_UNKNOWN_PART;
+    for (reads, slow_until) in [(share, Duration::MAX), (0, Duration::ZERO)] {
+        lock(&intake.state).begin_round(2 * share, Duration::ZERO);
+        intake.slow_handshakes(Duration::MAX);
+        let mut handshake = intake.handshake_turn().boxed();
+        let early = env.timeout(3 * limits::ROUND_TIME_TARGET, &mut handshake);
+        assert!(early.await.is_err());
+        assert!((0..reads).all(|_| has_turn(&intake.inlet())));
+        intake.slow_handshakes(slow_until);
+        assert_eq!(handshake.await == 1, reads > 0);
+    }
+}
+
+#[tokio::test]
 async fn all_get_their_turns_also_behind_connections_that_have_closed() {
     let (env, intake) = (Env::system(), Intake::new(Env::system()));
     while has_turn(&intake.inlet()) {}

@@ -6,10 +6,11 @@ use std::{sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use http::HeaderMap;
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_client::{ErrorReason, TIME_LIMIT, TerminalIdentity, retry::RetryPolicy, v1};
-use quorate_link::intake::PAUSE_HEADER;
+use quorate_link::intake::{PAUSE_HEADER, UPLOAD_PAUSE_HEADER};
 use tonic::Code;
 
 use super::{
@@ -43,8 +44,10 @@ pub(super) struct WebClient {
     token: Mutex<Option<String>>,
     /// A till sends nothing before this time.
     retry_at: Mutex<Duration>,
-    /// The start and the length of its last pause, or of the delay of a rejected customer.
-    pause: Mutex<(Duration, Duration)>,
+    /// The end of its pause.
+    paused_until: Mutex<Duration>,
+    /// The end of its pause of uploads.
+    uploads_paused_until: Mutex<Duration>,
     shared: Arc<Shared>,
 }
 
@@ -63,7 +66,8 @@ impl WebClient {
             terminals: Pool::with_tls(listeners.terminals, shared)?,
             token: Mutex::default(),
             retry_at: Mutex::default(),
-            pause: Mutex::default(),
+            paused_until: Mutex::default(),
+            uploads_paused_until: Mutex::default(),
             shared: shared.clone(),
         })
     }
@@ -220,40 +224,35 @@ impl WebClient {
             let request = encoding.request(&described, request, token, left())?;
             let response = env.timeout(left(), pool.send(connection, request)).await;
             let response = response.ok().flatten().ok_or(CallError::Unknown)?;
-            if let Some(pause_ms) = response
-                .headers()
-                .get(PAUSE_HEADER)
-                .filter(|_| self.is_till())
-            {
-                let pause_ms = pause_ms.to_str().ok().and_then(|it| it.parse().ok());
-                *self.pause.lock() = (
-                    clock.now(),
-                    Duration::from_millis(pause_ms.context("a pause is malformed")?),
-                );
+            let pause = pause_in(response.headers(), PAUSE_HEADER)?;
+            let upload_pause = pause_in(response.headers(), UPLOAD_PAUSE_HEADER)?;
+            let answer = encoding.answer(&described, response)?;
+            let says_pauses = match &answer {
+                Ok(_) => method == ("Ration", "Record"),
+                Err(refusal) => refusal.reason == Some(ErrorReason::Overloaded),
+            };
+            if says_pauses && self.is_till() {
+                let mut paused_until = self.paused_until.lock();
+                *paused_until = (clock.now() + pause).max(*paused_until);
+                *self.uploads_paused_until.lock() = clock.now() + upload_pause;
             }
-            encoding
-                .answer(&described, response)?
-                .map_err(|refusal| self.refused(method, &refusal))
+            answer.map_err(|refusal| self.refused(method, &refusal))
         })
     }
 
     /// The end of its delay and of its pause.
     fn allowed_at(&self, method: Method) -> Duration {
-        let factor = match method {
-            ("Ration", "Check" | "Record") => 1,
-            HAND_IN => 4,
-            _ => 0,
+        let paused_until = match method {
+            ("Ration", "Check" | "Record") => *self.paused_until.lock(),
+            HAND_IN => (*self.paused_until.lock()).max(*self.uploads_paused_until.lock()),
+            _ => Duration::ZERO,
         };
-        let (since, length) = *self.pause.lock();
-        (since + factor * length).max(*self.retry_at.lock())
+        paused_until.max(*self.retry_at.lock())
     }
 
     fn refused(&self, (_, method): Method, refusal: &Refusal) -> CallError {
         if let Some(delay) = refusal.retry_after.filter(|_| self.is_till()) {
             *self.retry_at.lock() = self.shared.clock.now() + delay;
-            if matches!(method, "Check" | "Record") {
-                *self.pause.lock() = (self.shared.clock.now(), delay);
-            }
         }
         match refusal.reason {
             None | Some(ErrorReason::OutcomeUnknown | ErrorReason::Internal) => CallError::Unknown,
@@ -269,6 +268,17 @@ impl WebClient {
     fn is_till(&self) -> bool {
         self.encoding == Encoding::GrpcWeb
     }
+}
+
+/// Zero if the header is absent.
+fn pause_in(headers: &HeaderMap, name: &str) -> anyhow::Result<Duration> {
+    let Some(value) = headers.get(name) else {
+        return Ok(Duration::ZERO);
+    };
+    let milliseconds = value.to_str().ok().and_then(|it| it.parse().ok());
+    Ok(Duration::from_millis(
+        milliseconds.context("a pause is malformed")?,
+    ))
 }
 
 fn decode<Answer: Message + Default>(message: Bytes) -> Result<Answer, CallError> {

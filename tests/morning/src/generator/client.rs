@@ -11,7 +11,7 @@ use quorate_link::TlsClient;
 use quorate_workload::Sale;
 
 use super::{encoding::Encoding, shared::Shared, web::WebClient};
-use crate::mix::Software;
+use crate::{messages::SlipMode, mix::Software};
 
 /// As in `quorate-terminal`, an upload is given up after this long without an answer.
 const HAND_IN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -161,13 +161,19 @@ impl Client {
         }
     }
 
-    /// Makes one attempt, and returns the answers that have arrived.
+    /// Makes one attempt, and returns the answers that have arrived. Slips that are due at once ignore a pause of uploads, which
+    /// could last for minutes after a run.
     pub(super) async fn hand_in(
         &self,
         slips: &[SignedSlip],
+        mode: SlipMode,
     ) -> anyhow::Result<Vec<v1::UploadSlipsResponse>> {
         match self {
-            Self::Library(terminal, _) => {
+            Self::Library(terminal, connection) => {
+                let terminal = match mode {
+                    SlipMode::InRounds => terminal.clone(),
+                    SlipMode::AtOnce => terminal.over(connection.clone()),
+                };
                 let mut answers = Vec::new();
                 let ended = terminal
                     .hand_in(slips, HAND_IN_TIMEOUT, |_, it| answers.push(it))
@@ -176,6 +182,9 @@ impl Client {
                 Ok(answers)
             }
             Self::Web(web) => {
+                if mode == SlipMode::AtOnce {
+                    web.forget_upload_pause();
+                }
                 let slips = slips.iter().map(|it| it.message().clone()).collect();
                 Ok(answered(web.hand_in(slips).await)?.unwrap_or_default())
             }

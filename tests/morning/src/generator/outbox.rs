@@ -81,7 +81,8 @@ impl Outbox {
             let mode = env
                 .timeout(pause / 2 + env.random_up_to(pause), hurried)
                 .await;
-            let permit = match mode.unwrap_or(Ok(SlipMode::InRounds))? {
+            let mode = mode.unwrap_or(Ok(SlipMode::InRounds))?;
+            let permit = match mode {
                 // The round would fail, and sealing its slips would only make the generator late.
                 SlipMode::InRounds if client.postpones_uploads() => {
                     pause = PAUSE_MAX.min(pause * 2);
@@ -99,7 +100,7 @@ impl Outbox {
                     .take(SLIPS_PER_ROUND_MAX)
                     .cloned(),
             );
-            let mut answers = Box::pin(client.hand_in(&sent)).await?;
+            let mut answers = Box::pin(client.hand_in(&sent, mode)).await?;
             answers.retain(|it| it.outcome() != SlipOutcome::NotDecided);
             if self.remove(&answers, shared) == 0 {
                 return Ok(());

@@ -86,6 +86,10 @@ impl WebClient {
         self.allowed_at(HAND_IN) > self.shared.clock.now() + HAND_IN_TIME_LIMIT
     }
 
+    pub(super) fn forget_upload_pause(&self) {
+        *self.uploads_paused_until.lock() = Duration::ZERO;
+    }
+
     /// Makes one attempt, because the outbox has its own pauses.
     pub(super) async fn hand_in(
         &self,

@@ -179,7 +179,7 @@ impl Admission {
             return Ok(permit);
         }
         // Pauses take effect only at the next customers. Fewer new connections free processor time at once.
-        if caller.finds_gateway_busy && self.env.monotonic() >= until {
+        if caller.gateway_lacks_time && self.env.monotonic() >= until {
             self.intake
                 .slow_handshakes(until + limits::SLOW_HANDSHAKES_TIME);
         }
@@ -345,7 +345,7 @@ impl Admission {
     }
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
-    pub(crate) fn admit_slip_stream(&self, caller: Caller) -> Result<OwnedSemaphorePermit, Status> {
+    pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
         let wait = self.spare_time.longest_wait(self.env.monotonic());
         let has_enough = if self.is_busy() {
             wait > limits::UNREAD_USUAL || self.state().policy.has_enough_slips()
@@ -356,7 +356,7 @@ impl Admission {
             return Ok(permit);
         }
         let (mut state, now) = (self.state(), self.env.monotonic());
-        state.policy.reject_upload(caller, now);
+        state.policy.reject_upload(now);
         Err(errors::too_many(&self.env))
     }
 

@@ -76,7 +76,7 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 
 /// A gateway that lacks processor time makes few handshakes for this long after a call has waited for a permit in vain.
 pub(crate) const SLOW_HANDSHAKES_TIME: Duration = Duration::from_secs(1);
-/// While calls of its type of site wait for longer in such a gateway, a terminal is asked to pause after its sale.
+/// While calls of its type of site wait for longer in a gateway that lacks processor time, a terminal is asked to pause after its sale.
 pub(crate) const LAG_BEFORE_PAUSE: Duration = Duration::from_millis(200);
 /// They must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
 pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
@@ -192,10 +192,12 @@ pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
 /// Uploads of slips that may wait in that time. Slips then get few permits, and each upload needs one before its terminal gives up.
 pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 
-/// A rejected upload lengthens the delays of its lane as so many rejections would. Rejected uploads then take about 1 % of a gateway's time.
-pub(crate) const REJECTED_UPLOAD_WEIGHT: f64 = 8.0;
-/// A pause of uploads is at most so many times the mean delay of that lane: six minutes. In a minute, nearly every terminal would try.
+/// Pauses of uploads grow while uploads are rejected more often than this. So a single rejection delays slips only by seconds.
+pub(crate) const REJECTED_UPLOAD_SPACING: Duration = Duration::from_millis(250);
+/// They grow so many times as fast as other delays, because after an outage every terminal tries within a minute.
 pub(crate) const UPLOAD_PAUSE_FACTOR: u32 = 8;
+/// The longest one. A late slip can cause a second ration, but a gateway that rejects uploads for this long would not take it sooner.
+pub(crate) const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(360);
 
 /// A gateway without idle processor time begins one slip for so many reads. A slip costs as much as six calls, so slips then take 1 % of its time.
 pub(crate) const READS_PER_SLIP: u64 = 512;

@@ -17,7 +17,7 @@ pub(crate) struct Caller {
     /// How long calls of its class wait before the gateway has time to read them.
     pub(super) unread: Duration,
     /// Whether the gateway has lately lacked processor time. A rejection then takes time from sales.
-    pub(super) finds_gateway_busy: bool,
+    pub(super) gateway_lacks_time: bool,
 }
 
 /// Callers whose calls operators see together.
@@ -84,7 +84,7 @@ impl Caller {
             class: Class::Sites(session.site.site_type),
             kind,
             unread: Duration::ZERO,
-            finds_gateway_busy: false,
+            gateway_lacks_time: false,
             source: Source {
                 origin: Origin::Site(session.site.code),
                 device: Some(session.device),
@@ -98,7 +98,7 @@ impl Caller {
             class: Class::Logins,
             kind: Kind::Login,
             unread: Duration::ZERO,
-            finds_gateway_busy: false,
+            gateway_lacks_time: false,
             source: Source {
                 origin: Origin::Connection(address),
                 device: None,

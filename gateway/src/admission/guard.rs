@@ -255,10 +255,10 @@ impl Gate {
                 let time = time_left().min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
                 let _waiting = Span::in_current("admission queue", SpanKind::Internal);
-                let finds_gateway_busy = self.admission.lacks_time();
+                let gateway_lacks_time = self.admission.lacks_time();
                 let caller = Caller {
                     unread,
-                    finds_gateway_busy,
+                    gateway_lacks_time,
                     ..caller
                 };
                 let permit = self.admission.admit(caller, time_left()).await?;

@@ -4,8 +4,8 @@
 //! 2. A free permit goes to the lane that has lately had the fewest for its weight.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
-//! 5. While the calls of a lane keep waiting in a busy gateway, the answer to a sale has such a delay too, as a pause. That saves a rejection.
-//!    Sites that [ask for little](super::site_demand) get none.
+//! 5. While the calls of a lane keep waiting in a gateway that lacks processor time, the answer to a sale has such a delay too, as a
+//!    pause. That saves a rejection. Sites that [ask for little](super::site_demand) get none.
 //! 6. While uploads are rejected, answers also ask for a pause of uploads.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
@@ -226,16 +226,13 @@ impl<T> Policy<T> {
     }
 
     /// Notes that an upload of slips was rejected.
-    pub(super) fn reject_upload(&mut self, caller: Caller, now: Duration) {
-        self.retries.add(
-            caller,
-            limits::REJECTED_UPLOAD_WEIGHT,
-            limits::RETRY_AFTER_MAX,
-            now,
-        );
+    pub(super) fn reject_upload(&mut self, now: Duration) {
+        let mean_max = limits::UPLOAD_PAUSE_MAX / limits::UPLOAD_PAUSE_FACTOR;
+        self.retries
+            .lengthen(Lane::Slips, limits::REJECTED_UPLOAD_SPACING, mean_max, now);
     }
 
-    /// The time for which a terminal should send no slips. It starts at zero, so that some uploads always arrive and are served.
+    /// The time for which a terminal should send no slips. Some get almost none, so that uploads keep arriving.
     /// `jitter`: see [`Self::reject`].
     pub(super) fn upload_pause(
         &self,
@@ -312,7 +309,7 @@ impl<T> LaneCalls<T> {
         let oldest = self
             .waiting
             .first_key_value()
-            .filter(|_| caller.finds_gateway_busy);
+            .filter(|_| caller.gateway_lacks_time);
         caller.unread + oldest.map_or(Duration::ZERO, |(_, since)| now - *since)
     }
 

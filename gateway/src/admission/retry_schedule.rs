@@ -37,15 +37,28 @@ impl RetrySchedule {
         longest: Duration,
         now: Duration,
     ) -> Duration {
-        let (lane, length) = (caller.lane(), self.length(caller.lane(), now));
-        let mean = (length + self.spacing(caller, now).mul_f64(weight)).min(longest * 3 / 4);
+        let step = self.spacing(caller, now).mul_f64(weight);
+        let mean = self.lengthen(caller.lane(), step, longest * 3 / 4, now);
+        (mean * 2 / 3).max(limits::RETRY_AFTER_OVERLOADED / 2)
+    }
+
+    /// Adds `step` to the mean delay of a lane, up to `mean_max`, and returns the result.
+    pub(super) fn lengthen(
+        &mut self,
+        lane: Lane,
+        step: Duration,
+        mean_max: Duration,
+        now: Duration,
+    ) -> Duration {
+        let length = self.length(lane, now);
+        let mean = mean_max.min(length + step);
         let overload = Overload {
             last_rejection_at: now,
             // A rejection must not shorten the pauses of its lane, which can be longer.
             last_return_at: now + mean.max(length),
         };
         self.lanes.insert(lane, overload);
-        (mean * 2 / 3).max(limits::RETRY_AFTER_OVERLOADED / 2)
+        mean
     }
 
     /// The new delay of a terminal that has some `left`. It ignores delays or has many calls at once, which must not lengthen

@@ -147,14 +147,13 @@ fn uploads_are_few_only_while_customers_wait() {
         pass(time);
         assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
     }
-    let upload = || admission.admit_slip_stream(pharmacy(Kind::Slip));
-    assert!(upload().is_ok());
+    assert!(admission.admit_slip_stream().is_ok());
     admission
         .state()
         .reject(pharmacy(Kind::Sale), Duration::ZERO, 0.0);
-    assert!(upload().is_err());
+    assert!(admission.admit_slip_stream().is_err());
     drop(slips);
-    assert!(upload().is_ok());
+    assert!(admission.admit_slip_stream().is_ok());
 }
 
 #[test]

@@ -81,11 +81,11 @@ impl Services {
         deadline: Option<Duration>,
         slips: BoxStream<'static, Result<Option<Slip>, Status>>,
     ) -> Result<Response<Answers>, Status> {
-        let caller = admission::Caller::new(&session, admission::Kind::Slip);
-        let permit = match self.shared.admission.admit_slip_stream(caller) {
+        let permit = match self.shared.admission.admit_slip_stream() {
             Ok(permit) => permit,
             Err(overloaded) => {
                 drop(slips);
+                let caller = admission::Caller::new(&session, admission::Kind::Slip);
                 self.shared.admission.hold_upload(caller, deadline).await;
                 return Err(overloaded);
             }

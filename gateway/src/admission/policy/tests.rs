@@ -55,7 +55,7 @@ fn pharmacy(site: u32, till: u32, kind: Kind) -> Caller {
         class: Class::Sites(SiteType::PHARMACY),
         kind,
         unread: Duration::ZERO,
-        finds_gateway_busy: true,
+        gateway_lacks_time: true,
         source: Source {
             origin: Origin::Site(SiteCode::parse(&format!("site-{site}")).unwrap()),
             device: DeviceId::parse(&format!("till-{till}")).ok(),
@@ -249,23 +249,24 @@ fn sales_get_pauses_while_calls_keep_waiting_for_permits_unless_their_site_is_sm
     assert!(is_paused(pharmacy(1, 2, Kind::Sale)));
     assert!(!is_paused(pharmacy(2, 1, Kind::Sale)), "a small site");
     assert!(!is_paused(post_office()), "another lane");
-    let finds_gateway_idle = Caller {
-        finds_gateway_busy: false,
+    let at_idle_gateway = Caller {
+        gateway_lacks_time: false,
         ..pharmacy(1, 3, Kind::Sale)
     };
-    assert!(!is_paused(finds_gateway_idle));
+    assert!(!is_paused(at_idle_gateway));
 }
 
 #[test]
 fn pauses_of_uploads_grow_with_their_rejections_and_end_after_them() {
     let mut policy = Policy::<()>::new();
-    (0..1000).for_each(|_| policy.retries.note_answer(NOW));
+    // As in a quiet gateway, where other delays grow by seconds with each rejection.
+    policy.retries.note_answer(NOW);
     let mut pause_after = |rejections, now| {
-        (0..rejections).for_each(|_| policy.reject_upload(pharmacy(1, 1, Kind::Slip), now));
+        (0..rejections).for_each(|_| policy.reject_upload(now));
         policy.upload_pause(now, || 1.0).map(|it| it.as_secs())
     };
     assert_eq!(pause_after(0, NOW), None);
-    assert_eq!(pause_after(10, NOW), Some(7));
+    assert_eq!(pause_after(1, NOW), Some(2));
     assert_eq!(pause_after(1000, NOW), Some(360));
     assert_eq!(pause_after(0, limits::RETRY_AFTER_MAX), None);
 }

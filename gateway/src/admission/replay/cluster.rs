@@ -146,11 +146,11 @@ impl Cluster {
             .or_default()
             .push(call, follows_check, sent_at);
         let unread = read.await.expect("every call is read");
-        let finds_gateway_busy = matches!(self.limit, Limit::Gateways | Limit::Together);
+        let gateway_lacks_time = matches!(self.limit, Limit::Gateways | Limit::Together);
         let (caller, time) = (
             Caller {
                 unread,
-                finds_gateway_busy,
+                gateway_lacks_time,
                 ..caller
             },
             time.saturating_sub(self.env.monotonic() - sent_at),

@@ -165,7 +165,7 @@ async fn an_overload_sends_a_terminal_back_to_its_first_gateway_unless_that_was_
             addresses[usize::from(is_slow)],
             "{fault:?}"
         );
-        assert!(terminal.upload_delay() > TIME_LIMIT);
+        assert!(terminal.upload_delay() > HOUR / 60);
     }
 }
 

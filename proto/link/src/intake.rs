@@ -15,7 +15,7 @@ use std::{
     fmt,
     future::poll_fn,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    task::{Context, Poll, Waker},
+    task::{Context, Poll, Wake, Waker, ready},
     time::Duration,
 };
 
@@ -41,6 +41,14 @@ pub struct Intake {
 /// One connection of an [`Intake`]. Clones are the same connection.
 #[derive(Clone)]
 pub struct Inlet {
+    intake: Arc<Intake>,
+    reader: Arc<Mutex<Reader>>,
+    /// Wakes an [`Arrival`].
+    arrival: Waker,
+}
+
+/// Asks for a turn when bytes arrive. If the socket woke the connection's task, that would run all of HTTP only to join a queue.
+struct Arrival {
     intake: Arc<Intake>,
     reader: Arc<Mutex<Reader>>,
 }
@@ -100,6 +108,8 @@ struct State {
 struct Reader {
     class: Class,
     turn: Turn,
+    /// The task that has last tried to read.
+    task: Option<Waker>,
     /// When it last got a turn after waiting, by the monotonic clock.
     last_wait: (Duration, ReadWait),
     /// Whether its next read goes ahead of the others of its class.
@@ -110,11 +120,11 @@ struct Reader {
     is_deferred: bool,
 }
 
-#[derive(Default)]
+#[derive(Default, PartialEq, Eq)]
 enum Turn {
     #[default]
     Idle,
-    Waiting(Waker),
+    Waiting,
     Granted,
 }
 
@@ -143,9 +153,15 @@ impl Intake {
     /// For a new connection.
     #[must_use]
     pub fn inlet(self: &Arc<Self>) -> Inlet {
+        let reader = Arc::default();
+        let arrival = Arrival {
+            intake: self.clone(),
+            reader: Arc::clone(&reader),
+        };
         Inlet {
             intake: self.clone(),
-            reader: Arc::default(),
+            reader,
+            arrival: Arc::new(arrival).into(),
         }
     }
 
@@ -214,20 +230,66 @@ impl Intake {
         let handshakes = if is_slowed() {
             1
         } else {
-            lock(&self.state).reads / limits::READS_PER_ROUND_MIN
+            lock(&self.state).handshakes_at_once()
         };
         poll_fn(|cx| inlet.poll_turn(handshakes * limits::READS_PER_HANDSHAKE, cx)).await;
         handshakes
     }
+
+    /// Gives a connection its turn, or puts it into its queue, unless it has asked already.
+    fn ask<'a>(&self, connection: &'a Arc<Mutex<Reader>>, cost: u32) -> MutexGuard<'a, Reader> {
+        // In the same order as a round locks them.
+        let (mut state, mut reader) = (lock(&self.state), lock(connection));
+        if reader.turn != Turn::Idle {
+            return reader;
+        }
+        let goes_first = std::mem::take(&mut reader.goes_first);
+        reader.reads_ahead = if goes_first {
+            reader.reads_ahead + 1
+        } else {
+            0
+        };
+        if state.credit > 0 {
+            state.credit = state.credit.saturating_sub(cost);
+            if state.credit == 0 {
+                self.exhausted.notify_one();
+            }
+            reader.turn = Turn::Granted;
+            return reader;
+        }
+        let (level, now) = (state.level, self.env.monotonic());
+        let queue = state.queues.entry(reader.class).or_default();
+        queue.served = queue.served.max(level);
+        let waiting = Waiting {
+            reader: connection.clone(),
+            cost,
+            since: now,
+        };
+        queue.push(waiting, &reader);
+        reader.turn = Turn::Waiting;
+        reader
+    }
+}
+
+impl Wake for Arrival {
+    fn wake(self: Arc<Self>) {
+        let reader = self.intake.ask(&self.reader, 1);
+        if reader.turn == Turn::Granted {
+            reader.wake();
+        }
+    }
 }
 
 impl Inlet {
-    /// Call it before each read. Ready at once if nothing has arrived on the socket.
-    pub fn poll_read_turn(&self, socket: &TcpStream, cx: &mut Context<'_>) -> Poll<()> {
-        match socket.poll_read_ready(cx) {
-            Poll::Ready(_) => self.poll_turn(1, cx),
-            Poll::Pending => Poll::Ready(()),
+    /// Call it before each read, and read with the context that it returns. Ready at once if nothing has arrived on the socket.
+    pub fn poll_read_turn(&self, socket: &TcpStream, cx: &Context<'_>) -> Poll<Context<'_>> {
+        // First, because bytes can arrive on another thread.
+        lock(&self.reader).set_task(cx);
+        let mut arrival = Context::from_waker(&self.arrival);
+        if socket.poll_read_ready(&mut arrival).is_ready() {
+            ready!(self.poll_turn(1, cx));
         }
+        Poll::Ready(arrival)
     }
 
     /// From now on, it shares its reads with the other connections of this class. Classes are never forgotten, so they must be few.
@@ -261,39 +323,12 @@ impl Inlet {
     }
 
     fn poll_turn(&self, cost: u32, cx: &Context<'_>) -> Poll<()> {
-        // In the same order as a round locks them.
-        let (mut state, mut reader) = (lock(&self.intake.state), lock(&self.reader));
-        if matches!(reader.turn, Turn::Idle) {
-            let goes_first = std::mem::take(&mut reader.goes_first);
-            reader.reads_ahead = if goes_first {
-                reader.reads_ahead + 1
-            } else {
-                0
-            };
+        let mut reader = self.intake.ask(&self.reader, cost);
+        if reader.turn == Turn::Granted {
+            reader.turn = Turn::Idle;
+            return Poll::Ready(());
         }
-        match std::mem::take(&mut reader.turn) {
-            Turn::Granted => return Poll::Ready(()),
-            Turn::Idle if state.credit > 0 => {
-                state.credit = state.credit.saturating_sub(cost);
-                if state.credit == 0 {
-                    self.intake.exhausted.notify_one();
-                }
-                return Poll::Ready(());
-            }
-            Turn::Idle => {
-                let (level, now) = (state.level, self.intake.env.monotonic());
-                let queue = state.queues.entry(reader.class).or_default();
-                queue.served = queue.served.max(level);
-                let waiting = Waiting {
-                    reader: self.reader.clone(),
-                    cost,
-                    since: now,
-                };
-                queue.push(waiting, &reader);
-            }
-            Turn::Waiting(_) => {}
-        }
-        reader.turn = Turn::Waiting(cx.waker().clone());
+        reader.set_task(cx);
         Poll::Pending
     }
 }
@@ -301,6 +336,12 @@ impl Inlet {
 impl State {
     fn reads_total(&self) -> u64 {
         self.reads_before + u64::from(self.reads - self.credit)
+    }
+
+    /// Connections that wait begin together, even if the rounds are short. Each step then finds its code in the processor's caches.
+    fn handshakes_at_once(&self) -> u32 {
+        let waiting = self.handshakes_waiting.min(limits::HANDSHAKES_TOGETHER) as u32;
+        waiting.max(self.reads / limits::READS_PER_ROUND_MIN)
     }
 
     fn begin_round(&mut self, reads: u32, now: Duration) {
@@ -347,9 +388,8 @@ impl State {
         let class = class.max(least);
         reader.is_deferred = false;
         reader.last_wait = (now, ReadWait { own, class });
-        if let Turn::Waiting(waker) = std::mem::replace(&mut reader.turn, Turn::Granted) {
-            waker.wake();
-        }
+        reader.turn = Turn::Granted;
+        reader.wake();
         Some(())
     }
 }
@@ -358,9 +398,18 @@ impl Reader {
     /// Wakes its task, which sends the notice.
     fn defer(&mut self) {
         self.is_deferred = true;
-        if let Turn::Waiting(waker) = &self.turn {
-            waker.wake_by_ref();
+        self.wake();
+    }
+
+    fn set_task(&mut self, cx: &Context<'_>) {
+        match &mut self.task {
+            Some(task) => task.clone_from(cx.waker()),
+            None => self.task = Some(cx.waker().clone()),
         }
+    }
+
+    fn wake(&self) {
+        self.task.iter().for_each(Waker::wake_by_ref);
     }
 }
 

@@ -61,6 +61,8 @@ pub(crate) const READS_PER_ROUND_MIN: u32 = 8;
 pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
 /// A TLS handshake costs as much as reading and serving so many calls.
 pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
+/// Handshakes that may begin together in any round. One at a time, a small gateway needed a sixth longer to reconnect its terminals.
+pub(crate) const HANDSHAKES_TOGETHER: usize = 16;
 /// Handshakes and connections without a class together get one read for so many of each class.
 pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
 /// The same while a class is overloaded. A new client then adds no sale, and costs several.

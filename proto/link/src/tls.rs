@@ -538,16 +538,18 @@ impl Connected for TlsStream {
 
 impl AsyncRead for TlsStream {
     fn poll_read(
-        mut self: Pin<&mut Self>,
+        self: Pin<&mut Self>,
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        ready!(self.peer.reading.poll_allowed(cx))?;
-        if let Some(inlet) = self.peer.inlet() {
-            let (socket, _) = self.stream.get_ref().get_ref();
-            ready!(inlet.poll_read_turn(socket, cx));
-        }
-        Pin::new(&mut self.stream).poll_read(cx, buf)
+        let Self { stream, peer, .. } = self.get_mut();
+        ready!(peer.reading.poll_allowed(cx))?;
+        let Some(inlet) = peer.inlet() else {
+            return Pin::new(stream).poll_read(cx, buf);
+        };
+        let (socket, _) = stream.get_ref().get_ref();
+        let mut in_turn = ready!(inlet.poll_read_turn(socket, cx));
+        Pin::new(stream).poll_read(&mut in_turn, buf)
     }
 }
 

@@ -22,9 +22,10 @@ impl AsyncRead for InTurn {
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let Self(socket, inlet) = self.get_mut();
-        if let Some(inlet) = inlet {
-            ready!(inlet.poll_read_turn(socket.as_ref(), cx));
-        }
-        Pin::new(socket).poll_read(cx, buf)
+        let Some(inlet) = inlet else {
+            return Pin::new(socket).poll_read(cx, buf);
+        };
+        let mut in_turn = ready!(inlet.poll_read_turn(socket.as_ref(), cx));
+        Pin::new(socket).poll_read(&mut in_turn, buf)
     }
 }

@@ -1,7 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
 use futures_util::{FutureExt as _, TryStreamExt as _, future::join_all};
-use tokio::net::TcpListener;
+use tokio::{io::AsyncWriteExt as _, net::TcpListener};
 use tonic::transport::{Server, server::Connected as _};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
@@ -154,6 +156,50 @@ fn handshakes_wait_behind_the_connections_that_they_have_made() {
         lock(&intake.state).begin_round(10, Duration::ZERO);
     }
     assert_eq!(handshake.now_or_never(), Some(1));
+}
+
+#[test]
+fn handshakes_that_wait_begin_together() {
+    let together = limits::HANDSHAKES_TOGETHER;
+    for (waiting, expected) in [(0, 1), (3, 3), (1000, together as u32)] {
+        let intake = Intake::new(Env::system());
+        intake.set_handshakes_waiting(waiting);
+        assert_eq!(intake.handshake_turn().now_or_never(), Some(expected));
+    }
+}
+
+#[tokio::test]
+async fn bytes_that_arrive_wake_their_task_only_in_its_turn() {
+    #[derive(Default)]
+    struct Task(AtomicBool);
+    impl Wake for Task {
+        fn wake(self: Arc<Self>) {
+            self.0.store(true, Relaxed);
+        }
+    }
+
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    for credit in [0, 1] {
+        let mut client = TcpStream::connect(address).await.unwrap();
+        let (socket, _) = listener.accept().await.unwrap();
+        let intake = Intake::new(Env::system());
+        let (inlet, task) = (intake.inlet(), Arc::new(Task::default()));
+        let waker = task.clone().into();
+        let may_read = || {
+            let cx = Context::from_waker(&waker);
+            inlet.poll_read_turn(&socket, &cx).is_ready()
+        };
+        lock(&intake.state).credit = credit;
+        assert!(may_read(), "nothing has arrived");
+
+        client.write_all(b"a call").await.unwrap();
+        socket.readable().await.unwrap();
+        assert_eq!(task.0.load(Relaxed), credit > 0);
+        lock(&intake.state).begin_round(1, Duration::ZERO);
+        assert!(task.0.load(Relaxed) && may_read());
+        assert_eq!(lock(&intake.state).credit, credit, "it has had one turn");
+    }
 }
 
 #[tokio::test]

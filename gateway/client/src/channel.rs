@@ -30,6 +30,8 @@ pub(crate) struct Link {
     connectivity: Option<Connectivity>,
     /// `None` if the channel has pings, or the options ask for no test at all.
     liveness: Option<Liveness>,
+    /// The monotonic times between which its connecting took longer than usual. Mostly empty.
+    overdue: Range<Duration>,
 }
 
 impl Link {
@@ -40,6 +42,7 @@ impl Link {
             channel: channel.expect("the name of gateways is a host name"),
             connectivity: None,
             liveness: None,
+            overdue: Range::default(),
         }
     }
 
@@ -57,6 +60,7 @@ impl Link {
         if interval.is_some() {
             tls = tls.deferrable(deferral.clone());
         }
+        let due_at = env.monotonic().saturating_add(options.connect_timeout);
         let connected = tls
             .connect_patiently(&address, GATEWAY_SERVER_NAME, options)
             .await;
@@ -79,6 +83,7 @@ impl Link {
             channel,
             connectivity: Some(connectivity),
             liveness: probe.map(|probe| Liveness::new(probe, deferral, &env)),
+            overdue: due_at..env.monotonic(),
         })
     }
 
@@ -110,9 +115,10 @@ impl Link {
         }
     }
 
-    /// See [`Deferral::ended`].
+    /// See [`Deferral::ended`]. A late handshake counts as one, because a busy gateway lets new connections wait without a notice.
     pub(crate) fn last_deferral(&self) -> Option<Range<Duration>> {
-        self.liveness.as_ref()?.deferral().ended()
+        let noticed = self.liveness.as_ref().and_then(|it| it.deferral().ended());
+        noticed.or_else(|| Some(self.overdue.clone()).filter(|it| !it.is_empty()))
     }
 
     /// Notes that the gateway has rejected a call, or has asked for a pause.

@@ -43,6 +43,15 @@ impl Terminal {
         }
     }
 
+    async fn wait_for_upload(&self, patience: Duration) -> Result<(), ReadError> {
+        let env = self.connection().env();
+        self.note_last_deferral();
+        let turn = self
+            .turn()
+            .wait_for_upload(Deadline::after(env, patience), env);
+        turn.await.map_err(Failed::into_read)
+    }
+
     /// Uploads slips in one attempt. Calls `answered` for each as it is decided, in any order. Ends when all are
     /// answered, or when no answer arrives for `patience`.
     ///
@@ -57,11 +66,7 @@ impl Terminal {
     ) -> Result<(), ReadError> {
         let connection = self.connection();
         let env = connection.env();
-        self.note_last_deferral();
-        let turn = self
-            .turn()
-            .wait_for_upload(Deadline::after(env, patience), env);
-        turn.await.map_err(Failed::into_read)?;
+        self.wait_for_upload(patience).await?;
         let mut replaced = false;
         loop {
             let deadline = Deadline::after(env, patience);
@@ -73,6 +78,8 @@ impl Terminal {
             let session = session.map_err(ReadError::Session)?;
             let route = connection.route(Deadline::after(env, patience)).await;
             let (gateway, link) = route.map_err(Failed::into_read)?;
+            // The connection may have had to wait meanwhile.
+            self.wait_for_upload(patience).await?;
             let messages = slips.iter().map(|slip| UploadSlipsRequest {
                 slip: Some(slip.message().clone()),
             });

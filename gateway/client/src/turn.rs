@@ -32,8 +32,8 @@ pub(crate) struct Turn {
     until: RwLock<Option<Duration>>,
     /// The end of a pause that the answer to a sale has asked for. It holds back only checks and sales.
     customers_until: RwLock<Duration>,
-    /// The same for uploads of slips, by the latest sale, rejection or deferral.
-    uploads_until: RwLock<Duration>,
+    /// The pause of uploads, from the latest sale, rejection or deferral on.
+    upload_pause: RwLock<Range<Duration>>,
     /// Calls that begin while `until` is set are made one after the other. Together they would be rejected again.
     line: Line,
     /// Calls in a row that no gateway answered in time.
@@ -86,7 +86,7 @@ impl Turn {
 
     /// Slips wait for at least as long as customers.
     pub(crate) fn upload_delay(&self, env: &Env) -> Duration {
-        let paused_until = (*self.uploads_until.read()).max(*self.customers_until.read());
+        let paused_until = (self.upload_pause.read().end).max(*self.customers_until.read());
         let paused = paused_until.saturating_sub(env.monotonic());
         paused.max(self.time_to_wait(env))
     }
@@ -104,20 +104,23 @@ impl Turn {
     }
 
     pub(crate) fn pause(&self, time: Duration, env: &Env) {
-        postpone(&self.customers_until, env.monotonic() + time);
+        let mut until = self.customers_until.write();
+        *until = (*until).max(env.monotonic() + time);
     }
 
     /// Replaces an earlier pause of uploads, so that slips follow soon when the gateway has time again.
     pub(crate) fn pause_uploads(&self, time: Duration, env: &Env) {
-        *self.uploads_until.write() = env.monotonic() + time;
+        let now = env.monotonic();
+        *self.upload_pause.write() = now..now + time;
     }
 
-    /// Notes the monotonic times between which a gateway has not read the connection.
+    /// Notes the monotonic times between which a gateway has not read the connection. A later answer knows better.
     pub(crate) fn was_deferred(&self, Range { start, end }: Range<Duration>) {
-        postpone(
-            &self.uploads_until,
-            start + DEFERRED_UPLOAD_FACTOR * end.saturating_sub(start),
-        );
+        let mut pause = self.upload_pause.write();
+        if pause.start < end {
+            let until = start + DEFERRED_UPLOAD_FACTOR * end.saturating_sub(start);
+            *pause = end..until.max(pause.end);
+        }
     }
 
     fn time_to_wait(&self, env: &Env) -> Duration {
@@ -168,11 +171,6 @@ impl Turn {
         let longest = (SILENCE_PAUSE_FIRST * 2_u32.saturating_pow(before)).min(SILENCE_PAUSE_MAX);
         self.sent_back(longest / 2 + env.random_up_to(longest / 2), env);
     }
-}
-
-fn postpone(end: &RwLock<Duration>, to: Duration) {
-    let mut end = end.write();
-    *end = to.max(*end);
 }
 
 /// Waits until no time is `left`. The end may be postponed meanwhile.

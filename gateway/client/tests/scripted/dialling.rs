@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use quorate_client::{ConnectionOptions, WriteError};
 use quorate_proto::status::ErrorReason;
 use tokio::{
@@ -31,6 +32,14 @@ async fn await_closed(testbed: &Testbed, listener: &TcpListener) {
     read.await.unwrap().unwrap();
 }
 
+/// Passes a waiting connection on to a gateway.
+async fn relay(testbed: &Testbed, mut waiting: TcpStream, gateway: &str) {
+    let mut upstream = TcpStream::connect(gateway).await.unwrap();
+    drop(testbed.env.spawn("relay", async move {
+        let _ends_with_the_test = copy_bidirectional(&mut waiting, &mut upstream).await;
+    }));
+}
+
 #[tokio::test]
 async fn a_handshake_that_is_too_late_for_one_customer_serves_the_next() {
     let testbed = Testbed::new();
@@ -48,11 +57,7 @@ async fn a_handshake_that_is_too_late_for_one_customer_serves_the_next() {
         );
     }
 
-    let (mut waiting, _) = first.accept().await.unwrap();
-    let mut upstream = TcpStream::connect(gateway).await.unwrap();
-    drop(testbed.env.spawn("relay", async move {
-        let _ends_with_the_test = copy_bidirectional(&mut waiting, &mut upstream).await;
-    }));
+    relay(&testbed, first.accept().await.unwrap().0, &gateway).await;
     await_closed(&testbed, &second).await;
     for listener in [&first, &second] {
         assert!(testbed.env.timeout(SHORT, listener.accept()).await.is_err());
@@ -64,6 +69,31 @@ async fn a_handshake_that_is_too_late_for_one_customer_serves_the_next() {
             .unwrap()
             .is_granted()
     );
+    assert_eq!(
+        terminal.upload_delay(),
+        Duration::ZERO,
+        "the sale has asked for no pause"
+    );
+}
+
+#[tokio::test]
+async fn a_late_handshake_holds_back_the_upload_that_has_waited_for_it() {
+    let testbed = Testbed::new();
+    let (_, gateway) = testbed.gateway(vec![], Act::Grant).await;
+    let (listener, busy) = silent().await;
+    let logged_in = testbed.terminal(std::slice::from_ref(&gateway));
+    logged_in.log_in(MINUTE).await.unwrap();
+    let terminal = logged_in.over(testbed.connection(&[busy]));
+    let connect_timeout = ConnectionOptions::default().channel.connect_timeout;
+    let began_at = testbed.env.monotonic();
+    let late_handshake = async {
+        let (waiting, _) = listener.accept().await.unwrap();
+        testbed.env.sleep(connect_timeout + SHORT).await;
+        relay(&testbed, waiting, &gateway).await;
+    };
+    let (upload, ()) = join(terminal.hand_in(&[], MINUTE, |_, _| {}), late_handshake).await;
+    upload.expect_err("this gateway takes no slips");
+    assert!(testbed.env.monotonic() >= began_at + connect_timeout + 4 * SHORT);
 }
 
 #[tokio::test]

@@ -270,7 +270,11 @@ impl Admission {
         let too_many = || errors::too_many(&self.env);
         let slip = self.slips.clone().acquire_owned().await;
         let activity = || self.intake.activity();
-        self.spare_time.turn(self.env.monotonic(), activity).await;
+        let is_away = || {
+            let (state, now) = (self.state(), self.env.monotonic());
+            state.policy.retries.keeps_customers_away(now)
+        };
+        self.spare_time.turn(activity, is_away, &self.env).await;
         Ok(SlipPermit {
             _under_way: slip.map_err(|_| too_many())?,
             _call: self

@@ -42,8 +42,6 @@ const SESSIONS: &str = "/quorate.v1.Sessions/";
 
 const CHECK: &str = "/quorate.v1.Ration/Check";
 
-const RECORD: &str = "/quorate.v1.Ration/Record";
-
 const HOLDERS: &str = "/quorate.v1.Holders/";
 
 /// The one call that a gateway takes before it knows a cluster.
@@ -110,7 +108,7 @@ where
             waited.class,
         );
         let expects_sale = inlet.filter(|_| request.uri().path() == CHECK);
-        let is_sale = request.uri().path() == RECORD;
+        let is_sale = kind_of(request.uri().path()) == Some(Kind::Sale);
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);

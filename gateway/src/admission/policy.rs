@@ -6,7 +6,7 @@
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
 //! 5. While the calls of a lane keep waiting in a gateway that lacks processor time, the answer to a sale has such a delay too, as a
 //!    pause. That saves a rejection. Sites that [ask for little](super::site_demand) get none.
-//! 6. While uploads are rejected, answers also ask for a pause of uploads.
+//! 6. While uploads are rejected or terminals are paused, answers also ask for a pause of uploads.
 //!
 //! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
 
@@ -221,11 +221,13 @@ impl<T> Policy<T> {
                 .add(caller, weight, limits::PAUSE_MAX, now)
                 .mul_f64(1.0 + jitter());
             self.terminals.pause(caller, now, pause);
+            // It will have slips when it returns. Its upload would be rejected, and so lengthen the overload.
+            self.reject_upload(now);
             Some(pause)
         })
     }
 
-    /// Notes that an upload of slips was rejected.
+    /// Notes that an upload of slips was rejected, or would be.
     pub(super) fn reject_upload(&mut self, now: Duration) {
         let mean_max = limits::UPLOAD_PAUSE_MAX / limits::UPLOAD_PAUSE_FACTOR;
         self.retries

@@ -79,12 +79,14 @@ impl RetrySchedule {
     /// Whether it is overloaded, with delays at least half as long as those of any type of site. A stall of the nodes causes
     /// rejections in every lane, but only a few in a lane that asks for little.
     pub(super) fn is_most_overloaded(&self, lane: Lane, now: Duration) -> bool {
-        let mut customers = self
-            .lanes
-            .keys()
-            .filter(|it| matches!(it, Lane::Customers(_)));
-        self.is_overloaded(lane, now)
-            && customers.all(|other| self.length(*other, now) <= 2 * self.length(lane, now))
+        let mut delays = self.customer_delays(now);
+        self.is_overloaded(lane, now) && delays.all(|other| other <= 2 * self.length(lane, now))
+    }
+
+    /// Whether any type of site has delays that keep customers away.
+    pub(super) fn keeps_customers_away(&self, now: Duration) -> bool {
+        self.customer_delays(now)
+            .any(|it| it > limits::RETRY_AFTER_OVERLOADED)
     }
 
     /// Whether terminals of the lane have yet to return, or have just done so and may overload it again.
@@ -101,6 +103,12 @@ impl RetrySchedule {
             let kept = (-quiet.div_duration_f64(limits::DELAY_HALF_LIFE)).exp2();
             it.last_return_at.saturating_sub(now).mul_f64(kept)
         })
+    }
+
+    fn customer_delays(&self, now: Duration) -> impl Iterator<Item = Duration> {
+        let lanes = self.lanes.keys();
+        let customers = lanes.filter(|it| matches!(it, Lane::Customers(_)));
+        customers.map(move |it| self.length(*it, now))
     }
 
     /// The time between two returns. It is zero in an outage, so that terminals are back as soon as that ends.

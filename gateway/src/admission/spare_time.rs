@@ -2,12 +2,12 @@
 //!
 //! Checking and opening a slip costs more than a customer's visit. Permits do not bound that cost: a gateway that lacks processor time
 //! has free permits, because its customers wait unread. So in such a gateway, a slip begins only when no connection is to be read, or
-//! after [`limits::READS_PER_SLIP`] reads.
+//! after [`limits::READS_PER_SLIP`] reads. While customers are kept away, only the latter counts: idle time then shortens their delays.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_link::intake::Activity;
+use quorate_link::{Env, intake::Activity};
 use tokio::task::yield_now;
 
 use crate::limits;
@@ -23,7 +23,13 @@ pub(super) struct SpareTime {
 
 impl SpareTime {
     /// Waits until a slip may begin. `activity` is that of the gateway's intake.
-    pub(super) async fn turn(&self, now: Duration, activity: impl Fn() -> Activity) {
+    pub(super) async fn turn(
+        &self,
+        activity: impl Fn() -> Activity,
+        keeps_customers_away: impl Fn() -> bool,
+        env: &Env,
+    ) {
+        let now = env.monotonic();
         if !is_lacking(activity(), now) {
             return;
         }
@@ -32,6 +38,11 @@ impl SpareTime {
         let mut reads = activity().reads_total;
         let due = reads + limits::READS_PER_SLIP;
         while reads < due {
+            if keeps_customers_away() {
+                env.sleep(limits::UNREAD_USUAL).await;
+                reads = activity().reads_total;
+                continue;
+            }
             // The runtime now polls its sockets, and runs the tasks that are ready.
             yield_now().await;
             let after = activity();
@@ -65,6 +76,7 @@ mod tests {
     use futures_util::FutureExt as _;
 
     use super::*;
+    use crate::admission::tests::virtual_time;
 
     const START: Duration = Duration::ZERO;
 
@@ -85,7 +97,10 @@ mod tests {
             (limits::SHORT_OF_TIME_KEPT, 8, true, Some(0)),
         ] {
             let (spare, reads) = (SpareTime::default(), Cell::new(0));
-            let mut slip = pin!(spare.turn(now, || short_of_time(reads.get(), is_exhausted)));
+            let (env, pass) = virtual_time();
+            pass(now);
+            let activity = || short_of_time(reads.get(), is_exhausted);
+            let mut slip = pin!(spare.turn(activity, || false, &env));
             let rounds = (0..1000).find(|round| {
                 reads.set(round * reads_per_round);
                 slip.as_mut().now_or_never().is_some()
@@ -95,10 +110,36 @@ mod tests {
     }
 
     #[test]
+    fn while_customers_are_kept_away_a_slip_gets_only_its_share() {
+        for (reads_later, is_away_later) in [(limits::READS_PER_SLIP, true), (0, false)] {
+            let (spare, (env, pass)) = (SpareTime::default(), virtual_time());
+            let (reads, is_away) = (Cell::new(0), Cell::new(true));
+            let activity = || short_of_time(reads.get(), false);
+            let mut slip = pin!(spare.turn(activity, || is_away.get(), &env));
+            let mut begins = || {
+                (0..10).any(|_| {
+                    pass(limits::UNREAD_USUAL);
+                    slip.as_mut().now_or_never().is_some()
+                })
+            };
+            assert!(!begins());
+            reads.set(reads_later);
+            is_away.set(is_away_later);
+            assert!(begins());
+        }
+    }
+
+    #[test]
     fn a_cancelled_slip_leaves_the_queue() {
         let (spare, second) = (SpareTime::default(), Duration::from_secs(1));
-        let mut slips = [START, second].map(|at| spare.turn(at, || short_of_time(0, true)).boxed());
-        assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
+        let (env, pass) = virtual_time();
+        let slips = [(); 2].map(|()| {
+            let slip = spare.turn(|| short_of_time(0, true), || false, &env);
+            let mut slip = slip.boxed();
+            assert!((&mut slip).now_or_never().is_none());
+            pass(second);
+            slip
+        });
         for (mut slip, waited) in slips.into_iter().zip([3, 2]) {
             assert!((&mut slip).now_or_never().is_none());
             assert_eq!(spare.longest_wait(3 * second), waited * second);

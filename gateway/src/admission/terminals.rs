@@ -32,6 +32,8 @@ struct Terminal {
     away_until: Duration,
     /// When it has got that delay, if only as a pause, which clients need not understand.
     paused_at: Option<Duration>,
+    /// Whether it has ignored a long retry-after delay. Repeating a pause as such a delay would then be one more rejection in vain.
+    ignores_delays: bool,
     /// Until when it waits for the call that it is expected to repeat. See [`Terminals::hold`].
     waits_until: Duration,
 }
@@ -82,10 +84,11 @@ impl Terminals {
 
     pub(super) fn pause(&mut self, caller: Caller, now: Duration, time: Duration) {
         let terminal = self.of(caller);
-        (terminal.away_until, terminal.paused_at) = (now + time, Some(now));
+        terminal.away_until = now + time;
+        terminal.paused_at = (!terminal.ignores_delays).then_some(now);
     }
 
-    /// `None`: it has had no pause since its last rejection.
+    /// `None`: it has had no pause since its last rejection, or its pauses count as retry-after delays.
     pub(super) fn paused_at(&self, caller: Caller) -> Option<Duration> {
         self.0.get(&caller.source)?.paused_at
     }
@@ -129,7 +132,7 @@ impl Terminals {
         {
             rejection.delay.min(end.saturating_sub(now))
         } else {
-            terminal.waits_until = Duration::ZERO;
+            (terminal.waits_until, terminal.ignores_delays) = (Duration::ZERO, true);
             end.saturating_sub(now)
         }
     }

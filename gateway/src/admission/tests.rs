@@ -12,14 +12,20 @@ fn admission() -> Arc<Admission> {
 
 /// Also returns a function that lets time pass.
 fn with_clock() -> (Arc<Admission>, impl Fn(Duration)) {
+    let (env, pass) = virtual_time();
+    (Admission::new(env), pass)
+}
+
+/// The function lets time pass.
+pub(super) fn virtual_time() -> (Env, impl Fn(Duration)) {
     let clock = Arc::new(VirtualClock::default());
     let env = Env {
         clock: clock.clone(),
         ..Env::system()
     };
-    let admission = Admission::new(env.clone());
-    let pass = move |time| clock.run_until(env.monotonic() + time, &mut stream::empty::<()>());
-    (admission, pass)
+    (env.clone(), move |time| {
+        clock.run_until(env.monotonic() + time, &mut stream::empty::<()>());
+    })
 }
 
 /// Takes all permits.
@@ -135,6 +141,25 @@ fn a_held_rejection_leaves_time_for_a_whole_attempt_or_for_none() {
             );
         }
     }
+}
+
+#[test]
+fn a_pause_is_not_repeated_as_a_delay_to_a_terminal_that_has_ignored_one() {
+    let (caller, long) = (pharmacy(Kind::Check), limits::RETRY_AFTER_MAX);
+    let mut policy = Policy::<()>::new();
+    let call = Duration::ZERO..limits::CALL_TIMEOUT_DEFAULT;
+    let mut is_held_after_pause = || {
+        policy.terminals.pause(caller, call.start, long);
+        [(); 2].map(|()| {
+            let rejection = policy.reject(caller, call.start, 0.0);
+            let terminals = &mut policy.terminals;
+            !terminals
+                .hold(caller, rejection, call.clone(), call.start)
+                .is_zero()
+        })
+    };
+    assert_eq!(is_held_after_pause(), [false, true]);
+    assert_eq!(is_held_after_pause(), [true, true]);
 }
 
 #[test]

@@ -208,7 +208,9 @@ fn a_late_sale_gets_a_pause_and_a_terminal_that_ignores_it_gets_the_rest_as_a_de
     policy.arrive(sale, now, || ());
     assert_eq!(policy.pause(sale, now, || 0.0), None);
     assert_eq!(policy.pause(late(Kind::Check), now, || 0.0), None);
+    assert_eq!(policy.upload_pause(now, || 1.0), None);
     let pause = policy.pause(late(Kind::Sale), now, || 0.0).unwrap();
+    assert!(policy.upload_pause(now, || 1.0).is_some());
     let sent_before = policy.arrive(late(Kind::Check), now, || ());
     assert!(matches!(sent_before, Decision::Start(_)));
 

@@ -183,6 +183,8 @@ async fn bytes_that_arrive_wake_their_task_only_in_its_turn() {
     for credit in [0, 1] {
         let mut client = TcpStream::connect(address).await.unwrap();
         let (socket, _) = listener.accept().await.unwrap();
+        // tokio takes a new socket for readable until it has tried to read.
+        socket.try_read(&mut [0]).unwrap_err();
         let intake = Intake::new(Env::system());
         let (inlet, task) = (intake.inlet(), Arc::new(Task::default()));
         let waker = task.clone().into();

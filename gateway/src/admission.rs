@@ -324,9 +324,9 @@ impl Admission {
 
     /// What this gateway serves and rejects, by type of site.
     pub(crate) fn counts(&self) -> GetAdmissionResponse {
-        let state = self.state();
+        let (state, now) = (self.state(), self.env.monotonic());
         let places = state.policy.limit.places();
-        let weight = |class: Class| state.policy.weight(class.into(), self.env.monotonic());
+        let weight = |class: Class| state.policy.weight(class.into(), now);
         let site_types = state.counts.iter().map(|(&class, counts)| {
             let all = state.counts.iter();
             let active = all.filter(|(other, it)| **other == class || it.serving + it.waiting > 0);
@@ -337,6 +337,7 @@ impl Admission {
                     Class::Sites(site_type) => site_type.to_string(),
                 },
                 guaranteed: (f64::from(places) * weight(class) / weights) as u32,
+                delay_ms: state.policy.retries.length(class.into(), now).as_millis() as u64,
                 ..*counts
             }
         });

@@ -818,6 +818,9 @@ pub(crate) const PROBLEM_CALLS_MIN: u64 = 3;
 /// Neither is a smaller share of the recent calls, percent.
 pub(crate) const PROBLEM_CALLS_PERCENT_MIN: u64 = 5;
 
+/// Retry-after delays and pauses are a problem from this mean length on. A terminal does not wait for so long, but sells on paper.
+pub(crate) const PROBLEM_DELAY_MIN: Duration = Duration::from_secs(3);
+
 /// If the last calls have failed and no other has come since, sales count as stopped for this long.
 pub(crate) const LAST_FAILURE_PROBLEM_TIME: Duration = Duration::from_secs(600);
 

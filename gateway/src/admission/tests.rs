@@ -243,6 +243,19 @@ fn reports_are_rejected_while_terminals_are() {
 }
 
 #[test]
+fn the_delay_of_a_type_of_site_is_reported_until_its_overload_has_ended() {
+    let (admission, pass) = with_clock();
+    let delay = || Duration::from_millis(admission.counts().site_types[0].delay_ms);
+    fill(&admission).pop().unwrap().answered();
+    assert_eq!(delay(), Duration::ZERO);
+    let caller = pharmacy(Kind::Check);
+    admission.state().reject(caller, Duration::ZERO, 0.0);
+    assert_eq!(delay(), Duration::from_secs(limits::CALLS_PER_REJECTION));
+    pass(limits::RETRY_AFTER_MAX);
+    assert_eq!(delay(), Duration::ZERO);
+}
+
+#[test]
 fn a_short_deadline_does_not_keep_reports_out() {
     let (admission, pass) = with_clock();
     let sales = fill(&admission);

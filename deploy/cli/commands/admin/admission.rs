@@ -57,6 +57,8 @@ struct Calls {
     served_per_second: u64,
     rejected_per_second: u64,
     rejected_total: u64,
+    /// The mean retry-after delay or pause that its terminals get now.
+    delay_ms: u64,
 }
 
 /// Fails only if no gateway answers.
@@ -118,6 +120,7 @@ fn not_asked(mut all: Vec<GatewayStatus>, asked: &[Gateway]) -> Vec<Gateway> {
             served_per_second: recent_per_second(calls.served_recently).round() as u64,
             rejected_per_second: recent_per_second(calls.rejected_recently).round() as u64,
             rejected_total: calls.rejected_total,
+            delay_ms: calls.delay_ms,
             site_type: calls.site_type,
         });
         Gateway {
@@ -173,6 +176,7 @@ fn since(before: &GetAdmissionResponse, now: &SiteTypeAdmission, time: Duration)
         served_per_second: per_second(|calls| calls.served_total),
         rejected_per_second: per_second(|calls| calls.rejected_total),
         rejected_total: now.rejected_total,
+        delay_ms: now.delay_ms,
     }
 }
 
@@ -206,6 +210,10 @@ fn calls_table(site_types: &[Calls]) -> String {
             thousands(calls.served_per_second),
             thousands(calls.rejected_per_second),
             thousands(calls.rejected_total),
+            format!(
+                "{:.1} s",
+                Duration::from_millis(calls.delay_ms).as_secs_f64()
+            ),
         ]
     });
     let header = [
@@ -215,8 +223,9 @@ fn calls_table(site_types: &[Calls]) -> String {
         "served/s",
         "rejected/s",
         "rejected since start",
+        "delay",
     ];
-    table(header, &[1, 2, 3, 4, 5], rows)
+    table(header, &[1, 2, 3, 4, 5, 6], rows)
 }
 
 #[cfg(test)]

@@ -239,11 +239,16 @@ impl Found {
                 .limits(worst)
                 .remedy("try a check at a till, or with `quorate check`");
         }
-        if are_many(calls.rejected) {
+        let overload = if are_many(calls.rejected) {
             let detail = format!(
                 "{} were rejected because of overload",
                 of_all(calls.rejected)
             );
+            Some((detail, selling))
+        } else {
+            long_delays(gateways).map(|detail| (detail, Selling::Partly))
+        };
+        if let Some((detail, selling)) = overload {
             self.add(Kind::CallsRejected, "QuorateSalesRejected", detail)
                 .limits(selling)
                 .remedy("see whose they are with `quorate admin admission`");
@@ -431,6 +436,24 @@ impl Found {
             self.add(Kind::StockBehind, "QuorateStockDelayed", detail);
         }
     }
+}
+
+/// Describes the longest delays of any gateway, if they are a problem. Terminals that obey them make no calls, so the share of rejected
+/// calls can be small while most customers go unchecked.
+fn long_delays(gateways: &Gateways) -> Option<String> {
+    let admissions = gateways.list.iter().flat_map(|it| &it.admission);
+    let worst = admissions
+        .flat_map(|it| &it.site_types)
+        .max_by_key(|it| it.delay_ms)?;
+    let terminals = match &*worst.site_type {
+        "" => "terminals that log in".to_owned(),
+        site_type => format!("terminals of site type {site_type}"),
+    };
+    let delay = Duration::from_millis(worst.delay_ms);
+    (delay >= limits::PROBLEM_DELAY_MIN).then(|| {
+        let seconds = delay.as_secs();
+        format!("an overloaded gateway asks {terminals} to wait about {seconds} s, so they sell unchecked")
+    })
 }
 
 /// The kind and the runbook of the worst of a node's `faults`.

@@ -1,7 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use quorate_proto::{
-    admin::{ArchiveReport, ArchiveStatus},
+    admin::{ArchiveReport, ArchiveStatus, SiteTypeAdmission},
     internal::CallTally,
     program::{Rule, sample},
 };
@@ -229,4 +229,23 @@ fn refused_connections_are_a_problem_while_they_are_recent() {
         (problem.kind(), problem.selling()),
         (Kind::ConnectionsRefused, Selling::Partly)
     );
+}
+
+#[test]
+fn long_pauses_are_a_problem_although_no_call_is_rejected() {
+    fn pause(case: &mut Case, delay_ms: u64) {
+        let admission = case.gateways.list[0].admission.get_or_insert_default();
+        admission.site_types.push(SiteTypeAdmission {
+            site_type: "02".to_owned(),
+            delay_ms,
+            ..SiteTypeAdmission::default()
+        });
+    }
+    assert_eq!(problems_after(|case| pause(case, 500)), []);
+    let problem = &problems_after(|case| pause(case, 40_000))[0];
+    assert_eq!(
+        (problem.kind(), problem.selling()),
+        (Kind::CallsRejected, Selling::Partly)
+    );
+    assert!(problem.detail.contains("site type 02 to wait about 40 s"));
 }

@@ -319,6 +319,9 @@ pub(crate) const FEW_CORES: usize = 2;
 /// A flush then gets a fifth of a busy core. Sales need a twentieth of their time for flushes.
 pub(crate) const FLUSH_NICENESS: i32 = 6;
 
+/// Under a CPU limit, a compaction checks its share after rows of this size, bytes. They take about a millisecond.
+pub(crate) const COMPACTION_STEP_BYTES: usize = 64 << 10;
+
 /// How often the flusher checks whether a flush is due.
 pub(crate) const FLUSH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 

@@ -1,8 +1,11 @@
 //! Time, randomness and task spawning, passed explicitly as an [`Env`] so that a simulator can replace them.
 //!
-//! Only the implementations in `system` use the operating system's clock, random generator and threads and
+//! Only the implementations in `system` and `background` use the operating system's clock, random generator and threads and
 //! the tokio runtime. Sockets and disks are abstracted elsewhere.
 
+mod background;
+#[doc(hidden)]
+pub mod cgroups;
 mod current;
 mod system;
 
@@ -16,6 +19,8 @@ use std::{
     time::Duration,
 };
 
+#[doc(hidden)]
+pub use background::BackgroundJob;
 pub use current::{EnvRng, current_env, with_current_env};
 use system::{SystemClock, SystemRandom, SystemSpawner};
 pub use system::{lower_priority_of_threads, lower_priority_of_threads_by};

@@ -177,6 +177,15 @@ pub const SEALED_TEXT_BYTES: usize = 96;
 /// The same for a card, which has at most 200 bytes.
 pub const SEALED_CARD_TEXT_BYTES: usize = 224;
 
+/// While a CPU limit throttles a process, a compaction gets this part of its time, as it would by its low priority on a busy core.
+pub(crate) const BACKGROUND_PART: u32 = 10;
+/// A process counts as throttled for this long after the kernel has paused it: longer than the kernel's default period of 100 ms.
+pub(crate) const THROTTLED_TIME: Duration = Duration::from_millis(120);
+/// A compaction that is over its part sleeps for this long before it checks again.
+pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_millis(40);
+/// After so many such pauses it takes a step anyway, so that it notices when its database is closed.
+pub(crate) const BACKGROUND_PAUSES_MAX: u32 = 25;
+
 const _: () = assert!(
     HANDSHAKES_MAX < CONNECTIONS_MAX,
     "every handshake is on an open connection"

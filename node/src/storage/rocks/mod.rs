@@ -1,5 +1,6 @@
 //! The storage engine on RocksDB.
 
+mod compaction;
 mod damage;
 mod options;
 mod single;
@@ -16,9 +17,9 @@ use futures_util::future::BoxFuture;
 use quorate_core::{ReadError, StateReader, Writes};
 use quorate_link::env::Env;
 use rocksdb::{
-    Cache, ColumnFamily, ColumnFamilyDescriptor, CompactOptions, DB, DBRecoveryMode, ErrorKind,
-    FlushOptions, IngestExternalFileOptions, IteratorMode, LogLevel, Options, ReadOptions,
-    Snapshot, SstFileWriter, WriteBatch, WriteOptions,
+    Cache, ColumnFamily, ColumnFamilyDescriptor, DB, DBRecoveryMode, ErrorKind, FlushOptions,
+    IngestExternalFileOptions, IteratorMode, LogLevel, Options, ReadOptions, Snapshot,
+    SstFileWriter, WriteBatch, WriteOptions,
 };
 
 pub(crate) use single::SingleDatabase;
@@ -109,6 +110,7 @@ impl RocksEngine {
         let open = |name: &str, options: &Options, mut family_options: Options| {
             let path = dir.join("db").join(name);
             options::rewrite_old_tables(&mut family_options, table_age_max);
+            family_options.set_compaction_filter_factory(compaction::Throttles);
             open_database(&path, options, |options| {
                 let family = ColumnFamilyDescriptor::new(name, family_options.clone());
                 DB::open_cf_descriptors(options, &path, [family])
@@ -242,8 +244,7 @@ impl RocksEngine {
         // Frees the space of the old rows. RocksDB also places ingested tables on the last level if their range is empty.
         // Above old rows or deletion markers they would collect on level 0 and be compacted later, which competes with
         // requests.
-        let mut compact = CompactOptions::default();
-        compact.set_exclusive_manual_compaction(false);
+        let compact = compaction::manual();
         for (first, end) in cleared {
             let (first, end) = (Some(first.as_slice()), Some(end.as_slice()));
             state.compact_range_cf_opt(family, first, end, &compact);
@@ -388,7 +389,8 @@ impl Engine for RocksEngine {
             // RocksDB merges old tables only into a level that has tables, and a young database may have none below the first.
             let tables = database.live_files().map_err(failed)?;
             if tables.iter().all(|table| table.level == 0) {
-                database.compact_range_cf(family, None::<&[u8]>, None::<&[u8]>);
+                let unbounded = None::<&[u8]>;
+                database.compact_range_cf_opt(family, unbounded, unbounded, &compaction::manual());
             }
         }
         Ok(())

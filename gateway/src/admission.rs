@@ -351,11 +351,12 @@ impl Admission {
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
     pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
-        let wait = self.spare_time.longest_wait(self.env.monotonic());
+        let now = self.env.monotonic();
+        let wait = self.spare_time.longest_wait(now);
         let has_enough = if self.is_busy() {
             wait > limits::UNREAD_USUAL || self.state().policy.has_enough_slips()
         } else {
-            wait > limits::SPARE_TIME_WAIT_MAX
+            wait + self.state().policy.slip_wait(now) > limits::SLIP_WAIT_MAX
         };
         if !has_enough && let Ok(permit) = self.slip_streams.clone().try_acquire_owned() {
             return Ok(permit);

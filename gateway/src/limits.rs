@@ -78,7 +78,9 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 pub(crate) const SLOW_HANDSHAKES_TIME: Duration = Duration::from_secs(1);
 /// While calls of its type of site wait for longer in a gateway that lacks processor time, a terminal is asked to pause after its sale.
 pub(crate) const LAG_BEFORE_PAUSE: Duration = Duration::from_millis(200);
-/// They must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
+/// This much of the wait for a permit does not count for that. A node's flush causes such waits, and the queue absorbs them.
+pub(crate) const PERMIT_WAIT_USUAL: Duration = Duration::from_millis(500);
+/// Calls must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
 pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
 /// The same while other terminals of that type are away, or have just returned.
 pub(crate) const BEHIND_BEFORE_PAUSE: Duration = Duration::from_secs(1);
@@ -205,7 +207,7 @@ pub(crate) const READS_PER_SLIP: u64 = 512;
 /// same machine has few such rounds.
 pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);
 /// While slips wait for longer, new uploads are rejected. They would time out, and be sent again.
-pub(crate) const SPARE_TIME_WAIT_MAX: Duration = Duration::from_secs(1);
+pub(crate) const SLIP_WAIT_MAX: Duration = Duration::from_secs(1);
 
 // Look-ups of people.
 

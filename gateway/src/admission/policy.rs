@@ -1,14 +1,14 @@
 //! Which call gets a permit. Pure.
 //!
 //! 1. A call that finds no free permit waits in its [`Lane`].
-//! 2. A free permit goes to the lane that has lately had the fewest for its weight.
+//! 2. A free permit goes to the lane that has lately had the fewest for its weight. Beyond that share, slips leave half of the permits free.
 //! 3. There it goes to a call that continues a [visit](super::terminals), and otherwise [by turn](super::fair_queue).
 //! 4. A rejected terminal gets a [delay](super::retry_schedule). If it returns early, it is served only while nobody waits.
 //! 5. While the calls of a lane keep waiting in a gateway that lacks processor time, the answer to a sale has such a delay too, as a
 //!    pause. That saves a rejection. Sites that [ask for little](super::site_demand) get none.
 //! 6. While uploads are rejected or terminals are paused, answers also ask for a pause of uploads.
 //!
-//! Invariants: no permit is given beyond the limit; no call gets one while another waits, except through the queue.
+//! Invariants: no permit is given beyond the limit; no call gets one while another that could have it waits, except through the queue.
 
 #[cfg(test)]
 mod tests;
@@ -80,8 +80,7 @@ impl<T> Policy<T> {
 
     /// Whether a call with this time left would probably be wasted. Without load it is tried, whatever the last calls took.
     pub(super) fn is_too_short(&mut self, time_left: Duration, now: Duration) -> bool {
-        self.limit.taken(now) >= self.limit.places() / 2
-            && !self.limit.can_end_within(time_left, now)
+        self.is_half_full(now) && !self.limit.can_end_within(time_left, now)
     }
 
     /// Decides on a call. `waiter` is called if it waits.
@@ -108,13 +107,15 @@ impl<T> Policy<T> {
         if !continues && (is_early || self.lane(caller.lane()).is_too_late(caller)) {
             return Decision::Reject;
         }
-        let all_waiting: usize = self.lanes.values().map(|it| it.waiting.len()).sum();
-        if all_waiting == 0
+        let held = self.held_lane(now);
+        if held != Some(caller.lane())
+            && self.next_lane(held).is_none()
             && let Some(started) = self.limit.start(now)
         {
             self.charge(caller.lane(), now);
             return Decision::Start(started);
         }
+        let all_waiting: usize = self.lanes.values().map(|it| it.waiting.len()).sum();
         self.arrivals += 1;
         let (number, lanes) = (self.arrivals, self.lanes.len());
         let is_overloaded = self.retries.is_overloaded(caller.lane(), now);
@@ -135,12 +136,10 @@ impl<T> Policy<T> {
 
     /// Gives a free permit to the call whose turn it is. `None`: no permit is free, or no call waits.
     pub(super) fn next(&mut self, now: Duration) -> Option<(T, Started)> {
-        let waiting = self
-            .lanes
-            .iter_mut()
-            .filter(|(_, it)| !it.waiting.is_empty());
-        let (&lane, calls) = waiting.min_by(|one, other| one.1.usage.total_cmp(&other.1.usage))?;
+        let held = self.held_lane(now);
+        let lane = self.next_lane(held)?;
         let started = self.limit.start(now)?;
+        let calls = self.lane(lane);
         let call = calls.continuing.pop_first();
         let call = call.or_else(|| calls.beginning.pop());
         let (number, waiter) = call.expect("the lane has a waiting call");
@@ -245,12 +244,17 @@ impl<T> Policy<T> {
         (longest > limits::RETRY_AFTER_OVERLOADED).then(|| longest.mul_f64(jitter()))
     }
 
-    /// Whether slips use more than their share beside the busiest lane, or several of them wait.
+    /// Whether slips use more than their share, or several of them wait.
     pub(super) fn has_enough_slips(&self) -> bool {
-        self.lanes.get(&Lane::Slips).is_some_and(|slips| {
-            slips.waiting.len() >= limits::BUSY_SLIP_STREAMS_MAX
-                || (slips.usage > 1.0 && self.lanes.values().all(|it| it.usage <= slips.usage))
-        })
+        let slips = self.lanes.get(&Lane::Slips);
+        self.slips_exceed_share()
+            || slips.is_some_and(|it| it.waiting.len() >= limits::BUSY_SLIP_STREAMS_MAX)
+    }
+
+    /// The time for which the oldest slip has been waiting for a permit.
+    pub(super) fn slip_wait(&self, now: Duration) -> Duration {
+        let slips = self.lanes.get(&Lane::Slips);
+        slips.map_or(Duration::ZERO, |it| it.longest_wait(now))
     }
 
     /// A lane's share in relation to those of the others.
@@ -263,6 +267,31 @@ impl<T> Policy<T> {
             // Every slip that is served in an overload leaves a customer unchecked.
             Lane::Slips => 1.0 / 32.0,
         }
+    }
+
+    /// The lane whose turn it is. `None`: no call waits outside the `held` lane.
+    fn next_lane(&self, held: Option<Lane>) -> Option<Lane> {
+        let lanes = self.lanes.iter();
+        let waiting = lanes.filter(|(lane, it)| held != Some(**lane) && !it.waiting.is_empty());
+        let next = waiting.min_by(|one, other| one.1.usage.total_cmp(&other.1.usage));
+        next.map(|(lane, _)| *lane)
+    }
+
+    /// The lane that must wait although a permit may be free. A batch returns many permits at once. If slips took them all, every
+    /// customer would wait for the next batch, and a cluster with room to spare would count as behind.
+    fn held_lane(&mut self, now: Duration) -> Option<Lane> {
+        (self.slips_exceed_share() && self.is_half_full(now)).then_some(Lane::Slips)
+    }
+
+    /// Whether slips have lately had more permits for their weight than any other lane.
+    fn slips_exceed_share(&self) -> bool {
+        self.lanes.get(&Lane::Slips).is_some_and(|slips| {
+            slips.usage > 1.0 && self.lanes.values().all(|it| it.usage <= slips.usage)
+        })
+    }
+
+    fn is_half_full(&mut self, now: Duration) -> bool {
+        self.limit.taken(now) >= self.limit.places() / 2
     }
 
     fn stays_behind(&mut self, lane: Lane, now: Duration) -> bool {
@@ -305,14 +334,19 @@ impl<T> Policy<T> {
 }
 
 impl<T> LaneCalls<T> {
-    /// How far the lane is behind: the time that its calls wait to be read, and then for a permit. A gateway with idle time ignores
-    /// the latter. It can afford rejections, and unlike pauses they leave no permit unused.
+    /// How far the lane is behind: the time that its calls wait to be read, and then for a permit beyond what is usual. A gateway with
+    /// idle time ignores the latter. It can afford rejections, and unlike pauses they leave no permit unused.
     fn lag(&self, caller: Caller, now: Duration) -> Duration {
-        let oldest = self
-            .waiting
-            .first_key_value()
-            .filter(|_| caller.gateway_lacks_time);
-        caller.unread + oldest.map_or(Duration::ZERO, |(_, since)| now - *since)
+        if !caller.gateway_lacks_time {
+            return caller.unread;
+        }
+        let for_permit = self.longest_wait(now);
+        caller.unread + for_permit.saturating_sub(limits::PERMIT_WAIT_USUAL)
+    }
+
+    fn longest_wait(&self, now: Duration) -> Duration {
+        let oldest = self.waiting.first_key_value();
+        oldest.map_or(Duration::ZERO, |(_, since)| now.saturating_sub(*since))
     }
 
     /// One timely call does not show that the lane has caught up: the first of a connection waits in another queue.

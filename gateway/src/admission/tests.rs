@@ -182,6 +182,18 @@ fn uploads_are_few_only_while_customers_wait() {
 }
 
 #[test]
+fn uploads_are_rejected_while_slips_wait_for_long() {
+    let (admission, pass) = with_clock();
+    let _sales = fill(&admission);
+    let mut slip = admission.admit_slip(pharmacy(Kind::Slip)).boxed();
+    assert!((&mut slip).now_or_never().is_none());
+    pass(2 * limits::SLIP_WAIT_MAX);
+    assert!(admission.admit_slip_stream().is_err());
+    assert!(matches!(slip.now_or_never(), Some(Ok(_))));
+    assert!(admission.admit_slip_stream().is_ok());
+}
+
+#[test]
 fn a_rejected_upload_is_held_only_if_it_ignores_a_delay_and_states_its_deadline() {
     let ((admission, pass), deadline) = (with_clock(), limits::CALL_TIMEOUT_MAX);
     let hold = |deadline| {

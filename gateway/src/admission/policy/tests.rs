@@ -120,6 +120,20 @@ fn lanes_share_the_permits_by_weight() {
 }
 
 #[test]
+fn slips_beyond_their_share_leave_half_of_the_permits_to_customers() {
+    let mut policy = Policy::new();
+    let half = policy.limit.places() as usize / 2;
+    let mut started_at_once = |kind| {
+        let decisions = (0..3 * half).map(|_| policy.arrive(pharmacy(1, 1, kind), NOW, || ()));
+        decisions
+            .filter(|it| matches!(it, Decision::Start(_)))
+            .count()
+    };
+    assert_eq!(started_at_once(Kind::Slip), half);
+    assert_eq!(started_at_once(Kind::Check), half);
+}
+
+#[test]
 fn a_lane_with_few_rejections_keeps_its_weight_beside_one_with_many() {
     let (mut it, own) = (Full::new(), pharmacy(1, 1, Kind::Check));
     let weights =
@@ -256,6 +270,27 @@ fn sales_get_pauses_while_calls_keep_waiting_for_permits_unless_their_site_is_sm
         ..pharmacy(1, 3, Kind::Sale)
     };
     assert!(!is_paused(at_idle_gateway));
+}
+
+#[test]
+fn short_waits_for_permits_cause_no_pauses_however_long_they_go_on() {
+    let (check, sale) = (pharmacy(1, 1, Kind::Check), pharmacy(1, 2, Kind::Sale));
+    for (wait, is_paused) in [(limits::PERMIT_WAIT_USUAL, false), (limits::WAIT_MAX, true)] {
+        let (mut it, mut tickets) = (Full::new(), Vec::new());
+        let mut pause = None;
+        for now in (0..100).map(|step| step * wait) {
+            let decision = it.policy.arrive(check, now, || 'a');
+            pause = it.policy.pause(sale, now, || 0.0);
+            if let Some(earlier) = tickets.pop() {
+                it.policy.give_up(check, earlier);
+            }
+            let Decision::Wait(ticket) = decision else {
+                panic!("it arrives while another call waits");
+            };
+            tickets.push(ticket);
+        }
+        assert_eq!(pause.is_some(), is_paused, "{wait:?}");
+    }
 }
 
 #[test]

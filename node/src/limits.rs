@@ -316,8 +316,8 @@ pub(crate) const FLUSH_INTERVAL: Duration = Duration::from_secs(30);
 pub(crate) const FLUSH_ENTRIES: u64 = 20_000;
 /// With at most so many cores, a flush at normal priority slows a busy node so much that its leaders lose their leases.
 pub(crate) const FEW_CORES: usize = 2;
-/// A flush then gets a fifth of a busy core. Sales need a twentieth of their time for flushes.
-pub(crate) const FLUSH_NICENESS: i32 = 6;
+/// A flush then gets an eighth of a busy core, or about a quarter of a CPU limit. Sales need a twentieth of their time for flushes.
+pub(crate) const FLUSH_NICENESS: i32 = 9;
 
 /// Under a CPU limit, a compaction checks its share after rows of this size, bytes. They take about a millisecond.
 pub(crate) const COMPACTION_STEP_BYTES: usize = 64 << 10;

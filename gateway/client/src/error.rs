@@ -177,7 +177,7 @@ impl Failed {
     /// The service has asked this caller to wait for longer than its deadline allows. This attempt was not sent, but an earlier one may have been.
     pub(crate) fn sent_back(wait: Duration) -> Self {
         let message =
-            "too many calls at once; the gateway has asked this terminal to wait".to_owned();
+            "too many calls at once; this terminal must wait before its next call".to_owned();
         let last = Attempt {
             reason: Some(ErrorReason::Overloaded),
             maybe_done: false,

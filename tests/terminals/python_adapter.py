@@ -18,6 +18,26 @@ import quorate
 Fields = dict[str, Any]
 
 
+# As in the manual.
+DEFAULT_TIMEOUT_MS = 4000
+
+
+class WatchedTerminal(quorate.Terminal):
+    """Notes that a verdict has arrived, also if the point of sale then decides by itself."""
+
+    has_verdict = False
+
+    def check(self, *arguments: Any, **options: Any) -> quorate.Decision:
+        decision = super().check(*arguments, **options)
+        self.has_verdict = True
+        return decision
+
+    def sell(self, *arguments: Any, **options: Any) -> quorate.Sale:
+        sale = super().sell(*arguments, **options)
+        self.has_verdict = True
+        return sale
+
+
 class Clerk:
     """Each public method but `obey` is a command."""
 
@@ -30,29 +50,35 @@ class Clerk:
                 vars(module)["time"] = shifted
 
     def obey(self, command: Fields) -> Fields:
-        self._ahead, self._timeout = command["clock_ahead_ms"] / 1000, command["timeout_ms"] / 1000
+        self._ahead, self._timeout = command["clock_ahead_ms"] / 1000, (command["timeout_ms"] or DEFAULT_TIMEOUT_MS) / 1000
         if command["do"] != "open":
             self._till.terminal.timeout = self._timeout
         try:
             return getattr(self, command["do"])(command) or {}
         except quorate.QuorateError as error:
-            may_refuse = command["do"] in ("order", "settle", "finish", "undo")
+            may_refuse = command["do"] in ("settle", "finish", "undo")
             return {"refused" if may_refuse else "error": str(error)}
 
-    def open(self, command: Fields) -> None:
+    def open(self, command: Fields) -> Fields:
         self._context = replace(quorate.Context.load(command["context"]), program=command["program"])
         self._product = command["product"]
-        self._till = quorate.PointOfSale(quorate.Terminal(self._context, timeout=self._timeout))
-        with suppress(quorate.UnavailableError):
-            self._till.prepare()
+        self._terminal = WatchedTerminal(self._context, timeout=self._timeout)
+        self._till = quorate.PointOfSale(self._terminal)
+        self._prepare()
+        return {"takes_request_ids": True}
 
     def order(self, command: Fields) -> Fields:
-        sale = self._till.sell(
-            command["customer"], Decimal(command["quantity"]), product=self._product, or_less=command["or_less"]
-        )
-        if not sale.granted:
-            return {"refused": sale.reason}
-        return {"sale": str(sale.request_id), "granted": str(sale.lines[0].quantity), "on_paper": sale.on_paper}
+        self._terminal.has_verdict = False
+        options = {"product": self._product, "or_less": command["or_less"], "request_id": command["request"]}
+        try:
+            sale = self._till.sell(command["customer"], Decimal(command["quantity"]), **options)
+        except quorate.QuorateError as error:
+            reason, answer = getattr(error, "reason", None), {"refused": str(error)}
+        else:
+            reason, answer = sale.reason, {"refused": sale.detail or sale.reason}
+            if sale.granted:
+                answer = {"sale": str(sale.request_id), "granted": str(sale.lines[0].quantity), "on_paper": sale.on_paper}
+        return answer | {"checked": self._terminal.has_verdict, "barred": reason == "SITE_SUSPENDED"}
 
     def settle(self, command: Fields) -> None:
         self._till.settle(command["sale"], None, Decimal(command["quantity"]))
@@ -68,8 +94,7 @@ class Clerk:
 
     def hand_in(self, _: Fields) -> None:
         # A login ends an outage also if nothing waits.
-        with suppress(quorate.UnavailableError):
-            self._till.prepare()
+        self._prepare()
         self._till.hand_in()
 
     def save(self, command: Fields) -> None:
@@ -90,6 +115,14 @@ class Clerk:
             "waiting": sum(it.waiting for entries in (till.slips(), till.settlements(), till.undos()) for it in entries),
             "problems": [{"sale": str(it.sale_id), "text": it.text} for it in till.problems()],
         }
+
+    def _prepare(self) -> None:
+        try:
+            with suppress(quorate.UnavailableError):
+                self._till.prepare()
+        except quorate.RefusedError as error:
+            if error.reason != "SITE_SUSPENDED":
+                raise
 
 
 if __name__ == "__main__":

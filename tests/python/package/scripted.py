@@ -4,6 +4,7 @@ import os
 import time
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
@@ -75,6 +76,7 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
         self.address = f"127.0.0.1:{port}"
         self.script = defaultdict(list)
         self.received = []
+        self._leaderless = set()
         self.ahead = 0
         self.history_id = ""
         self.session_seconds = 3600
@@ -98,7 +100,18 @@ class Gateway(ration_pb2_grpc.RationServicer, stock_pb2_grpc.StockServicer, slip
     def requests(self, method):
         return [it.request for it in self.received if it.method == method]
 
+    @contextmanager
+    def failing(self, failure):
+        """The next sale fails in this way, and what the terminal sends before it finds no leader and is not listed."""
+        self.script["Record"], self._leaderless = [failure], {"Check", "UploadSlips", "Settle", "Void"}
+        try:
+            yield
+        finally:
+            self.script["Record"], self._leaderless = [], set()
+
     def _answer(self, method, request, context, answer):
+        if method in self._leaderless:
+            error("SHARD_UNAVAILABLE", 99)(context, answer)
         self.received.append(
             Received(method, request, dict(context.invocation_metadata()).get("authorization"), time.monotonic())
         )

@@ -16,8 +16,8 @@ def sent(gateway):
 
 
 def on_paper(pump, gateway, holder, quantity, failure=NO_LEADER):
-    gateway.script["Record"] = [failure]
-    sale = pump.sell(holder, quantity)
+    with gateway.failing(failure):
+        sale = pump.sell(holder, quantity)
     assert sale.on_paper
     return str(sale.request_id)
 

@@ -26,8 +26,8 @@ def rejected(rejection):
 
 
 def on_paper(till, gateway, failure=NO_LEADER, **options):
-    gateway.script["Record"] = [failure]
-    sale = till.sell(CITIZEN, **options)
+    with gateway.failing(failure):
+        sale = till.sell(CITIZEN, **options)
     assert sale.granted and sale.on_paper
     return sale
 
@@ -151,6 +151,16 @@ def test_a_slip_that_may_be_recorded_is_handed_in_before_its_void(context, gatew
         [undo] = till.hand_in().undos
     first, second = gateway.requests("Void")
     assert undo.undone and first == second and first.sale_request_id == str(sale.request_id)
+
+
+def test_a_slip_of_a_sale_that_was_undone_elsewhere_is_a_problem_only_at_first(till, gateway):
+    lost, _ = (on_paper(till, gateway).request_id for _ in range(2))
+    undone = changed(outcome="SLIP_OUTCOME_DUPLICATE", undone_at={"seconds": 1})
+    gateway.script["UploadSlips"] = [undone, changed(), undone, undone]
+    for again in (False, True):
+        till.hand_in(again=again)
+        assert [(it.sale_id, it.kind) for it in till.problems()] == [(lost, "UNDONE_ELSEWHERE")]
+    assert till.undo(lost).undone and not till.problems()
 
 
 def test_the_undo_of_a_conflicting_slip_voids_no_other_sale(till, gateway):

@@ -183,7 +183,7 @@ def test_a_late_refusal_counts_although_the_next_gateway_is_being_asked(terminal
     deny = changed(verdict={"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"})
     gateways[0].script["Record"] = [lambda *step: (second_is_asked.wait(60), deny(*step))]
     gateways[1].script["Record"] = [lambda *_: (second_is_asked.set(), has_ended.wait(60))]
-    monkeypatch.setattr(_connection, "_timeout", lambda call, has_untried: 0.2 if has_untried else call.seconds_left())
+    monkeypatch.setattr(_connection, "_timeout", lambda call, has_untried, _: 0.2 if has_untried else call.seconds_left())
     try:
         assert terminal.sell(CITIZEN).reason == "OVER_LIMIT"
     finally:

@@ -25,6 +25,7 @@ DENIED = {"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"}
 @pytest.fixture
 def weekly(fuel, gateway):
     gateway.rule["limits"] = [{"limit": it | {"per": WEEK}, "window_start": MONDAY} for it in LIMITS]
+    gateway.rule["window_start"] = MONDAY
     return fuel
 
 
@@ -37,8 +38,8 @@ def pump(weekly):
 
 def offline(pump, gateway, holder, quantity=99, **options):
     """What is granted without an answer, or why not."""
-    gateway.script["Record"] = [NO_LEADER]
-    sale = pump.sell(holder, quantity, **{"or_less": quantity == 99} | options)
+    with gateway.failing(NO_LEADER):
+        sale = pump.sell(holder, quantity, **{"or_less": quantity == 99} | options)
     return sale.lines[0].quantity if sale else sale.detail or sale.reason
 
 
@@ -105,7 +106,7 @@ def test_a_repeated_answer_is_remembered_unless_a_later_one_is_known(pump, gatew
 
 
 def test_an_own_sale_in_the_last_answer_is_not_subtracted_twice(pump, gateway):
-    gateway.script |= {"Record": [left("0", lines=[{"product": "petrol", "quantity": "6"}])], "Settle": [NO_LEADER]}
+    gateway.script |= {"Record": [left("0", lines=[{"product": "petrol", "quantity": "6"}])], "Settle": [NO_LEADER] * 2}
     sale_id = pump.sell(PLATE, 40, or_less=True).request_id
     assert pump.settle(sale_id, None, 2).waiting
     # The ledger still counts the grant.
@@ -117,7 +118,7 @@ def test_an_own_sale_in_the_last_answer_is_not_subtracted_twice(pump, gateway):
 
 def test_a_slip_that_the_ledger_lacks_is_subtracted_from_its_answer(pump, gateway):
     assert offline(pump, gateway, PLATE, 5) == 5
-    gateway.script["Check"] = [left("12")]
+    gateway.script |= {"Check": [left("12")], "UploadSlips": [NO_LEADER]}
     assert pump.check(PLATE)
     assert offline(pump, gateway, PLATE) == 7
 
@@ -219,7 +220,7 @@ def test_a_sale_that_is_taken_over_counts_in_its_own_window(pump, gateway, sold_
 def test_a_sale_that_is_taken_over_gives_back_what_an_answer_had_counted(pump, gateway, kept, expected, is_asked_again):
     sale_id = uuid4()
     denial = left("0", purchases=[of_site(sale_id, "13"), of_site(uuid4(), "2")], **DENIED)
-    gateway.script |= {"Check": [denial] * 2, "Settle": [NO_LEADER], "Void": [NO_LEADER]}
+    gateway.script |= {"Check": [denial] * 2, "Settle": [NO_LEADER] * 2, "Void": [NO_LEADER] * 2}
     assert not pump.check(CAR)
     assert offline(pump, gateway, CAR) == "OVER_LIMIT"
     assert (pump.settle(sale_id, CAR, kept) if kept else pump.undo(sale_id, CAR)).waiting
@@ -256,3 +257,78 @@ def test_an_own_sale_counts_as_another_terminal_has_settled_it(pump, gateway):
     gateway.script["Check"] = [left("11", purchases=[of_site(sale_id, "4", settled_at=MONDAY)])]
     assert pump.check(CAR)
     assert offline(pump, gateway, CAR) == 11
+
+
+def allowing(*allowances, **verdict):
+    """A step of a script: an answer with allowances, each of which changes a whole week of a car."""
+    week = {"limit": {"amount": "15"}, "allowed": "15", "remaining": "15", "window_start": MONDAY, "window_end": NEXT_MONDAY}
+    return changed(verdict={"holder_class": "car", "members": 1, "allowances": [week | it for it in allowances]} | verdict)
+
+
+def test_allowances_hold_until_they_end_also_beyond_the_stored_rules(pump, gateway, monkeypatch):
+    def day(number):
+        return {"seconds": MONDAY["seconds"] + number * DAY}
+
+    pump.sell(CAR, 1)
+    gateway.script["Check"] = [allowing({"remaining": "0.5", "window_end": day(20)}, {"remaining": "6", "window_end": day(30)})]
+    pump.check(CAR)
+    monkeypatch.setattr(type(pump), "is_offline", True)
+    for number, expected in ((1, Decimal("0.5")), (19, "OVER_LIMIT"), (20, Decimal("5.5")), (29, "OVER_LIMIT"), (30, 99)):
+        monkeypatch.setattr(time, "time", lambda number=number: day(number)["seconds"])
+        assert offline(pump, gateway, CAR) == expected
+
+
+def test_an_allowance_with_a_grant_replaces_its_limit_and_no_other(pump, gateway):
+    gateway.script["Check"] = [allowing({"allowed": "40", "remaining": "40"})]
+    pump.check(CAR)
+    assert [offline(pump, gateway, CAR, it) for it in (30, 11, 5, 1)] == [30, "OVER_LIMIT", 5, "ALREADY_VISITED"]
+
+
+def test_a_hold_outlasts_an_answer_that_says_nothing_and_no_exception_lifts_it(pump, gateway):
+    hold = allowing({"limit": {"amount": "0"}, "allowed": "0", "remaining": "0"}, **DENIED)
+    closed = changed(verdict=DENIED | {"reason": "DENIAL_REASON_PROGRAM_CLOSED"})
+    for holder, answer in ((CAR, hold), (PLATE, left("0", standings=[], **DENIED))):
+        gateway.script["Check"] = [answer, closed]
+        assert not pump.check(holder) and not pump.check(holder)
+        assert offline(pump, gateway, holder, 1, exception="ambulance") == "NOT_ENTITLED"
+
+
+def test_an_unknown_holder_gets_the_published_ration(pump, gateway):
+    gateway.rule["unknown_holder_limits"] = [{"limit": {"amount": "35", "products": ["petrol"]}, "window_start": MONDAY}]
+    pump.prepare()
+    assert offline(pump, gateway, PLATE, 1, product="can") == "NOT_ENTITLED"
+    assert [offline(pump, gateway, it) for it in (PLATE, PLATE, CAR)] == [35, "OVER_LIMIT", 15]
+
+
+def test_only_the_slips_of_a_customer_are_sent_before_their_sale(pump, gateway):
+    assert [offline(pump, gateway, it, 5) for it in (CAR, PLATE)] == [5, 5]
+    gateway.received.clear()
+    assert not pump.sell(CAR).on_paper
+    assert [it.method for it in gateway.received] == ["UploadSlips", "Record"]
+    assert [it.waiting for it in pump.slips()] == [False, True]
+
+
+@pytest.mark.parametrize("is_held", [True, False], ids=["held", "not decided"])
+def test_a_slip_that_stays_uncounted_is_subtracted_online(pump, gateway, is_held):
+    assert offline(pump, gateway, CAR, 10, or_less=is_held) == 10
+    gateway.script |= {"Check": [allowing({})] * 4, "UploadSlips": [changed(outcome="SLIP_OUTCOME_NOT_DECIDED")] * 4}
+    assert pump.check(CAR, 6).reason == pump.sell(CAR, 6).reason == "OVER_LIMIT"
+    fitting = pump.sell(CAR, 5)
+    assert fitting and not fitting.on_paper and pump.undo(fitting.request_id, CAR).undone
+    rest = pump.sell(CAR, 15, or_less=True)
+    assert rest.on_paper and rest.lines[0].quantity == 5
+
+
+def test_a_denial_is_repeated_without_a_gateway_and_after_a_restart(weekly, pump, gateway):
+    gateway.script["Record"] = [allowing({}, **DENIED | {"reason": "DENIAL_REASON_NOT_YOUR_DAY"})]
+    sale_id = pump.sell(CAR, 5).request_id
+    with open_pump(weekly) as restarted:
+        assert offline(restarted, gateway, CAR, 5, request_id=sale_id) == "NOT_YOUR_DAY"
+        with pytest.raises(quorate.RefusedError, match="belongs to another"):
+            offline(restarted, gateway, CAR, 4, request_id=sale_id)
+
+
+def test_a_grant_is_repeated_although_a_restored_ledger_would_give_more(pump, gateway):
+    gateway.script["Record"] = [allowing({}, lines=[{"product": "petrol", "quantity": it}]) for it in ("3", "15")]
+    sale_id = pump.sell(CAR, 40, or_less=True).request_id
+    assert pump.sell(CAR, 40, or_less=True, request_id=sale_id).lines[0].quantity == 3

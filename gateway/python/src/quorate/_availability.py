@@ -3,6 +3,7 @@
 import time
 
 from quorate import _limits as limits
+from quorate._call import RoundTrip
 from quorate._errors import RefusedError, UnavailableError
 from quorate._memory import Memory
 
@@ -13,7 +14,8 @@ _BANS = {"DEVICE_REVOKED", "SITE_SUSPENDED", "UNKNOWN_DEVICE", "UNKNOWN_SITE"}
 class Availability:
     """Times are monotonic. Only a ban survives a restart."""
 
-    def __init__(self, memory: Memory) -> None:
+    def __init__(self, memory: Memory, round_trip: RoundTrip) -> None:
+        self._round_trip = round_trip
         self._memory = memory
         self._outage_found_at: float | None = None
         self._lookups_limited_until = 0.0
@@ -22,12 +24,10 @@ class Availability:
     def is_offline(self) -> bool:
         """Whether the next sale goes on paper without a wait, because no gateway answered a moment ago."""
         found_at = self._outage_found_at
-        is_recent = found_at is not None and time.monotonic() < found_at + limits.OUTAGE_BELIEVED_SECONDS
-        return is_recent and not self._memory.ban
-
-    def timeout(self, usual: float) -> float:
-        """How long the next customer waits for a gateway."""
-        return usual if self._outage_found_at is None else min(usual, limits.CALL_SECONDS_IN_OUTAGE)
+        # A later answer may also be one to a login or a connection in the background.
+        if found_at is None or found_at < (self._round_trip.measured_at or 0):
+            return False
+        return time.monotonic() < found_at + limits.OUTAGE_BELIEVED_SECONDS and not self._memory.ban
 
     def reached(self) -> None:
         """Notes that a gateway has answered."""

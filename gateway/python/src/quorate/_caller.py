@@ -1,13 +1,14 @@
-"""Calls with a single answer: those that read, and those that record something under a request id."""
+"""Calls with a session: those that read, and those that record something under a request id."""
 
 from collections.abc import Callable
-from queue import Empty, SimpleQueue
+from functools import partial
 from typing import Protocol, TypeVar, cast
 from uuid import UUID
 
 import grpc
 
-from quorate._connection import Answer, Call
+from quorate._call import Call
+from quorate._connection import Answer
 from quorate._errors import OutcomeUnknownError, RefusedError, UnavailableError
 from quorate._pause import Pause
 from quorate._session import Metadata, Sessions
@@ -32,44 +33,39 @@ class Caller:
         self.timeout = timeout
         self.pause = Pause()
 
+    def call(self, timeout: float | None = None, transfer_seconds: float = 0.0) -> Call:
+        """A call that begins now."""
+        return self.sessions.connection.round_trip.call(timeout or self.timeout(), transfer_seconds)
+
     def read(
         self,
         method: "Callable[[grpc.Channel], grpc.UnaryUnaryMultiCallable[Request, Answer]]",
         request: Request,
         call: Call | None = None,
     ) -> Answer:
-        """Raises `RefusedError` or `UnavailableError`.
-
-        An attempt that is slow goes on while the next gateway is asked, and the first answer counts. Otherwise a slow link
-        would turn every refusal into a sale on paper.
-        """
-        call = call or Call.within(self.timeout())
+        """Raises `RefusedError` or `UnavailableError`."""
+        call = call or self.call()
         if isinstance(request, CheckRequest | RecordRequest):
             self.pause.wait_for_customer(call)
-        attempts: list[grpc.Future[Answer]] = []
-        ended: SimpleQueue[grpc.Future[Answer]] = SimpleQueue()
 
-        def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> Answer:
-            wait = Call.within(timeout)
-            attempts.append(method(channel).future(request, timeout=call.seconds_left(), metadata=metadata))
-            attempts[-1].add_done_callback(ended.put)
-            while True:
-                try:
-                    attempt = ended.get(timeout=max(wait.seconds_left(), 0))
-                except Empty:
-                    raise TimeoutError from None
-                if attempt is attempts[-1] or attempt.exception() is None:
-                    with self.pause.noting_rejection():
-                        answer = attempt.result()
-                    if isinstance(request, RecordRequest):
-                        self.pause.note(cast(grpc.Call, attempt).initial_metadata())
-                    return answer
+        def read(attempt: "grpc.Future[Answer]") -> Answer:
+            with self.pause.noting_rejection():
+                answer = attempt.result()
+            if isinstance(request, RecordRequest):
+                self.pause.note(cast(grpc.Call, attempt).initial_metadata())
+            return answer
 
-        try:
-            return self.sessions.call(call, send)
-        finally:
-            for attempt in attempts:
-                attempt.cancel()
+        def ask(metadata: Metadata) -> Answer:
+            return self.sessions.connection.ask(
+                call, lambda channel, timeout: method(channel).future(request, timeout=timeout, metadata=metadata), read
+            )
+
+        return self.sessions.call(call, ask)
+
+    def stream(self, call: Call, send: Callable[[Metadata, grpc.Channel, float], Answer], *, for_slips: bool = False) -> Answer:
+        """As `Connection.stream`, with a session."""
+        connection = self.sessions.connection
+        return self.sessions.call(call, lambda metadata: connection.stream(call, partial(send, metadata)), for_slips=for_slips)
 
     def write(
         self,
@@ -78,7 +74,7 @@ class Caller:
         timeout: float | None = None,
     ) -> Written:
         """As `read`, but raises `OutcomeUnknownError` if any attempt may have been recorded."""
-        call, request_id = Call.within(timeout or self.timeout()), UUID(request.request_id)
+        call, request_id = self.call(timeout), UUID(request.request_id)
         try:
             answer = self.read(method, request, call)
         except (RefusedError, UnavailableError) as error:

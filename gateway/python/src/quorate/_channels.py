@@ -4,9 +4,10 @@ Invariant: a channel is closed only when no call uses it, so one thread's failur
 """
 
 import threading
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import grpc
 
@@ -22,8 +23,6 @@ _OPTIONS = (
     ("grpc.enable_http_proxy", 0),
     # A new channel dials at once, and does not inherit the backoff of an old one.
     ("grpc.use_local_subchannel_pool", 1),
-    # Despite its name, this limits the time to connect.
-    ("grpc.min_reconnect_backoff_ms", int(limits.CONNECT_SECONDS * 1000)),
 )
 
 
@@ -35,6 +34,13 @@ class Link:
     channel: grpc.Channel | None = None
     """`None` until its address is known."""
     users: int = 0
+    dialled_at: float = field(default_factory=time.monotonic)
+    answered_at: float | None = None
+    """Monotonic time of the last answer."""
+
+    @property
+    def is_idle(self) -> bool:
+        return time.monotonic() - (self.answered_at or self.dialled_at) > limits.IDLE_SECONDS
 
 
 class Channels:
@@ -47,6 +53,7 @@ class Channels:
         self._credentials = grpc.ssl_channel_credentials(ca)
         self._lock = threading.Lock()
         self._in_use = 0
+        self._closed_at = 0.0
         self._link: Link | None = None
 
     @contextmanager
@@ -62,16 +69,32 @@ class Channels:
         finally:
             self._release(link)
 
-    def channel(self, link: Link, timeout: float) -> grpc.Channel:
+    def channel(self, link: Link, timeout: float, connect_seconds: float) -> grpc.Channel:
         """The channel of a link that the caller uses. Raises `NoAddressError` if no address is known within `timeout`."""
         if link.channel is not None:
             return link.channel
         target = self._names[self._proxy or link.gateway].target(timeout)
         # With the option `grpc.http_proxy`, gRPC would look the proxy up itself, and let `no_proxy` overrule the context.
         tunnel = (("grpc.http_connect_server", link.gateway),) if self._proxy else ()
+        # Despite its name, this limits the time to connect.
+        connect = ("grpc.min_reconnect_backoff_ms", int(connect_seconds * 1000))
         with self._lock:
-            link.channel = link.channel or grpc.secure_channel(target, self._credentials, _OPTIONS + tunnel)
+            if link.channel is None:
+                link.channel = grpc.secure_channel(target, self._credentials, (*_OPTIONS, *tunnel, connect))
+                link.dialled_at = time.monotonic()
             return link.channel
+
+    def answered(self, link: Link) -> None:
+        """Notes an answer on a link that the caller uses. One that was left is taken back, unless its successor works."""
+        with self._lock:
+            link.answered_at, successor = time.monotonic(), self._link
+            if (successor and successor.answered_at) or link.dialled_at < self._closed_at:
+                return
+            self._link, self._in_use = link, self._gateways.index(link.gateway)
+            if successor is None:
+                return
+            successor.users += 1
+        self._release(successor)
 
     def leave(self, link: Link) -> bool:
         """Moves on to the next gateway, from a link that the caller uses. False: another thread has done so already."""
@@ -83,7 +106,7 @@ class Channels:
 
     def close(self) -> None:
         with self._lock:
-            link, self._link = self._link, None
+            link, self._link, self._closed_at = self._link, None, time.monotonic()
             if link is None:
                 return
             link.users += 1

@@ -10,15 +10,16 @@ import random
 import threading
 import time
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
-from dataclasses import dataclass
+from contextlib import ExitStack, closing
 from functools import partial
 from typing import TypeVar
 
 import grpc
 
 from quorate import _limits as limits
-from quorate._channels import Channels
+from quorate._attempts import Attempts
+from quorate._call import Call, RoundTrip
+from quorate._channels import Channels, Link
 from quorate._context import proxy_address
 from quorate._errors import UnavailableError
 from quorate._failure import Failure, judge, unreachable
@@ -31,36 +32,11 @@ Answer = TypeVar("Answer")
 _log = logging.getLogger("quorate")
 
 
-@dataclass
-class Call:
-    """The state of one call, over all its attempts."""
-
-    deadline: float
-    """Monotonic time."""
-    attempt_seconds_max: float = limits.ATTEMPT_SECONDS_MAX
-    maybe_done: bool = False
-
-    @classmethod
-    def within(cls, seconds: float, attempt_seconds_max: float = limits.ATTEMPT_SECONDS_MAX) -> "Call":
-        return cls(time.monotonic() + seconds, attempt_seconds_max)
-
-    def seconds_left(self) -> float:
-        return self.deadline - time.monotonic()
-
-    def wait_out_overload(self, until: Callable[[], float]) -> None:
-        """Waits until a monotonic time that may move. Raises `UnavailableError` if that leaves no time for an attempt."""
-        while (wait := until() - time.monotonic()) > 0:
-            if wait + limits.ATTEMPT_SECONDS_MIN > self.seconds_left():
-                raise UnavailableError("the gateways are overloaded", "OVERLOADED", wait)
-            time.sleep(wait)
-        if self.seconds_left() <= 0:
-            raise UnavailableError("no answer before the deadline")
-
-
 class Connection:
     """The connection to one of the gateways. Nothing is dialled before the first call. Threads and forks may share it."""
 
     def __init__(self, gateways: Sequence[str], ca: bytes, proxy: str | None) -> None:
+        self.round_trip = RoundTrip()
         self._gateways = gateways
         self._channels = PerProcess(partial(Channels, gateways, ca, proxy_address(proxy, "`proxy`")))
         self._through = f" through the proxy {proxy}" if proxy else ""
@@ -68,43 +44,111 @@ class Connection:
         self._retries_saved = limits.RETRIES_SAVED_MAX
         self._overloaded_until = 0.0
 
-    def call(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
-        """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again.
+    def stream(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
+        """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again."""
 
-        `send` may raise `TimeoutError` and leave its request running: every channel stays open until the call ends.
-        """
-        with self._lock.get():
-            self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
+        def attempt(link: Link, channel: grpc.Channel, timeout: float) -> Answer:
+            answer = send(channel, timeout)
+            self._channels.get().answered(link)
+            return answer
+
         with CALLS.running(), ExitStack() as links:
-            channels, attempts = self._channels.get(), itertools.count(1)
+            return self._retry(call, links, attempt)
+
+    def ask(
+        self,
+        call: Call,
+        start: "Callable[[grpc.Channel, float], grpc.Future[Answer]]",
+        read: "Callable[[grpc.Future[Answer]], Answer]" = lambda it: it.result(),
+    ) -> Answer:
+        """As `stream`, for a single answer. Attempts may overlap, and `read` gets the one that counts."""
+        attempts = Attempts[Answer](call, self._note_answer)
+
+        def attempt(link: Link, channel: grpc.Channel, timeout: float) -> Answer:
+            attempts.add(link, start(channel, call.seconds_left() + (limits.LINGER_SECONDS if call.lingers else 0)))
+            return read(attempts.first(timeout))
+
+        with CALLS.running(), ExitStack() as links, closing(attempts):
             while True:
-                attempt = next(attempts)
-                has_untried = attempt < len(self._gateways)
-                call.wait_out_overload(lambda: self._overloaded_until)
-                link = links.enter_context(channels.current())
-                gateway = link.gateway + self._through
                 try:
-                    return send(channels.channel(link, _timeout(call, has_untried)), _timeout(call, has_untried))
-                except NoAddressError as error:
-                    failure = unreachable(str(error), gateway, maybe_done=False)
-                except TimeoutError:
-                    failure = unreachable("no answer in time", gateway, maybe_done=True)
-                except grpc.RpcError as error:
-                    failure = judge(error, gateway)
-                if failure.unreachable and channels.leave(link):
-                    _log.info("leaving the gateway: %s", failure.error)
-                call.maybe_done |= failure.maybe_done
-                self._note_overload(failure)
-                time.sleep(self._pause_before_retry(call, failure, attempt))
+                    return self._retry(call, links, attempt)
+                except UnavailableError as error:
+                    if error.reason or not call.lingers:
+                        raise
+                    if (late := self._linger(call, attempts, error)) is not None:
+                        return late
 
     def close(self) -> None:
         """Closes the channel, once the calls that use it have ended. A later call opens a new one."""
         with CALLS.running():
             self._channels.get().close()
 
-    def _pause_before_retry(self, call: Call, failure: Failure, attempt: int) -> float:
+    def _retry(self, call: Call, links: ExitStack, send: Callable[[Link, grpc.Channel, float], Answer]) -> Answer:
+        """`send` may raise `TimeoutError` and leave its request running: `links` keeps every channel open."""
+        with self._lock.get():
+            self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
+        channels, attempts = self._channels.get(), itertools.count(1)
+        while True:
+            attempt = next(attempts)
+            call.wait_out_overload(lambda: self._overloaded_until)
+            link = links.enter_context(channels.current())
+            # The silence of an idle connection says nothing about its gateway, so that counts as untried.
+            is_idle = attempt == 1 and link.is_idle
+            has_untried = is_idle or attempt < len(self._gateways)
+            gateway, began, longest = link.gateway + self._through, time.monotonic(), self._attempt_seconds_max(call, is_idle)
+            least = self.round_trip.stretched(limits.CONNECT_SECONDS, limits.STEP_ROUND_TRIPS)
+            try:
+                call.waits_for = f"the look-up of {gateway}"
+                channel = channels.channel(
+                    link, min(_timeout(call, has_untried, least), longest), limits.LINGER_SECONDS if call.lingers else least
+                )
+                call.waits_for = f"gateway {gateway}"
+                return send(link, channel, min(_timeout(call, has_untried, least), longest))
+            except NoAddressError as error:
+                failure = unreachable(str(error), gateway, maybe_done=False)
+            except TimeoutError:
+                failure = unreachable("no answer in time", gateway, maybe_done=True)
+            except grpc.RpcError as error:
+                failure = judge(error, gateway)
+            if not failure.unreachable:
+                link.answered_at = time.monotonic()
+            elif channels.leave(link):
+                _log.info("leaving the gateway: %s", failure.error)
+            call.maybe_done |= failure.maybe_done
+            has_waited = call.seconds_left() <= 0 or time.monotonic() - began >= limits.ATTEMPT_SECONDS_MIN
+            call.met_silence |= has_waited and failure.error.reason is None
+            self._note_overload(failure)
+            time.sleep(self._pause_before_retry(call, failure, attempt, has_untried))
+
+    def _linger(self, call: Call, attempts: Attempts[Answer], error: UnavailableError) -> Answer | None:
+        """Waits for the attempts that still run, or raises `error`. `None`: the call has got time for another attempt."""
+        given_up = max(call.deadline(), time.monotonic())
+        while call.deadline() < given_up + limits.ATTEMPT_SECONDS_MIN:
+            if call.is_cancelled() or not attempts.are_running:
+                raise error
+            try:
+                return attempts.first(limits.POLL_SECONDS).result()
+            except TimeoutError:
+                continue
+            except grpc.RpcError as late:
+                if (failure := judge(late, gateway="")).error.reason:
+                    self._note_overload(failure)
+                    raise failure.error from None
+        return None
+
+    def _note_answer(self, link: Link, sent_at: float) -> None:
+        is_first = link.answered_at is None
+        self.round_trip.note(time.monotonic() - (link.dialled_at if is_first else sent_at), is_new_connection=is_first)
+        self._channels.get().answered(link)
+
+    def _attempt_seconds_max(self, call: Call, is_idle: bool) -> float:
+        if is_idle:
+            return max(limits.CONNECT_SECONDS, limits.IDLE_ROUND_TRIPS * self.round_trip.seconds) + call.transfer_seconds
+        return call.seconds_left() if call.transfer_seconds else self.round_trip.stretched(limits.ATTEMPT_SECONDS_MAX)
+
+    def _pause_before_retry(self, call: Call, failure: Failure, attempt: int, has_untried: bool) -> float:
         """Raises the failure's error if there may be no retry."""
-        moves_on = failure.unreachable and attempt < len(self._gateways)
+        moves_on = failure.unreachable and has_untried
         pause = 0.0 if moves_on else _pause(attempt, failure.retry_after)
         # These attempts add nothing to the load of a cluster.
         is_free = moves_on or (failure.unreachable and not failure.maybe_done)
@@ -127,10 +171,10 @@ class Connection:
             return can_pay
 
 
-def _timeout(call: Call, has_untried: bool) -> float:
-    """The time for one attempt. A silent gateway leaves time for the next one."""
+def _timeout(call: Call, has_untried: bool, least: float) -> float:
+    """The time for one attempt. A silent gateway leaves time for the next one, after the `least` that a connection needs."""
     left = call.seconds_left()
-    return min(left, call.attempt_seconds_max, max(left / 2, limits.CONNECT_SECONDS) if has_untried else left)
+    return min(left, max(left / 2, least) if has_untried else left)
 
 
 def _pause(attempt: int, retry_after: float) -> float:

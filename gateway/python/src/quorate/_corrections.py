@@ -13,14 +13,14 @@ from quorate._errors import RefusedError
 from quorate._journal import Journal, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import named_as, require_sellable
+from quorate._products import named_as, require_sellable
 from quorate._quantity import Line, from_messages
 from quorate._sale import Order
 from quorate._settlements import SettlementEntry, settle_request
 from quorate._signing import holder_tag, is_other_holder, seal, sign_slip
 from quorate._slip import read_lines, sealed_of, write_lines
 from quorate._visits import Visit, window_end
-from quorate.v1.ration_pb2 import SealedCitizen, Verdict
+from quorate.v1.ration_pb2 import SealedCitizen
 from quorate.v1.slips_pb2 import Slip
 
 
@@ -83,7 +83,7 @@ class Corrections:
         if citizen is None or self._as_slip(sale_id) or journal.visits.get(sale_id):
             return
         holder = holder_tag(self._context.key, citizen)
-        answer = journal.visits.customer(program, holder, now).allowance or Verdict()
+        answer = journal.visits.customer(program, holder, now).answer
         # If the ledger has never listed the sale here, its time is not known.
         at = next((it.sold_at.ToMilliseconds() / 1000 for it in answer.purchases if it.request_id == str(sale_id)), now)
         if (found := journal.open_sales.found(sale_id)) is not None:

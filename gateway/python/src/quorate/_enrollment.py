@@ -12,7 +12,7 @@ from pathlib import Path
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from quorate import _limits as limits
-from quorate._connection import Call, Connection
+from quorate._connection import Connection
 from quorate._context import Context, gateway_addresses
 from quorate._errors import ContextError, RefusedError
 from quorate._files import read_authorities, read_secret_key, write_durably
@@ -62,9 +62,10 @@ def enroll(
 
     request = EnrollWithCodeRequest(code=code.strip(), public_key=key.public_key().public_bytes_raw())
     with closing(Connection(addresses, authorities, proxy)) as connection:
-        enrolled = connection.call(
-            Call.within(timeout), lambda channel, seconds: SessionsStub(channel).EnrollWithCode(request, timeout=seconds)
-        )
+        call = connection.round_trip.call(timeout)
+        # The round trip is not known yet.
+        call.lingers = timeout >= limits.CALL_SECONDS
+        enrolled = connection.ask(call, lambda channel, seconds: SessionsStub(channel).EnrollWithCode.future(request, seconds))
     site, device = enrolled.site_code, enrolled.device_id
     context = Context(gateways=addresses, ca=authorities, site=site, device=device, key=key, journal=folder, proxy=proxy)
     with Terminal(context, timeout=timeout) as terminal:

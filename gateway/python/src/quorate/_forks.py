@@ -25,6 +25,10 @@ class _Calls:
         self._running: set[object] = set()
         self._forks = 0
 
+    @property
+    def is_fork_waiting(self) -> bool:
+        return self._forks > 0
+
     @contextmanager
     def running(self) -> Iterator[None]:
         """Keeps forks out of the block. It gives way to a waiting fork, but only briefly, because a customer waits too."""

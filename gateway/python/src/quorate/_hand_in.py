@@ -16,6 +16,7 @@ from hashlib import sha256
 from uuid import UUID
 
 from quorate import _limits as limits
+from quorate._call import Call
 from quorate._errors import OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._history import History
 from quorate._journal import Journal, SlipEntry, UndoEntry
@@ -61,13 +62,19 @@ class HandInReport:
 
 
 class Round:
-    """One attempt at what waits: of all sales, or `only` of one, after the corrections of its customer's earlier sales."""
+    """One attempt at what waits: of all sales, or `only` of some, after the corrections of their customer's earlier sales.
 
-    def __init__(self, terminal: Terminal, journal: Journal, history: History, only: UUID | None = None) -> None:
+    `before_sale` is the part of a waiting customer's time in which it may begin calls.
+    """
+
+    def __init__(
+        self, terminal: Terminal, journal: Journal, history: History, only: set[UUID] | None, before_sale: Call | None
+    ) -> None:
         self._terminal = terminal
         self._journal = journal
         self._history = history
         self._only = only
+        self._before_sale = before_sale
         self._report = HandInReport()
         self._uploaded: set[UUID] = set()
         self._unanswered = 0
@@ -75,7 +82,9 @@ class Round:
     def run(self) -> HandInReport:
         """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
         try:
-            self._watch()
+            # A customer has no time for this. If the history has changed, a later round sends everything again.
+            if self._before_sale is None:
+                self._watch()
             self._send_all()
             # A session that was refused meanwhile is the first sign of a restore.
             if self._history.note():
@@ -89,7 +98,7 @@ class Round:
     def _watch(self) -> None:
         """Learns the history before anything is settled under it. If nothing waits, an outage is no error."""
         try:
-            self._history.watch()
+            self._history.watch(None if self._only is None else self._terminal.timeout)
         except (RefusedError, UnavailableError) as error:
             if self._journal.waiting():
                 raise
@@ -98,19 +107,25 @@ class Round:
     def _send_all(self) -> None:
         journal, only = self._journal, self._only
         self._uploaded.clear()
-        related = None if only is None else journal.visits.up_to(only)
-        for sale_id in sorted(journal.sales_to_correct(), key=lambda it: it == only):
+        related = None if only is None else {it for sale_id in only for it in journal.visits.up_to(sale_id)}
+        for sale_id in sorted(journal.sales_to_correct(), key=lambda it: it in (only or ())):
             if related is None or sale_id in related:
                 self._correct(sale_id)
         last_sequence = 0
-        while batch := journal.start_upload(last_sequence, lambda it: only in (None, it) and it not in self._uploaded):
+        while self._has_time() and (batch := journal.start_upload(last_sequence, self._is_wanted)):
             last_sequence = batch[-1].slip.sequence
             self._upload(batch)
             self._correct(batch[-1].request_id)
 
+    def _is_wanted(self, sale_id: UUID) -> bool:
+        return (self._only is None or sale_id in self._only) and sale_id not in self._uploaded
+
+    def _has_time(self) -> bool:
+        return self._before_sale is None or self._before_sale.seconds_left() > 0
+
     def _correct(self, sale_id: UUID) -> None:
         """Sends the settlement of a sale, the slip that replaces it, and its undo. A failure blocks no other sale."""
-        if self._unanswered >= limits.HAND_IN_UNANSWERED_MAX:
+        if self._unanswered >= limits.HAND_IN_UNANSWERED_MAX or not self._has_time():
             return
         try:
             self._settle(sale_id)

@@ -18,6 +18,7 @@ from uuid import UUID, uuid4
 from quorate import _limits as limits
 from quorate import _settlements as settlements
 from quorate._database import Database
+from quorate._denials import Denials
 from quorate._open_sales import OpenSales
 from quorate._quantity import from_messages
 from quorate._settlements import SettlementEntry
@@ -104,6 +105,7 @@ class Journal:
     def __init__(self, path: Path) -> None:
         self._database = Database(path)
         self.open_sales = OpenSales(self._database)
+        self.denials = Denials(self._database)
         self.visits = Visits(self._database)
 
     def atomically(self) -> AbstractContextManager[object]:
@@ -299,6 +301,7 @@ class Journal:
                 AND NOT (is_open AND sale_id IN (SELECT request_id FROM slips WHERE waiting))""",
                 values,
             )
+            database.execute("DELETE FROM denials WHERE kept_until <= :now", values)
             database.execute("DELETE FROM found_sales WHERE sold_at <= :now - :seconds", values)
 
     def fact(self, name: str) -> bytes:
@@ -350,6 +353,8 @@ def _compare(first: slips.UploadSlipsResponse, second: slips.UploadSlipsResponse
     """The one of two final answers that says more, and whether the cluster had lost the slip between them."""
     was_unconfirmed = first.outcome == slips.SLIP_OUTCOME_AWAITS_CONFIRMATION
     if second.outcome == slips.SLIP_OUTCOME_DUPLICATE:
+        # An undo after the first answer was made in knowledge of the slip.
+        second.ClearField("undone_at")
         return (second if was_unconfirmed else first), False
     return second, second.outcome in _RECORDED and not (was_unconfirmed and second.outcome == first.outcome)
 

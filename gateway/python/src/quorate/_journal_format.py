@@ -97,6 +97,18 @@ _STEPS = (
 
 FORMAT = len(_STEPS)
 
+# An earlier release ignores these, so they need no new format.
+_ADDITIONS = """
+    CREATE TABLE IF NOT EXISTS denials (
+        key BLOB PRIMARY KEY,
+        asked TEXT NOT NULL,
+        reason TEXT NOT NULL,
+        answer BLOB NOT NULL,
+        kept_until REAL NOT NULL
+    );
+    CREATE INDEX IF NOT EXISTS denials_by_end ON denials (kept_until)
+"""
+
 
 def convert(database: sqlite3.Connection, present: int) -> None:
     """Brings a journal from its present format, or from 0 if it is empty, to `FORMAT`, inside the caller's transaction."""
@@ -105,3 +117,5 @@ def convert(database: sqlite3.Connection, present: int) -> None:
         # `executescript` would commit first, and let another process convert it too.
         for statement in f"{''.join(_STEPS[present:])} PRAGMA user_version = {FORMAT}".split(";"):
             database.execute(statement)
+    for statement in _ADDITIONS.split(";"):
+        database.execute(statement)

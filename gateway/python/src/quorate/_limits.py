@@ -2,8 +2,25 @@
 
 # The default time for a call, retries included. An election takes about a second and a half, and a customer is waiting.
 CALL_SECONDS = 4.0
-# The same if the last sale found no gateway: enough to connect and log in.
-CALL_SECONDS_IN_OUTAGE = 2.0
+# A slow line adds this many round trips to it: a connection, a login and a sale. No customer waits longer than the maximum.
+CALL_ROUND_TRIPS = 6
+SLOW_CALL_SECONDS_MAX = 15.0
+# What it adds to the shorter limits, each of which is for one step: a connection, or an answer of several packets.
+STEP_ROUND_TRIPS = 4
+# TCP and TLS take one each.
+HANDSHAKE_ROUND_TRIPS = 2
+# The round trip is the least of this many samples, so that an election does not count as a slow line.
+ROUND_TRIP_SAMPLES = 4
+# The journal notes a round trip that has changed by this much. Not every sale is worth a write.
+ROUND_TRIP_NOTED_SECONDS = 0.2
+# Connecting and logging in go on for this long after the caller's time: enough for either at 2 s and 40 kbit/s.
+LINGER_SECONDS = 15.0
+# How soon they notice a fork, `close`, or another caller.
+POLL_SECONDS = 0.1
+# A connection without an answer for this long may have died in a break that no call has noticed.
+IDLE_SECONDS = 10.0
+# If it then stays silent for this many round trips, and for `CONNECT_SECONDS`, a new one is tried while there is still time.
+IDLE_ROUND_TRIPS = 1.5
 # No attempt starts with less time: a late answer would leave its outcome unknown.
 ATTEMPT_SECONDS_MIN = 0.5
 # A working gateway answers within this time, so a longer call tries another one.
@@ -41,7 +58,7 @@ RENEWAL_PAUSE_SECONDS = 20.0
 OUTAGE_BELIEVED_SECONDS = 15.0
 # Stored rules are read again at this age, because an operator can change them.
 RULES_FRESH_SECONDS = 3600.0
-# The most by which reading the rules delays a sale, and the pause after it has failed.
+# The most by which reading the rules delays a sale on a fast line, and the pause after it has failed.
 RULES_SECONDS = 1.0
 RULES_PAUSE_SECONDS = 60.0
 
@@ -55,12 +72,17 @@ HAND_IN_BATCH = 100
 HAND_IN_UNANSWERED_MAX = 3
 # The time that each slip adds to a call: enough for a slow mobile link.
 SLIP_SECONDS = 0.2
+# Slips that are sent ahead of their answers. At 40 kbit/s, a customer's call waits behind them for less than a second.
+SLIPS_IN_FLIGHT = 8
 # Finished slips, undos or settlements that a journal keeps: a device's default of 1,000 slips a day, for 35 days.
 FINISHED_KEPT = 35_000
 # How long they are kept: as long as a cluster that has lost a slip can record it again.
 FINISHED_KEPT_SECONDS = 35 * 86_400
 # How often a terminal that keeps any asks whether the cluster may have lost them.
 HISTORY_SECONDS = 120.0
+
+# How long a refusal holds if a gateway of release 1.0.0 has not said so: as long as the stored rules last.
+REFUSAL_SECONDS = 14 * 86_400
 
 # The tag of a typed ID is short, so that it confirms no guess: one ID in 17 million has the same. Among a week's 7,000 customers,
 # one stranger in 2,400 is taken for one of them. A card cannot be guessed.
@@ -76,11 +98,10 @@ CLOCK_SECONDS_MIN = 1_577_836_800
 
 # What fits into every quantity of the contract, also a signed one. Gateways have lower limits.
 QUANTITY_MAX = 2**31 - 1
-# Gateways refuse a larger quantity of an extended program, more decimals, more products in a sale, and a larger household.
+# Gateways refuse a larger quantity of an extended program, more decimals, and more products in a sale.
 LINE_QUANTITY_MAX = 1_000_000
 DECIMALS_MAX = 3
 LINES_MAX = 6
-MEMBERS_MAX = 999
 # No ID is longer, so a longer text is meant as a card.
 ID_CHARACTERS_MAX = 24
 # A context, a key or a list of authorities has a few kilobytes.

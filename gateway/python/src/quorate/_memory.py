@@ -11,6 +11,7 @@ from dataclasses import asdict
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
+from quorate import _limits as limits
 from quorate._clock import KnownClock
 from quorate._context import Context
 from quorate._errors import JournalError, UnavailableError
@@ -87,6 +88,15 @@ class Memory:
 
     def note_ban(self, reason: str) -> None:
         self._keep("ban", reason.encode())
+
+    @property
+    def round_trip(self) -> float:
+        """In seconds, so that a new process gives its first customer enough time."""
+        return float(self._get("round_trip") or 0)
+
+    def note_round_trip(self, seconds: float) -> None:
+        if abs(seconds - self.round_trip) >= limits.ROUND_TRIP_NOTED_SECONDS:
+            self._keep("round_trip", f"{seconds:.3f}".encode())
 
     def _get(self, name: str) -> bytes:
         if name not in self._unsaved:

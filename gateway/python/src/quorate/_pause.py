@@ -8,7 +8,7 @@ from typing import cast
 import grpc
 
 from quorate import _limits as limits
-from quorate._connection import Call
+from quorate._call import Call
 from quorate._failure import judge
 
 Headers = Iterable[tuple[str, str | bytes]]

@@ -16,6 +16,7 @@ from uuid import UUID, uuid4
 
 from quorate import _limits as limits
 from quorate._availability import Availability
+from quorate._call import Call
 from quorate._corrections import Corrections
 from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
 from quorate._hand_in import HandInReport, Round
@@ -24,9 +25,9 @@ from quorate._id_reader import IdReader
 from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import with_product_ids
 from quorate._open_sales import OpenSale
 from quorate._problems import Problem, problems
+from quorate._products import with_product_ids
 from quorate._quantity import Goods, lines_of
 from quorate._sale import Decision, Order, Proxy, Sale
 from quorate._selling import Selling
@@ -48,9 +49,11 @@ class PointOfSale:
         self._context = terminal.context
         self._journal = Journal(self._context.journal)
         self._memory = Memory(self._journal)
-        self._availability = Availability(self._memory)
+        self._round_trip = terminal._round_trip
+        self._round_trip.assumed = self._memory.round_trip
+        self._availability = Availability(self._memory, self._round_trip)
         self._history = History(terminal, self._journal, self._memory)
-        self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in)
+        self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in_for_customer)
         self._selling = Selling(self._context, self._journal, self._memory, self._availability)
         self._corrections = Corrections(self._context, self._journal, self._memory)
         self._rules_due_at: dict[str, float] = {}
@@ -85,11 +88,11 @@ class PointOfSale:
     ) -> Decision:
         """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
         order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
-        ask = _asking(self.terminal.check, order)
-        decision = self._online(ask, order.program)
-        if decision is None:
-            return self._named(self._selling.decide(order), order.program)
-        self._selling.checked(order, decision)
+        wait = self._customer_time()
+        has_uncounted_slip = self._send_waiting(order, wait)
+        decision = self._check(order, wait)
+        if decision is None or (has_uncounted_slip and not self._fits_with_slips(order, decision)):
+            decision = self._selling.decide(order)
         return self._named(decision, order.program)
 
     def sell(
@@ -108,7 +111,7 @@ class PointOfSale:
         """Sells. Hand over the goods only if the result is `granted`: the sale is then in the ledger or in the journal.
 
         Give a `request_id` that you have stored, to repeat a sale safely after a crash of your program.
-        `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. It has no effect online.
+        `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. The ledger's denial holds.
         With `or_less`, hand over at most the quantity in `lines`, and then call `settle`. Until then, it is in `open_sales`.
         """
         order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
@@ -132,7 +135,7 @@ class PointOfSale:
         buyer, program = self._buyer(sale_id, citizen, program)
         stored = self._corrections.settle(sale_id, buyer, lines, program)
         if stored.waiting:
-            self._send_now(sale_id)
+            self._send_now({sale_id})
         return self._journal.settlement(sale_id) or stored
 
     def undo(self, sale_id: UUID | str, citizen: NationalId | str | None = None, *, program: str | None = None) -> UndoEntry:
@@ -144,7 +147,7 @@ class PointOfSale:
         sale_id = _request_id(sale_id)
         stored = self._corrections.undo(sale_id, *self._buyer(sale_id, citizen, program))
         if stored.waiting:
-            self._send_now(sale_id)
+            self._send_now({sale_id})
         return self._journal.undo(sale_id) or stored
 
     def open_sales(self) -> list[OpenSale]:
@@ -162,7 +165,7 @@ class PointOfSale:
         if own and self.is_offline:
             return own
         try:
-            listed = self.terminal.history(person, program=program, timeout=self._availability.timeout(self.terminal.timeout))
+            listed = self.terminal.history(person, program=program)
         except (RefusedError, UnavailableError) as error:
             self._availability.failed(error)
             if not own:
@@ -233,14 +236,26 @@ class PointOfSale:
             self._availability.failed(error)
             raise
         self._availability.accepted()
-        self._memory.note_login(login)
+        self._note_connection()
         return login
+
+    def _log_in_for_customer(self) -> OpenSessionResponse:
+        with self._customer_time().for_customer():
+            return self._log_in()
+
+    def _customer_time(self) -> Call:
+        return self._round_trip.call(self.terminal.timeout)
+
+    def _note_connection(self) -> None:
+        self._memory.note_login(self.terminal.last_login)
+        if self._round_trip.measured_at:
+            self._memory.note_round_trip(self._round_trip.seconds)
 
     def _program(self, named: str | None) -> str:
         """The default program may have changed while this terminal was off, so the first call asks for it."""
         if not (named or self._context.program or self.terminal.last_login or self.is_offline):
             try:
-                self._log_in()
+                self._log_in_for_customer()
             except UnavailableError:
                 if not self._stored_program(None):
                     raise
@@ -264,8 +279,14 @@ class PointOfSale:
         sale_id = request_id or uuid4()
         if request_id and (earlier := self._selling.earlier(order, request_id)) is not None:
             return earlier
+        wait = self._customer_time()
+        is_repeat = request_id is not None and self._selling.granted_before(order, request_id)
+        if not is_repeat and self._send_waiting(order, wait) and not order.overrides_stored_rule:
+            decision = self._check(order, wait)
+            if decision is None or not self._fits_with_slips(order, decision):
+                return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
         try:
-            sale = self._online(partial(self._record, order, sale_id), order.program)
+            sale = self._online(partial(self._record, order, sale_id), order.program, wait)
         except OutcomeUnknownError as unknown:
             return self._resolve(order, unknown)
         if sale is None:
@@ -273,26 +294,54 @@ class PointOfSale:
             return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
         return self._selling.sold(order, sale)
 
-    def _record(self, order: Order, sale_id: UUID, *, timeout: float) -> Sale:
+    def _send_waiting(self, order: Order, wait: Call) -> bool:
+        """Sends what waits of a customer, so that the ledger counts it. Returns whether one of their slips still waits."""
+        try:
+            self._history.note()
+            if not (sales := self._selling.waiting(order)):
+                return False
+            with wait.for_customer():
+                # The other half is for the sale.
+                self._send_now(sales, Call.within(wait.seconds_left() / 2))
+            return self._selling.has_waiting_slip(order)
+        except JournalError as error:
+            _log.warning("cannot tell whether this customer has a waiting slip: %s", error)
+            return False
+
+    def _check(self, order: Order, wait: Call) -> Decision | None:
+        decision = self._online(_asking(self.terminal.check, order), order.program, wait)
+        if decision is not None:
+            self._selling.checked(order, decision)
+        return decision
+
+    def _fits_with_slips(self, order: Order, checked: Decision) -> bool:
+        """Whether the ledger's answer holds although it has not counted a slip. A denial always does."""
+        if not checked.granted:
+            return True
+        own = self._selling.decide(order)
+        return own.granted and own.lines[0].quantity >= checked.lines[0].quantity
+
+    def _record(self, order: Order, sale_id: UUID) -> Sale:
         """Asks for a sale. One with `or_less` is journalled first, because a crash may lose the answer."""
         # The ID cannot be sealed without a key.
         if order.or_less and self._memory.login is None:
             self._log_in()
         is_new = order.or_less and self._selling.ask(order, sale_id)
         try:
-            return _asking(self.terminal.sell, order)(request_id=sale_id, timeout=timeout)
+            return _asking(self.terminal.sell, order)(request_id=sale_id)
         except (RefusedError, UnavailableError):
             # This call has recorded nothing, but an earlier one with the same id may have.
             if is_new:
                 self._selling.withdraw(sale_id)
             raise
 
-    def _online(self, ask: Callable[..., Answer], program: str) -> Answer | None:
+    def _online(self, ask: Callable[[], Answer], program: str, wait: Call) -> Answer | None:
         """Asks a gateway, and learns from the result. `None`: none answered, and nothing was recorded."""
         if self.is_offline:
             return None
         try:
-            answer = ask(timeout=self._availability.timeout(self.terminal.timeout))
+            with wait.for_customer():
+                answer = ask()
         except OutcomeUnknownError as unknown:
             self._availability.failed(unknown.cause)
             raise
@@ -303,17 +352,21 @@ class PointOfSale:
             _log.warning("no answer from the gateways: %s", error)
             return None
         finally:
-            self._memory.note_login(self.terminal.last_login)
+            self._note_connection()
         self._availability.served(answer.reason)
         # A repeated answer has the time of the first one.
         if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
             self._memory.note_time(answer.verdict.decided_at)
         self._refresh_rules(program, answer.verdict or Verdict())
         try:
-            self._history.watch(limits.RULES_SECONDS)
+            self._history.watch(self._brief_timeout())
         except QuorateError as error:
             _log.info("cannot tell whether the cluster still has the finished slips: %s", error)
         return answer
+
+    def _brief_timeout(self) -> float:
+        """For a call that delays a customer who has an answer already. From the default on, the terminal adds round trips."""
+        return min(self._round_trip.stretched(limits.RULES_SECONDS, limits.STEP_ROUND_TRIPS), limits.CALL_SECONDS)
 
     def _refresh_rules(self, program: str, verdict: Verdict) -> None:
         """Reads the rules again if they are old, or if another rule than the stored one has decided."""
@@ -321,8 +374,12 @@ class PointOfSale:
         is_outdated = now >= self._rules_due_at.get(program, 0) or (stored and stored.rule_version != verdict.rule_version)
         if is_outdated and now >= self._rules_paused_until:
             try:
-                self._read_rules(program, limits.RULES_SECONDS)
+                # On a narrow line, long rules never arrive within the brief time.
+                self._read_rules(program, self.terminal.timeout if self._rules_paused_until else self._brief_timeout())
+                self._rules_paused_until = 0.0
             except (RefusedError, UnavailableError) as error:
+                if isinstance(error, RefusedError):
+                    self._availability.failed(error)
                 _log.info("cannot read the rules of %s: %s", program, error)
                 self._rules_paused_until = time.monotonic() + limits.RULES_PAUSE_SECONDS
 
@@ -356,20 +413,17 @@ class PointOfSale:
         except (JournalError, UnavailableError) as error:
             raise unknown from error
 
-    def _send_now(self, sale_id: UUID) -> None:
-        """Sends what waits of one sale, unless an outage was just found. If it finds one, the next customer does not wait."""
-        if not self.is_offline:
-            error = self._send(sale_id).error
-            cause = error.cause if isinstance(error, OutcomeUnknownError) else error
-            if isinstance(cause, UnavailableError):
-                self._availability.failed(cause)
+    def _send_now(self, sales: set[UUID], before_sale: Call | None = None) -> None:
+        """Sends what waits of these sales, unless an outage was just found. If it finds one, the next customer does not wait."""
+        if not self.is_offline and isinstance(cause := _cause(self._send(sales, before_sale).error), UnavailableError):
+            self._availability.failed(cause)
 
-    def _send(self, only: UUID | None) -> HandInReport:
-        report = Round(self.terminal, self._journal, self._history, only).run()
-        self._memory.note_login(self.terminal.last_login)
+    def _send(self, only: set[UUID] | None, before_sale: Call | None = None) -> HandInReport:
+        report = Round(self.terminal, self._journal, self._history, only, before_sale).run()
+        self._note_connection()
         has_answer = any(it.answer for it in report.settlements) or any(it.answer for it in report.undos)
-        if isinstance(report.error, RefusedError):
-            self._availability.failed(report.error)
+        if isinstance(cause := _cause(report.error), RefusedError):
+            self._availability.failed(cause)
         elif (report.answers or report.resent or has_answer) and report.error is None:
             self._availability.reached()
         return report
@@ -382,6 +436,10 @@ def _asking(call: Callable[..., Answer], order: Order) -> Callable[..., Answer]:
     return partial(
         call, order.citizen, basket, program=order.program, proxy=proxy, or_less=order.or_less, exception=order.exception
     )
+
+
+def _cause(error: QuorateError | None) -> QuorateError | None:
+    return error.cause if isinstance(error, OutcomeUnknownError) else error
 
 
 def _request_id(given: UUID | str) -> UUID:

@@ -19,7 +19,8 @@ class Problem:
 
     sale_id: UUID
     kind: str
-    """One of "SLIP_REJECTED", "AWAITS_CONFIRMATION", "NOT_SETTLED" and "NOT_UNDONE". A later release may add more."""
+    """One of "SLIP_REJECTED", "AWAITS_CONFIRMATION", "UNDONE_ELSEWHERE", "NOT_SETTLED" and "NOT_UNDONE". A later release may
+    add more."""
     text: str
     """What is wrong, and what to do, in English."""
 
@@ -40,6 +41,9 @@ def problems(journal: Journal) -> list[Problem]:
             found.append(
                 Problem(entry.request_id, "AWAITS_CONFIRMATION", "its slip does not count yet: ask an operator to confirm it")
             )
+        elif entry.answer.HasField("undone_at") and entry.request_id not in emptied:
+            text = "it was undone elsewhere, so its slip does not count: if the customer has kept the goods, tell an operator"
+            found.append(Problem(entry.request_id, "UNDONE_ELSEWHERE", text))
     for settlement in settlements:
         if settlement.failed and settlement.sale_id not in undone:
             found.append(Problem(settlement.sale_id, "NOT_SETTLED", f"{_failure(settlement)}: ask an operator to correct it"))

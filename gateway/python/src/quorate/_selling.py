@@ -3,6 +3,7 @@
 Invariant: what is decided from the journal is stored in the same transaction, so two workers cannot grant one ration.
 """
 
+import json
 import logging
 from collections.abc import Iterable
 from contextlib import suppress
@@ -12,21 +13,24 @@ from functools import partial
 from uuid import UUID
 
 from quorate import _limits as limits
+from quorate._allowances import to_remember
 from quorate._availability import Availability
 from quorate._context import Context
 from quorate._errors import JournalError, RefusedError
-from quorate._journal import Journal
+from quorate._id_reader import summary_of
+from quorate._journal import Journal, SlipEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import allowance_of, decide, named_as
+from quorate._offline_rule import decide
 from quorate._open_sales import OpenSale
+from quorate._products import named_as, with_product_ids
 from quorate._quantity import Line, counted_lines, from_messages
 from quorate._sale import Decision, Order, Sale, sale_of
 from quorate._signing import holder_tag, is_other_holder, seal, sign_slip
 from quorate._slip import read_lines, write_lines
-from quorate._visits import Visit, window_end
-from quorate.v1.ration_pb2 import Purchase, Verdict
-from quorate.v1.slips_pb2 import Slip
+from quorate._visits import Customer, Visit, window_end
+from quorate.v1.ration_pb2 import ProgramSummary, Purchase, Verdict
+from quorate.v1.slips_pb2 import SLIP_OUTCOME_AWAITS_CONFIRMATION, Slip
 
 _log = logging.getLogger("quorate")
 
@@ -41,13 +45,28 @@ class Selling:
         self._availability = availability
 
     def earlier(self, order: Order, sale_id: UUID) -> Sale | None:
-        """The result of a sale that has ended, or has a slip."""
+        """The result of a sale that has ended, has a slip, or was denied by the ledger."""
         if (ended := self._ended(order, sale_id)) is not None:
             return ended
         if (entry := self._journal.slip(sale_id)) is None:
-            return None
+            return self._denied(order, sale_id)
         is_same = (entry.slip.program, entry.slip.exception) == (order.program, order.exception)
         return replace(self._repeat(order, sale_id, read_lines(entry.slip), is_same=is_same), on_paper=True)
+
+    def waiting(self, order: Order) -> set[UUID]:
+        """The customer's sales whose slip, settlement or undo waits."""
+        reads = (self._journal.slip, self._journal.settlement, self._journal.undo)
+        sales = (it.sale_id for it in self._customer(order).visits)
+        return {it for it in sales if any((entry := read(it)) and entry.waiting for read in reads)}
+
+    def has_waiting_slip(self, order: Order) -> bool:
+        """Whether the customer has goods that the ledger may not count yet."""
+        return any(it.lines and (slip := self._journal.slip(it.sale_id)) and slip.waiting for it in self._customer(order).visits)
+
+    def granted_before(self, order: Order, sale_id: UUID) -> tuple[Line, ...]:
+        """What this request has got for this customer. Empty: nothing is known."""
+        visit = self._journal.visits.get(sale_id)
+        return visit.lines if visit and (visit.program, visit.holder) == (order.program, self._tag(order.citizen)) else ()
 
     def ask(self, order: Order, sale_id: UUID) -> bool:
         """Stores a sale with `or_less` before a gateway is asked. False: it was asked for before."""
@@ -79,12 +98,16 @@ class Selling:
                 # Another thread may have settled or undone it during the call.
                 if sale.granted and (ended := self._ended(order, sale_id)) is not None:
                     return ended
-                if sale.granted:
+                if not sale.repeated and (first := self.granted_before(order, sale_id)):
+                    # A restore has lost the sale, so the ledger has decided it again.
+                    sale = replace(sale, reason=None, detail=None, lines=first, repeated=True)
+                elif sale.granted:
                     at = verdict.decided_at.ToMilliseconds() / 1000
                     self._keep_visit(order, sale_id, sale.lines, at)
                     if order.or_less:
                         self._journal.open_sales.grant(self._slip(order, sale_id, sale.lines, at), on_paper=False)
                 else:
+                    self._journal.denials.keep(sale, self._tag(order.citizen), self._asked(order), self._memory.now())
                     self._journal.open_sales.withdraw(sale_id)
                     self._journal.open_sales.close(sale_id)
                     self._journal.visits.correct(sale_id, sale.lines if sale.reason == "SETTLED" else ())
@@ -100,8 +123,7 @@ class Selling:
         # If the clock has lost its time, the clock is wrong and not the ID.
         if now >= limits.CLOCK_SECONDS_MIN:
             order.citizen.require_born(datetime.fromtimestamp(now, UTC))
-        customer = self._journal.visits.customer(order.program, self._tag(order.citizen), now)
-        return decide(order, self._memory.login, self._memory.rule(order.program, now), customer, now)
+        return decide(order, self._memory.login, self._memory.rule(order.program, now), self._customer(order), now)
 
     def on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
         """Decides without a gateway, and writes the slip of a sale that is granted."""
@@ -160,6 +182,21 @@ class Selling:
                     found[sale_id] = sale
         return sorted(found.values(), key=lambda it: it.sold_at)
 
+    def _customer(self, order: Order) -> Customer:
+        return self._journal.visits.customer(order.program, self._tag(order.citizen), self._memory.now())
+
+    def _denied(self, order: Order, sale_id: UUID) -> Sale | None:
+        if (found := self._journal.denials.get(order, sale_id, self._tag(order.citizen))) is None:
+            return None
+        asked, sale = found
+        if asked != self._asked(order):
+            raise RefusedError("the request id belongs to another slip or sale", "REQUEST_ID_CONFLICT")
+        return sale
+
+    def _asked(self, order: Order) -> str:
+        lines = sorted((it.product, str(it.quantity)) for it in with_product_ids(order.lines, order.program, self._memory.login))
+        return json.dumps([order.program, lines, order.or_less, order.exception, order.proxy_ground])
+
     def _ended(self, order: Order, sale_id: UUID) -> Sale | None:
         if (ending := self._ending(sale_id)) is None:
             return None
@@ -212,11 +249,12 @@ class Selling:
         holder, at = self._tag(order.citizen), verdict.decided_at.ToMilliseconds() / 1000
         known = self._journal.visits.customer(order.program, holder, at)
         # A repeated answer says what was left at the time of the first one.
-        if is_repeated and known.allowance and known.allowance.decided_at.ToMilliseconds() >= verdict.decided_at.ToMilliseconds():
+        if is_repeated and known.answer.decided_at.ToMilliseconds() >= verdict.decided_at.ToMilliseconds():
             return
         in_ledger = [replace(it, lines=self._in_ledger(it, verdict)) for it in known.visits]
-        allowance = allowance_of(verdict, order, self._memory.login, self._memory.rule(order.program, at), in_ledger)
-        self._journal.visits.keep_allowance(order.program, holder, allowance, self._window_end(order.program, at))
+        answer = to_remember(verdict, summary_of(self._memory.login, order.program) or ProgramSummary(), in_ledger)
+        if answer.allowances:
+            self._journal.visits.keep_answer(order.program, holder, answer, self._window_end(order.program, at))
 
     def _follow(self, purchases: Iterable[Purchase]) -> None:
         """Notes how this terminal's sales were finished elsewhere. What its own clerk has entered takes precedence."""
@@ -236,10 +274,18 @@ class Selling:
                 return counted_lines(it)
         slip = self._journal.slip(visit.sale_id)
         is_later = visit.sold_at > verdict.decided_at.ToMilliseconds() / 1000
-        return () if is_later or (slip is not None and not slip.recorded) else visit.lines
+        return () if is_later or (slip is not None and not _counts(slip)) else visit.lines
 
     def _tag(self, citizen: NationalId) -> bytes:
         return holder_tag(self._context.key, citizen)
 
     def _window_end(self, program: str, at: float) -> float:
         return window_end(self._memory.periods(program), at)
+
+
+def _counts(slip: SlipEntry) -> bool:
+    """Whether the ledger counted the slip when it answered it."""
+    answer = slip.answer
+    return bool(
+        answer and slip.recorded and answer.outcome != SLIP_OUTCOME_AWAITS_CONFIRMATION and not answer.HasField("undone_at")
+    )

@@ -1,19 +1,20 @@
 """The session of one terminal: opened when it is first needed, and renewed before it ends.
 
-Invariants: at most one login is under way; a session that cannot be renewed is used until a gateway refuses it.
+Invariants: at most one login is under way, and it goes on when its caller's time is over; a session that cannot be renewed is
+used until a gateway refuses it.
 """
 
 import logging
-import threading
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-
-import grpc
+from functools import partial
 
 from quorate import _limits as limits
-from quorate._connection import Answer, Call, Connection
+from quorate._background import Background
+from quorate._call import Call
+from quorate._connection import Answer, Connection
 from quorate._context import Context
 from quorate._errors import RefusedError, UnavailableError
 from quorate._per_process import PerProcess
@@ -49,16 +50,17 @@ class Sessions:
         self._history_due_at = 0.0
         self._context = context
         self._session: _Session | None = None
-        self._login_lock = PerProcess(threading.Lock)
+        self._logins = PerProcess(Background[OpenSessionResponse])
+        self._probes = PerProcess(Background[GetChallengeResponse])
 
-    def call(self, call: Call, send: Callable[[grpc.Channel, float, Metadata], Answer], *, for_slips: bool = False) -> Answer:
-        """As `Connection.call`. If a gateway refuses the session, logs in and repeats the call."""
+    def call(self, call: Call, send: Callable[[Metadata], Answer], *, for_slips: bool = False) -> Answer:
+        """Calls `send` with the headers of a session. If a gateway refuses the session, logs in and repeats the call."""
 
         def attempt(session: _Session) -> Answer:
-            metadata = (("authorization", f"Bearer {session.token}"),)
-            return self.connection.call(call, lambda channel, timeout: send(channel, timeout, metadata))
+            with self._reconnecting(call):
+                return send((("authorization", f"Bearer {session.token}"),))
 
-        session = self._current(call.deadline, for_slips)
+        session = self._current(call, for_slips)
         try:
             return attempt(session)
         except RefusedError as error:
@@ -66,69 +68,85 @@ class Sessions:
                 raise
         if self._session is session:
             self._session = None
-        return attempt(self._current(call.deadline, for_slips))
+        return attempt(self._current(call, for_slips))
 
-    def log_in(self, deadline: float, *, for_slips: bool = False) -> OpenSessionResponse:
-        """Opens a new session, and returns the answer without its secrets."""
-        with self._only_login(deadline):
-            return self._open(deadline, for_slips)[1]
+    def log_in(self, call: Call, patience: Call | None = None) -> OpenSessionResponse:
+        """Opens a new session, and returns the answer without its secrets. `patience` may wait beyond the call's time."""
+        # Another caller's login may be one for slips, which does not show that the site may sell.
+        while (login := self._log_in(call, False, patience)) is None:
+            if call.seconds_left() <= 0:
+                call = patience or call
+        return login
 
-    def watch_history(self, deadline: float) -> None:
+    def watch_history(self, call: Call, patience: Call | None = None) -> None:
         """Brings `history_id` up to date. A session outlives a repair, so this asks for a challenge between logins."""
-        session = self._current(deadline, True)
+        session = self._current(call, True, patience)
         if time.monotonic() < self._history_due_at:
             return
+        # Also if this fails: a gateway that is in trouble must not be asked after every sale.
+        self._history_due_at = time.monotonic() + limits.HISTORY_SECONDS
+        seconds = self.connection.round_trip.stretched(limits.RENEWAL_SECONDS, limits.STEP_ROUND_TRIPS)
+        brief = Call.within(min(call.seconds_left(), seconds))
         try:
-            announced = self._challenge(min(deadline, time.monotonic() + limits.RENEWAL_SECONDS)).history_id
+            with self._reconnecting(brief):
+                announced = self._challenge(brief).history_id
         except UnavailableError as error:
             _log.info("the cluster's history is asked for later: %s", error)
             return
         if announced and announced != self.history_id:
-            session.renew_at = 0.0
-            self._current(deadline, True)
+            self._renew(session, call, True, seconds)
 
-    def _current(self, deadline: float, for_slips: bool) -> _Session:
-        session = self._session
-        if session is None:
-            with self._only_login(deadline):
-                # Another thread may have logged in while this one waited.
-                return self._session or self._open(deadline, for_slips)[0]
-        now = time.monotonic()
-        if now < session.renew_at:
-            return session
-        # Other threads go on with the old session meanwhile, and so does this one if the login fails.
-        session.renew_at = now + limits.RENEWAL_PAUSE_SECONDS
-        deadline = min(deadline, now + limits.RENEWAL_SECONDS)
+    def close(self) -> None:
+        """Ends what runs in the background, and closes the connection."""
+        self._logins.get().close()
+        self._probes.get().close()
+        self.connection.close()
+
+    def _current(self, call: Call, for_slips: bool, patience: Call | None = None) -> _Session:
+        if (session := self._session) is not None and time.monotonic() >= session.renew_at:
+            self._renew(session, call, for_slips, limits.RENEWAL_SECONDS)
+        while (session := self._session) is None:
+            self._log_in(call, for_slips, patience)
+        return session
+
+    def _renew(self, session: _Session, call: Call, for_slips: bool, wait_seconds: float) -> None:
+        # Other threads go on with the old session meanwhile, and so does this one if the login fails or takes longer.
+        session.renew_at = time.monotonic() + limits.RENEWAL_PAUSE_SECONDS
         try:
-            with self._only_login(deadline):
-                return self._open(deadline, for_slips)[0]
+            self._log_in(call, for_slips, Call.within(min(call.seconds_left(), wait_seconds)))
         except UnavailableError as error:
             _log.info("the session is not renewed yet: %s", error)
-            return session
+
+    def _log_in(self, call: Call, for_slips: bool, patience: Call | None) -> OpenSessionResponse | None:
+        """`None`: another caller's login was under way, and has ended."""
+        return self._logins.get().run(partial(self._open, for_slips), call, patience or call)
 
     @contextmanager
-    def _only_login(self, deadline: float) -> Iterator[None]:
-        """A caller that needs a session waits for the login that is under way, but never beyond its own deadline."""
-        lock = self._login_lock.get()
-        if not lock.acquire(timeout=max(deadline - time.monotonic(), 0)):
-            raise UnavailableError("no login before the deadline")
+    def _reconnecting(self, call: Call) -> Iterator[None]:
+        """If the call ends in silence, connects in the background, with more time. That also measures the round trip anew."""
         try:
             yield
-        finally:
-            lock.release()
+        except UnavailableError as error:
+            if call.met_silence and error.reason is None:
+                self._probes.get().start(self._challenge, self._background_call())
+            raise
 
-    def _challenge(self, deadline: float) -> GetChallengeResponse:
-        # Also if this fails: a gateway that is in trouble must not be asked after every sale.
-        self._history_due_at = time.monotonic() + limits.HISTORY_SECONDS
+    def _background_call(self) -> Call:
+        return Call.within(self.connection.round_trip.stretched(limits.CALL_SECONDS))
+
+    def _challenge(self, call: Call) -> GetChallengeResponse:
         question = GetChallengeRequest(site_code=self._context.site, device_id=self._context.device)
-        challenge = self.connection.call(
-            Call(deadline), lambda channel, timeout: SessionsStub(channel).GetChallenge(question, timeout=timeout)
+        challenge = self.connection.ask(
+            call, lambda channel, timeout: SessionsStub(channel).GetChallenge.future(question, timeout)
         )
         self.gateway_time = challenge.expires_at.seconds - limits.CHALLENGE_SECONDS
         return challenge
 
-    def _open(self, deadline: float, for_slips: bool) -> tuple[_Session, OpenSessionResponse]:
-        site, device, challenge = self._context.site, self._context.device, self._challenge(deadline)
+    def _open(self, for_slips: bool, call: Call) -> OpenSessionResponse:
+        self._history_due_at = time.monotonic() + limits.HISTORY_SECONDS
+        site, device, challenge = self._context.site, self._context.device, self._challenge(call)
+        if call.seconds_left() < limits.ATTEMPT_SECONDS_MIN:
+            self._logins.get().extend(self._background_call())
         request = OpenSessionRequest(
             site_code=site,
             device_id=device,
@@ -136,14 +154,12 @@ class Sessions:
             signature=sign_challenge(self._context.key, challenge.challenge),
             for_slips=for_slips,
         )
-        login = self.connection.call(
-            Call(deadline), lambda channel, timeout: SessionsStub(channel).OpenSession(request, timeout=timeout)
-        )
+        login = self.connection.ask(call, lambda channel, timeout: SessionsStub(channel).OpenSession.future(request, timeout))
         # Both times are the gateway's, so a wrong clock of this machine does not matter.
         lifetime = login.expires_at.seconds - challenge.expires_at.seconds + limits.CHALLENGE_SECONDS
         session = _Session(login.token, time.monotonic() + lifetime * limits.SESSION_PART_USED)
         for secret in ("token", "paper_list_key", "previous_paper_list_key"):
             login.ClearField(secret)
-        self._session, self.last_login = session, login
-        self.history_id = login.history_id or self.history_id
-        return session, login
+        self.last_login, self.history_id = login, login.history_id or self.history_id
+        self._session = session
+        return login

@@ -10,7 +10,6 @@ from uuid import UUID, uuid4
 import grpc
 
 from quorate._caller import Caller
-from quorate._connection import Call
 from quorate._errors import RefusedError
 from quorate._quantity import Quantity, exact, invalid, is_whole, text
 from quorate._session import Metadata
@@ -103,11 +102,11 @@ class Stock:
         """The site's sales of today or yesterday, oldest first, without the buyers."""
         request = stock.ListSiteSalesRequest(date=f"{day:%Y-%m-%d}" if day else "", program=self._program())
 
-        def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> list[stock.SiteSale]:
+        def send(metadata: Metadata, channel: grpc.Channel, timeout: float) -> list[stock.SiteSale]:
             pages = StockStub(channel).ListSiteSales(request, timeout=timeout, metadata=metadata)
             return [sale for page in pages for sale in page.sales]
 
-        return self._caller.sessions.call(Call.within(self._caller.timeout()), send)
+        return self._caller.stream(self._caller.call(), send)
 
     def _product(self, product: str) -> str:
         """A gateway would read an empty product as one of the default program, which may not be this terminal's."""
@@ -116,7 +115,7 @@ class Stock:
         sessions, own = self._caller.sessions, self._program()
         login = sessions.last_login
         if login is None or all(program.id != own for program in login.programs):
-            login = sessions.log_in(Call.within(self._caller.timeout()).deadline)
+            login = sessions.log_in(self._caller.call())
         for program in login.programs:
             if program.id == own:
                 return program.products[0].id if program.products else program.id

@@ -1,6 +1,7 @@
 """The calls of a terminal. Nothing here is stored on disk."""
 
-from collections.abc import Callable, Sequence
+import threading
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from os import PathLike
 from typing import Self
@@ -9,8 +10,8 @@ from uuid import UUID, uuid4
 import grpc
 
 from quorate import _limits as limits
+from quorate._call import Call, is_customer_waiting
 from quorate._caller import Caller
-from quorate._connection import Call
 from quorate._context import Context
 from quorate._id_reader import IdReader
 from quorate._national_id import NationalId
@@ -27,16 +28,18 @@ from quorate.v1.slips_pb2_grpc import SlipsStub
 class Terminal:
     """A device that calls the gateways. It logs in, retries and changes gateways by itself. Threads and forks may share it.
 
-    `timeout` is the time in seconds for a call, retries included. A call raises `RefusedError` or `UnavailableError` if it
-    has no answer; one that records something can also raise `OutcomeUnknownError`.
+    `timeout` is the time in seconds for a call, retries included. Unless it is below the default, a slow line adds six round
+    trips to it, up to 15 seconds in all. A call raises `RefusedError` or `UnavailableError` if it has no answer; one that records
+    something can also raise `OutcomeUnknownError`.
     """
 
     def __init__(self, context: Context, *, timeout: float = limits.CALL_SECONDS) -> None:
         self.context = context
         self.timeout = timeout
         self._sessions = Sessions(context)
+        self._round_trip = self._sessions.connection.round_trip
         self._caller = Caller(self._sessions, lambda: self.timeout)
-        self._ids = IdReader(context, lambda: self.last_login, self.log_in)
+        self._ids = IdReader(context, lambda: self.last_login, lambda: self._sessions.log_in(self._caller.call()))
         self.stock = Stock(self._caller, self._ids.program)
 
     @classmethod
@@ -49,7 +52,7 @@ class Terminal:
 
     def log_in(self) -> ration.OpenSessionResponse:
         """Opens a new session now. The answer has the site and its programs, but no secrets."""
-        return self._sessions.log_in(Call.within(self.timeout).deadline)
+        return self._sessions.log_in(self._caller.call(), self._patience())
 
     @property
     def last_login(self) -> ration.OpenSessionResponse | None:
@@ -68,7 +71,7 @@ class Terminal:
 
     def watch_history(self, *, timeout: float | None = None) -> None:
         """Brings `history_id` up to date, and logs in if necessary. With a session, it asks at most every two minutes."""
-        self._sessions.watch_history(Call.within(timeout or self.timeout).deadline)
+        self._sessions.watch_history(self._caller.call(timeout), None if timeout else self._patience())
 
     def read_id(self, typed: str, *, program: str | None = None, scheme: str | None = None) -> NationalId:
         """Reads a card, or an ID of another scheme than the context's. It logs in if it needs the scheme's definition."""
@@ -92,7 +95,7 @@ class Terminal:
             ration.CheckRequest(),
         )
         order.fill(request)
-        call = Call.within(timeout or self.timeout)
+        call = self._caller.call(timeout)
         return order.decided_by(self._caller.read(lambda channel: RationStub(channel).Check, request, call).verdict)
 
     def sell(
@@ -170,37 +173,45 @@ class Terminal:
         """What the person has bought in the last 35 days, newest first."""
         person = self._ids.read(citizen, program).message()
         request = ration.ListSalesRequest(citizen=person, program=self._ids.program(program))
-        return self._caller.read(lambda channel: RationStub(channel).ListSales, request, Call.within(timeout or self.timeout))
+        return self._caller.read(lambda channel: RationStub(channel).ListSales, request, self._caller.call(timeout))
 
     def rules(self, program: str | None = None, *, timeout: float | None = None) -> ration.GetRulesResponse:
         """The program's rules for this site, day by day. An older gateway refuses with the reason "UNIMPLEMENTED"."""
         request = ration.GetRulesRequest(program=self._ids.program(program))
-        return self._caller.read(lambda channel: RationStub(channel).GetRules, request, Call.within(timeout or self.timeout))
+        return self._caller.read(lambda channel: RationStub(channel).GetRules, request, self._caller.call(timeout))
 
     def upload(self, slips: Sequence[Slip], answered: Callable[[UploadSlipsResponse], None]) -> None:
         """Uploads slips, and calls `answered` at most once for each. Those without an answer must be uploaded again."""
         unanswered = {slip.request_id: slip for slip in slips}
 
-        def send(channel: grpc.Channel, timeout: float, metadata: Metadata) -> None:
-            requests = [UploadSlipsRequest(slip=slip) for slip in unanswered.values()]
-            self._caller.pause.wait_for_upload(Call.within(self.timeout))
+        def send(metadata: Metadata, channel: grpc.Channel, timeout: float) -> None:
+            # A customer does not wait for the end of a pause of uploads.
+            self._caller.pause.wait_for_upload(Call.within(limits.ATTEMPT_SECONDS_MIN if is_customer_waiting() else self.timeout))
+            permits = threading.Semaphore(limits.SLIPS_IN_FLIGHT)
+            requests = _paced(list(unanswered.values()), permits)
             with self._caller.pause.noting_rejection():
-                for answer in SlipsStub(channel).UploadSlips(iter(requests), timeout=timeout, metadata=metadata):
+                for answer in SlipsStub(channel).UploadSlips(requests, timeout=timeout, metadata=metadata):
+                    permits.release()
                     if unanswered.pop(answer.request_id, None) is not None:
                         answered(answer)
 
-        seconds = self.timeout + len(slips) * limits.SLIP_SECONDS
-        self._sessions.call(Call.within(seconds, attempt_seconds_max=seconds), send, for_slips=True)
+        self._caller.stream(self._caller.call(transfer_seconds=len(slips) * limits.SLIP_SECONDS), send, for_slips=True)
 
     def close(self) -> None:
         """Closes the connection."""
-        self._sessions.connection.close()
+        self._sessions.close()
 
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _patience(self) -> Call | None:
+        """The longer wait for a first login. Until a gateway has answered, a slow line cannot be told from an outage."""
+        if self._round_trip.measured_at or is_customer_waiting() or self.timeout < limits.CALL_SECONDS:
+            return None
+        return Call.within(self.timeout + limits.LINGER_SECONDS)
 
     def _name_buyer(
         self, request: ration.VoidRequest | ration.SettleRequest, citizen: NationalId | str | ration.SealedCitizen
@@ -209,3 +220,10 @@ class Terminal:
             request.sealed_citizen.CopyFrom(citizen)
         else:
             request.citizen.CopyFrom(self._ids.read(citizen, request.program).message())
+
+
+def _paced(slips: Sequence[Slip], permits: threading.Semaphore) -> Iterator[UploadSlipsRequest]:
+    """Keeps a narrow line free for customers. The wait is limited, so slips that stay undecided do not stop the others."""
+    for slip in slips:
+        permits.acquire(timeout=limits.SLIP_SECONDS)
+        yield UploadSlipsRequest(slip=slip)

@@ -38,10 +38,10 @@ class Customer:
     """What is remembered of one customer under one program."""
 
     visits: Sequence[Visit]
-    allowance: Verdict | None
-    """The ledger's last answer. The `remaining` of its standings is what other terminals have left: this terminal's own sales
-    are not subtracted, because they may yet be settled or undone. It may be written as a fraction. Its `purchases` are the
-    site's other sales that it has counted, because this terminal may yet take them over."""
+    answer: Verdict
+    """The ledger's last answer; empty if there is none. The `remaining` of its allowances, which may be written as a fraction,
+    is what other terminals have left: this terminal's own sales may yet be settled or undone. Its `purchases` are the site's
+    other sales that it has counted, because this terminal may yet take them over."""
 
 
 class Visits:
@@ -58,17 +58,24 @@ class Visits:
         condition, values = "program = ? AND holder = ? AND kept_until > ?", (program, holder, now)
         with self._database.reading() as database:
             row = database.execute(f"SELECT verdict FROM allowances WHERE {condition}", values).fetchone()
-            return Customer(list(self._select(condition, *values)), Verdict.FromString(row[0]) if row else None)
+            return Customer(list(self._select(condition, *values)), Verdict.FromString(row[0] if row else b""))
 
     def keep(self, visit: Visit, until: float) -> None:
+        """Keeps a sale at least for as long as the answer from which it is subtracted."""
         with self._database.writing() as database:
+            query = "SELECT kept_until FROM allowances WHERE program = ? AND holder = ?"
+            until = max([until, *(it for (it,) in database.execute(query, (visit.program, visit.holder)))])
             row = (str(visit.sale_id), visit.program, visit.holder, visit.sold_at, _encoded(visit.lines), until)
             database.execute("INSERT OR REPLACE INTO visits VALUES (?, ?, ?, ?, ?, ?, ?)", (*row, visit.taken_over))
 
-    def keep_allowance(self, program: str, holder: bytes, allowance: Verdict, until: float) -> None:
+    def keep_answer(self, program: str, holder: bytes, answer: Verdict, until: float) -> None:
+        """Keeps an answer, and the sales that count towards its allowances, at least until those end."""
+        windows = [(it.window_start.seconds, it.window_end.ToMilliseconds() / 1000) for it in answer.allowances]
         with self._database.writing() as database:
-            row = (program, holder, allowance.SerializeToString(), until)
+            row = (program, holder, answer.SerializeToString(), max(until, *(end for _, end in windows)))
             database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", row)
+            update = "UPDATE visits SET kept_until = max(kept_until, ?) WHERE program = ? AND holder = ? AND sold_at >= ?"
+            database.executemany(update, [(end, program, holder, start) for start, end in windows])
 
     def correct(self, sale_id: UUID, lines: Sequence[Line]) -> None:
         """Notes what the customer has kept, if the sale is remembered."""

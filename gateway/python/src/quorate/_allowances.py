@@ -1,0 +1,119 @@
+"""What a customer has left without a gateway: the ledger's last answer and today's limits, less this terminal's sales. Pure."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from fractions import Fraction
+
+from quorate import _limits as limits
+from quorate._card import Card
+from quorate._national_id import NationalId
+from quorate._products import product_of
+from quorate._quantity import Line, counted_lines, messages
+from quorate._visits import Customer, Visit
+from quorate.v1 import ration_pb2 as ration
+from quorate.v1.ration_pb2 import Limit, LimitOfPeriod, ProgramSummary, RulePeriod, Standing, Verdict
+
+
+@dataclass(frozen=True)
+class Bound:
+    """What is left of one limit: an amount in the program's unit, or visits."""
+
+    limit: Limit
+    left: Fraction
+    is_refusal: bool = False
+
+
+def to_remember(verdict: Verdict, program: ProgramSummary, in_ledger: Sequence[Visit]) -> Verdict:
+    """What `Customer.answer` keeps of a verdict. `in_ledger` has this terminal's sales, as the verdict has counted them."""
+    kept = Verdict(decided_at=verdict.decided_at, holder_class=verdict.holder_class, members=verdict.members)
+    kept.detail = verdict.detail
+    kept.allowances.extend(allowances_of(verdict))
+    for it in kept.allowances:
+        it.remaining = str(Fraction(it.remaining) + _used(program, it, in_ledger))
+    own = {str(it.sale_id) for it in in_ledger}
+    for purchase in verdict.purchases:
+        if purchase.own_site and purchase.request_id not in own and (lines := counted_lines(purchase)):
+            kept.purchases.add(request_id=purchase.request_id, sold_at=purchase.sold_at, lines=messages(lines))
+    return kept
+
+
+def allowances_of(verdict: Verdict) -> Sequence[Standing]:
+    """The allowances of a verdict. They are derived if release 1.0.0 has sent or stored it. Empty: it says nothing."""
+    if verdict.allowances or verdict.reason == ration.DENIAL_REASON_PROGRAM_CLOSED:
+        return verdict.allowances
+    derived = Verdict(allowances=verdict.standings).allowances
+    has_no_ration = verdict.holder_class and not any(it.limit.amount for it in derived)
+    if has_no_ration or verdict.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
+        refusal = Standing(limit=Limit(amount="0"), allowed="0", remaining="0", window_start=verdict.decided_at)
+        refusal.window_end.seconds = verdict.decided_at.seconds + limits.REFUSAL_SECONDS
+        return [refusal]
+    if not derived and verdict.HasField("window_start"):
+        window = {"window_start": verdict.window_start, "window_end": verdict.window_end}
+        derived.add(limit=Limit(amount=str(verdict.limit)), remaining=str(verdict.remaining), tightest=True, **window)
+    for it in derived:
+        it.allowed = it.allowed or it.limit.amount
+        if it.tightest and not Fraction(it.remaining):
+            it.window_end.seconds = max(it.window_end.seconds, verdict.next_eligible_time.seconds)
+    return derived
+
+
+def bounds_of(
+    customer: Customer, citizen: NationalId, program: ProgramSummary, period: RulePeriod | None, now: float
+) -> list[Bound]:
+    """All of them apply together."""
+    answer, bounds = customer.answer, []
+    # The sales that were taken over since are own sales now, so they must not count in the answer too.
+    listed = {it.request_id: counted_lines(it) for it in answer.purchases}
+    taken_over = [replace(it, lines=listed.get(str(it.sale_id), ())) for it in customer.visits]
+    for it in allowances_of(answer):
+        if now * 1000 < it.window_end.ToMilliseconds():
+            most = min(Fraction(it.remaining) + _used(program, it, taken_over), Fraction(it.allowed))
+            bounds.append(Bound(it.limit, most - _used(program, it, customer.visits), is_refusal=it.allowed == "0"))
+    # An allowance replaces its limit, because it includes what an operator has granted.
+    answered = {_identity(it.limit) for it in bounds}
+    # The register may have changed since the card was printed.
+    holder = answer if answer.holder_class else citizen if isinstance(citizen, Card) else None
+    for today in _limits_of(period, holder, citizen.birth_year) if period else ():
+        if _identity(limit := today.limit) not in answered:
+            most = Fraction(limit.amount or limit.sales) * (holder.members if holder and limit.per_member else 1)
+            bounds.append(Bound(limit, most - _used(program, today, customer.visits)))
+    return bounds
+
+
+def counted(program: ProgramSummary, limit: Limit, lines: Sequence[Line]) -> Fraction:
+    """What a sale counts towards a limit. One in which nothing was handed over is no visit."""
+    if limit.sales:
+        return Fraction(any(it.quantity for it in lines))
+    covered = (line for line in lines if covers(program, limit, line))
+    return sum((Fraction(it.quantity) * Fraction(product_of(program, it).weight or 1) for it in covered), Fraction())
+
+
+def covers(program: ProgramSummary, limit: Limit, line: Line) -> bool:
+    """Whether the limit is an amount towards which the line counts."""
+    return not limit.sales and (not limit.products or product_of(program, line).id in limit.products)
+
+
+def includes(years: ration.AllowedProxy | ration.LimitByBirthYear, year: int) -> bool:
+    return years.born_first <= year <= (years.born_last or year)
+
+
+def _limits_of(period: RulePeriod, holder: Verdict | Card | None, year: int | None) -> Sequence[LimitOfPeriod]:
+    amount = next((it.limit for it in period.birth_year_limits if year is not None and includes(it, year)), period.limit)
+    single = LimitOfPeriod(limit=Limit(amount=str(amount)), window_start=period.window_start)
+    if not period.limits:
+        visit = LimitOfPeriod(limit=Limit(sales=1), window_start=period.window_start)
+        return [single, visit] if period.single_visit else [single]
+    if holder is not None:
+        return [it for it in period.limits if not it.limit.classes or holder.holder_class in it.limit.classes]
+    general = [it for it in period.limits if not (it.limit.classes or it.limit.per_member)]
+    return period.unknown_holder_limits or (general if len(general) == len(period.limits) else [*general, single])
+
+
+def _identity(limit: Limit) -> tuple[object, ...]:
+    return Fraction(limit.amount or 0), limit.sales, frozenset(limit.products), limit.per_member
+
+
+def _used(program: ProgramSummary, window: Standing | LimitOfPeriod, visits: Iterable[Visit]) -> Fraction:
+    # Without the start of the window, it is not known which sales count.
+    since = (it for it in visits if 0 < window.window_start.seconds <= it.sold_at)
+    return sum((counted(program, window.limit, it.lines) for it in since), Fraction())

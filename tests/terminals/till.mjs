@@ -13,7 +13,7 @@ const web = process.argv[2];
 const { chromium } = createRequire(join(web, "browser.mjs"))("playwright-core");
 const { lightest, quietFlags, until } = await import(pathToFileURL(join(web, "browser.mjs")).href);
 
-let child, page, clockAheadMs;
+let child, page, clockAheadMs, ownProduct;
 
 /** Starts a browser in this process group, so that a power cut kills it, too. */
 async function startBrowser(profile) {
@@ -51,7 +51,7 @@ function setClock(aheadMs) {
 /** Calls a function in the page with the till's state, its modules by their names, and an argument. */
 const inTill = (read, argument) =>
   page.evaluate(`(async () => {
-    const names = ["store", "books", "sync", "files", "format", "counter"];
+    const names = ["store", "books", "sync", "files", "format", "counter", "ration"];
     const modules = Object.fromEntries(await Promise.all(names.map(async (name) => [name, await import(\`/\${name}.js\`)])));
     return (${read})(modules.store.till.value, modules, ${JSON.stringify(argument)});
   })()`);
@@ -68,18 +68,25 @@ async function clear() {
 /** The till gives an attempt up after this time. */
 const CALL_MS = 15_000;
 const TRIES = 3;
+/** The till's rounds are at most a minute apart. */
+const OWN_ROUNDS_MS = 90_000;
 
-/** The driver's timeout is short during a fault. */
-const isInFault = (timeoutMs) => timeoutMs < CALL_MS / 3;
+/** The driver's timeout is short during a fault. Null: the clerk waits only as long as the till does. */
+const isInFault = (timeoutMs) => timeoutMs !== null && timeoutMs < CALL_MS / 3;
+const isPatient = (timeoutMs) => timeoutMs !== null && !isInFault(timeoutMs);
+
+const goOn = () => page.evaluate(() => document.querySelector(".go-on")?.click());
 
 /**
- * Waits for the end of a call. The till offers a slip after 4 s, and at once if it was offline, but the clerk waits as long as the
- * driver says. Returns whether there is an answer.
+ * Waits for the end of a call. The till may offer a slip earlier, but the clerk waits as long as the driver says. Returns whether
+ * there is an answer.
  */
 async function lastWord(timeoutMs) {
-  const kind = () => inTill(({ customer, task }) => (task ? "" : customer?.answer.kind));
-  for (const deadline = performance.now() + Math.min(timeoutMs, CALL_MS); ; await sleep(50)) {
+  const kind = () => inTill(({ customer }) => customer?.answer.kind);
+  for (const deadline = performance.now() + Math.min(timeoutMs ?? 0, CALL_MS); ; await sleep(50)) {
     const now = await kind();
+    // In a fault, the clerk goes on without an answer, which saves the rest of the till's wait.
+    if (now === "asking" && isInFault(timeoutMs) && performance.now() > deadline) await goOn();
     const isWaiting = now === "unanswered" ? performance.now() < deadline : ["checking", "asking", "selling"].includes(now);
     if (!isWaiting) return now !== "unanswered";
   }
@@ -91,7 +98,8 @@ async function present(customer, timeoutMs) {
     await clear();
     await page.locator("#id").focus();
     await page.keyboard.insertText(customer);
-    if ((await lastWord(timeoutMs)) || isInFault(timeoutMs)) return;
+    if (!(await inTill((state) => state.customer !== null))) await press("Enter");
+    if ((await lastWord(timeoutMs)) || !isPatient(timeoutMs)) return;
   }
 }
 
@@ -106,7 +114,7 @@ async function enterHandedOver(quantity, timeoutMs) {
       books.sales.some((it) => it.requestId === id && (it.problem || !isAuthorised(it))),
     sale,
   );
-  if (!isInFault(timeoutMs)) await sendNow();
+  if (isPatient(timeoutMs)) await sendNow();
   return {};
 }
 
@@ -123,6 +131,35 @@ async function clickInRow(sale, name) {
 /** As the button "Update" does. The till also sends by itself, within a minute. */
 const sendNow = () => inTill((_, { sync }) => sync.roundNow());
 
+async function serve({ customer, quantity, or_less: orLess, timeout_ms: timeoutMs }) {
+  await present(customer, timeoutMs);
+  if (await page.locator(".settle").isVisible()) {
+    await press("Escape");
+    await lastWord(timeoutMs);
+  }
+  if (await page.locator(".quantity").isVisible()) {
+    const shown = async () => Number(await page.locator(".quantity output").innerText());
+    for (let more = (await shown()) - Number(quantity); more > 0; more -= 1) await press("-");
+    if ((await shown()) < Number(quantity)) return { refused: await screen() };
+  } else if (await page.locator("#amount").isVisible()) {
+    // The till turns to another product if the customer has nothing left of its own.
+    const active = await inTill((state, { ration }) => ration.rowsOf(state).find((row) => row.isActive).product.id);
+    if (active !== ownProduct) return { refused: await screen() };
+    if (!orLess) await page.locator("#amount").fill(quantity);
+  }
+  // After a lost answer, the till asks once more.
+  while (!(await inTill(({ sold }) => sold !== null))) {
+    if (!(await page.locator(".answer:not(.doubt) .sell").isVisible())) return { refused: await screen() };
+    await press("F12");
+    await lastWord(timeoutMs);
+  }
+  return inTill(({ sold }, { books }) => ({
+    sale: sold.requestId,
+    granted: books.linesOf(sold)[0].quantity,
+    on_paper: sold.isPaper,
+  }));
+}
+
 const commands = {
   async open({ directory, page: address, code, program, product }) {
     await startBrowser(join(directory, "profile"));
@@ -131,43 +168,36 @@ const commands = {
     await page.goto(code ? `${address}/#${code}` : address);
     if (code) await page.locator(".enrol form button").click();
     await page.locator("#id").waitFor();
+    ownProduct = product;
     if (!code) return {};
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => true));
-    await waitUntil(({ books }, _, id) => books.rules[id], program);
+    await waitUntil(({ books }, _, id) => books.isSuspended || books.rules[id] !== undefined, program);
     const isChosen = ({ books }, { books: { onSale } }, id) => onSale(books).product.id === id;
     while (!(await inTill(isChosen, product))) await press("F2");
     return {};
   },
 
-  async order({ customer, quantity, or_less: orLess, timeout_ms: timeoutMs }) {
-    await present(customer, timeoutMs);
-    if (await page.locator(".settle").isVisible()) {
-      await press("Escape");
-      await lastWord(timeoutMs);
-    }
-    if (await page.locator(".quantity").isVisible()) {
-      const shown = async () => Number(await page.locator(".quantity output").innerText());
-      for (let more = (await shown()) - Number(quantity); more > 0; more -= 1) await press("-");
-      if ((await shown()) < Number(quantity)) return { refused: await screen() };
-    } else if (!orLess && (await page.locator("#amount").isVisible())) {
-      await page.locator("#amount").fill(quantity);
-    }
-    // After a lost answer, the till asks once more.
-    while (!(await inTill(({ sold }) => sold !== null))) {
-      if (!(await page.locator(".answer:not(.doubt) .sell").isVisible())) return { refused: await screen() };
-      await press("F12");
-      await lastWord(timeoutMs);
-    }
-    return inTill(({ sold }, { books }) => ({
-      sale: sold.requestId,
-      granted: books.linesOf(sold)[0].quantity,
-      on_paper: sold.isPaper,
-    }));
+  async order(request) {
+    await clear();
+    await inTill((_, { store }) => {
+      globalThis.isChecked = false;
+      globalThis.watching ??= store.till.subscribe(({ customer }) => {
+        globalThis.isChecked ||= Boolean(customer?.answer.verdict);
+      });
+    });
+    const answer = await serve(request);
+    const [checked, isSuspended] = await inTill(({ books }) => [globalThis.isChecked, books.isSuspended]);
+    return { ...answer, checked, barred: isSuspended && "refused" in answer };
   },
 
   async settle({ sale, quantity, timeout_ms: timeoutMs }) {
     // The till asks this of a sale without an answer that the ledger does not list.
-    if (await clickInRow(sale, "They were")) await waitUntil(({ beingSent }) => beingSent.length === 0);
+    // It shows one question at a time, so this does what "They were" does.
+    await inTill((state, { books, counter, store }, id) => {
+      const asked = books.undecided(state).find((it) => it.requestId === id);
+      if (asked) store.dispatch(counter.handedOver, asked);
+    }, sale);
+    await waitUntil(({ beingSent }) => beingSent.length === 0);
     return (await clickInRow(sale, "Finish")) ? enterHandedOver(quantity, timeoutMs) : { refused: "the sale is not open" };
   },
 
@@ -184,11 +214,16 @@ const commands = {
       ({ books }, { books: { isSold } }, id) => books.sales.some((it) => it.requestId === id && (it.problem || !isSold(it))),
       sale,
     );
-    if (!isInFault(timeoutMs)) await sendNow();
+    if (isPatient(timeoutMs)) await sendNow();
     return {};
   },
 
   async hand_in({ timeout_ms: timeoutMs }) {
+    if (timeoutMs === null) {
+      const deadline = performance.now() + OWN_ROUNDS_MS;
+      while ((await commands.look()).waiting > 0 && performance.now() < deadline) await sleep(200);
+      return {};
+    }
     if (isInFault(timeoutMs)) return inTill((_, { sync }) => sync.syncNow()).then(() => ({}));
     // The first round may learn of another history, or still wait for a call that a fault has swallowed.
     for (let round = 0; round < 2; round += 1) await sendNow();
@@ -210,8 +245,7 @@ const commands = {
   },
 
   look: () =>
-    inTill(({ books }, { books: { isAuthorised, isSold, isUnreported }, format }) => {
-      const isAsked = (sale) => sale.isUnsure && isSold(sale);
+    inTill(({ books }, { books: { isAuthorised, isUndecided: isAsked, isUnreported }, format }) => {
       const textOf = (sale) => (sale.problem ? format.problemText(sale, sale.problem) : "Were the goods handed over?");
       const unsent = books.sales.filter((sale) => sale.undoId || (isUnreported(sale) && !isAuthorised(sale)));
       return {

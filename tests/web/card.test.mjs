@@ -68,6 +68,7 @@ test("a holder scans her card, and sees what is left and what was sold", async (
   await says(/12\.5\sL left of 15\sL/);
   await page.getByRole("heading", { name: "May buy" }).waitFor();
   await says(/Diesel 2\.5\sL sold/);
+  assert.equal(await page.getByText(/12\.5\sL left/).count(), 1, "petrol and diesel share one ration");
   assert.ok(await page.locator("video").isHidden());
   assert.deepEqual(await barriers(page), []);
   assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it scrolls sideways");
@@ -79,7 +80,7 @@ test("on another day, the page says from when, in the holder's language", async 
   await type(tomorrow.card);
   await says("May buy from Sat, March 21");
   await page.getByRole("combobox", { name: "Language" }).selectOption("es");
-  await page.getByRole("heading", { name: "Tarjeta" }).waitFor();
+  await page.getByRole("heading", { name: "Su ración" }).waitFor();
   await type(tomorrow.card);
   await says("Gasolina");
   await says(/21 de marzo/);

@@ -172,8 +172,13 @@ test("a tank takes two taps, and ends with a receipt that fits a roll of 58 mm",
   });
   const [[card], hand] = [cardsFor("car"), finger(page)];
   await scan(page, card);
+  const look = () =>
+    page.locator(".answer").evaluate((it) => [getComputedStyle(it).backgroundColor, it.querySelectorAll("h1 svg").length]);
+  await says(page, "available");
+  assert.deepEqual(await look(), ["rgb(255, 255, 255)", 0], "an offer looks like permission");
   await hand.tap(".good .sell", /Allow up to 15\sL/);
   await says(page, "Hand over up to");
+  assert.deepEqual(await look(), ["rgb(29, 107, 43)", 1]);
   await hand.write("12.5");
   await hand.tap(".settle .confirms", /Finish: 12.5\sL/);
   await says(page, /Petrol12.5\sL.*Left2.5\sL \/ 15\sL.*New ration from Mon, April 13/s, ".receipt");
@@ -232,7 +237,9 @@ test("two cars alike are told apart after a reload, and a scan finishes each, al
 
   await page.keyboard.press("Shift+F6");
   await says(page, "Finish the open visits first", "aside form");
-  await scan(page, first);
+  await Promise.all([page.waitForResponse("**/Check"), scan(page, first)]);
+  await says(page, "How much was handed over?", ".answer.resumed");
+  assert.deepEqual(await barriers(page), []);
   await finish(page, "7");
   await scan(other, second);
   await says(other, "Another till of this site has allowed this");

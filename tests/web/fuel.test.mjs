@@ -127,6 +127,7 @@ test("with the keyboard open, a basket is sold and a part is given back", async 
   await page.keyboard.type("100");
   await tap(/Sell Petrol 10.5\sL \+ Diesel 100\sL/);
   await says("sold");
+  await tap("Menu");
   await tap("Give back");
   await page.locator(".settle input").last().fill("80.25");
   await page.locator(".settle .confirms").tap();
@@ -184,6 +185,7 @@ test("the station sells through an outage, and the cluster has each sale once", 
   await show(page, card.slice(0, 60) + (card[60] === "A" ? "B" : "A") + card.slice(61));
   await says("signature of this card is not valid", ".answer.bad");
   await page.keyboard.press("Escape");
+  await tap("Menu");
   await tap("Goods in");
   await page.locator("aside form input").fill("6600.5");
   await page.keyboard.press("F12");

@@ -82,11 +82,21 @@ test("the public page offers the language, shows its texts as text, and has Engl
   await page.close();
 });
 
-test("a till changes to the language without its gateway, and follows a corrected file", async () => {
+test("a till keeps only the languages that it has used, changes between them without its gateway, and follows a corrected file", async () => {
   const page = await browser.newPage({ locale: "en-GB" });
   await enrol(page, "11000003", tills);
-  await page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
+  const keeps = async (languages) => {
+    const { active } = await navigator.serviceWorker.ready;
+    return active.state === "activated" && active.scriptURL.endsWith(`=${languages}`);
+  };
+  await until(() => page.evaluate(keeps, "en"), "the till is not stored");
+  await page.getByRole("button", { name: "Français" }).click();
+  await page.locator("html[lang=fr] #id").waitFor();
+  await until(() => page.evaluate(keeps, "en,fr"), "French is not stored");
   await killGateway();
+  await page.locator("button[lang=en]").click();
+  await page.locator("html[lang=en] button[lang=ko]").click();
+  await page.locator(".note", { hasText: "No answer" }).waitFor();
   const words = (name) => page.evaluate(async (name) => (await import("/words.js")).words[name], name);
   const english = await words("noAnswer");
   await page.evaluate(() => localStorage.setItem("language", "fr"));

@@ -7,8 +7,8 @@ import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
 const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
-const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text", "pace"];
-const [machine, counter, tasks, books, entry, offers, ids, texts, pace] = await Promise.all(
+const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text", "pace", "rule"];
+const [machine, counter, tasks, books, entry, offers, ids, texts, pace, rules] = await Promise.all(
   names.map((name) => import(join(repository, `gateway/web/till/${name}.js`))),
 );
 const vectors = (name) => JSON.parse(readFileSync(join(repository, `proto/vectors/${name}.json`), "utf8"));
@@ -46,7 +46,10 @@ const rule = (more) => ({
 });
 const ruled = (more) => ({ rules: { mask: [rule(more)] } });
 const stocked = (onHand, held = 0) => ({ stock: { products: [{ product: "large", onHand, held }], notice: "" } });
-const yes = (remaining, purchases = []) => ({ kind: "yes", verdict: { remaining, purchases, windowStart: at(MONDAY_MS) } });
+const yes = (remaining, purchases = []) => ({
+  kind: "yes",
+  verdict: { limit: 20, remaining, purchases, windowStart: at(MONDAY_MS) },
+});
 const UNANSWERED = { kind: "unanswered" };
 
 const MARK = 7;
@@ -299,7 +302,7 @@ test("without a connection, the till knows whose day it is and who may buy for a
   assert.equal(denial(monday, ...forChild), 2);
   assert.equal(denial({ ...monday, proxyEitherDay: true }, ...forChild), 0);
   assert.deepEqual(new Till(ruled(monday)).serve(other, UNANSWERED).press("F12").confirmed, []);
-  assert.deepEqual(offers.grounds(new Till().state), ["", "age"]);
+  assert.deepEqual(rules.grounds(new Till().state), ["", "age"]);
 });
 
 test("a waiting slip counts in its own window and program only", () => {
@@ -402,7 +405,40 @@ test("a revoked till sells nothing, also without a connection", () => {
   assert.deepEqual(new Till({ isRevoked: true }).serve(adult, UNANSWERED).press("F12", "Shift+F12").confirmed, []);
 });
 
-test("a long day is listed again for an open or undone sale, rarely for other tills' sales, and never for the till's own", () => {
+test("a suspended site sells nothing on a slip", () => {
+  const till = new Till({ isSuspended: true }).serve(adult, { kind: "asking" });
+  assert.deepEqual(till.press("Shift+F12", "F12", "Shift+F12").confirmed, []);
+});
+
+test("a ground that no sale has used is named when it ends", () => {
+  const dropped = (...keys) => new Till().serve(child, yes(5)).press(...keys).state.choices.dropped;
+  assert.equal(dropped("F3", ...other), "age", "it was chosen while the customer before was on the screen");
+  assert.equal(dropped("F3", "Backspace"), "age", "a digit is corrected");
+  assert.equal(dropped("F12", "F3", ...other), "age", "it was chosen while the sale before was sent");
+  assert.equal(dropped("F3", "Escape", ...other), "age");
+  assert.deepEqual(
+    [dropped("F3", ...other, "F3"), dropped("F3", ...other, ...adult), dropped("F3", "F3", ...other)],
+    ["", "", ""],
+  );
+  assert.equal(
+    new Till()
+      .press("F3")
+      .serve(child, yes(5))
+      .press("F12", ...other).state.choices.dropped,
+    "",
+  );
+});
+
+test("the menu gives way to a customer, a report and a note, but not to its own forms", () => {
+  const open = () => new Till().on(machine.menuToggled);
+  const tills = [open().press("8"), open().press("Shift+F9"), open().on(machine.noted, "text"), open().press("F6", "5")];
+  assert.deepEqual(
+    tills.map((it) => it.state.isMenuOpen),
+    [false, false, false, true],
+  );
+});
+
+test("a long day is listed again for an open or undone sale, and not for further sales", () => {
   const day = Array.from({ length: 700 }, (_, number) => sale({ requestId: `${number}` }));
   const products = [{ product: "large", onHand: 600n, sold: 1400n, voided: 0n }];
   const listing = { atMs: NOW_MS, ...pace.totalsOf(new Till({ sales: day, stock: { products } }).state) };
@@ -411,7 +447,8 @@ test("a long day is listed again for an open or undone sale, rarely for other ti
     return pace.isListDue({ ...state, nowMs: NOW_MS + minutes * 60_000 });
   };
   assert.equal(isDue(600, [sale()]), false);
-  assert.deepEqual([isDue(60, []), isDue(240, [])], [false, true]);
+  assert.deepEqual([isDue(60, []), isDue(240, [])], [false, false]);
+  assert.equal(pace.isListDue(new Till({ sales: day }).state), false, "when the page opens");
   assert.equal(isDue(1, [], [{ ...products[0], voided: 2n }]), true);
   assert.equal(isDue(1, [sale({ isUnsure: true })]), true);
   assert.equal(isDue(1, [sale({ isUnsure: true, soldAtMs: NOW_MS - 3600_000 })]), false);

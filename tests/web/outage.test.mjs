@@ -114,10 +114,13 @@ test("a day without network: every sale is recorded once", { timeout: 600_000 },
   assert.equal(await rows.count(), 420);
   for (const row of [rows.first(), rows.last()]) await undo(page, row);
 
+  const uploads = [];
+  page.on("request", (it) => it.url().endsWith("HandInSlips") && uploads.push(it.postDataBuffer().length));
   start(QUORATE, ["gateway", "--config", QUORATE_GATEWAY_CONFIG]);
   // The till would try again within a minute. It does so at once if the browser reports a network.
   await page.evaluate(() => setInterval(() => dispatchEvent(new Event("online")), 1000));
   await page.locator(".state.good").waitFor({ timeout: 120_000 });
+  assert.ok(uploads.length > 0 && Math.max(...uploads) < 10_000, "an upload takes more than two seconds at 40 kbit/s");
 
   const numbers = Array.from({ length: 410 }, (_, at) => 5000 + at);
   const purchases = await purchasesOf(page, numbers.map(customer));

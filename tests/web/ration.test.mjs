@@ -12,8 +12,8 @@ const names = ["machine", "counter", "basket", "settling", "books", "ration", "q
 const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(
   names.map((name) => import(join(folder, `${name}.js`))),
 );
-const [late, memories, offers, tasks] = await Promise.all(
-  ["late", "memory", "offer", "tasks"].map((name) => import(join(folder, `${name}.js`))),
+const [late, memories, offers, tasks, shares] = await Promise.all(
+  ["late", "memory", "offer", "tasks", "shares"].map((name) => import(join(folder, `${name}.js`))),
 );
 const json = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
 const vectors = (name) => json(repository, `proto/vectors/${name}.json`);
@@ -163,8 +163,6 @@ test("without a connection, the offer is the card's limit less the sales of this
   assert.deepEqual([offered, orLess, isDoubtful], [lines(["petrol", "2.655"]), true, false]);
   assert.equal(new Till().serve(household).basket.remaining, 19_980);
   assert.equal(new Till().serve(household).press("F2").basket.isEntitled, false);
-  const typed = new Till().serve("CAB1234").basket;
-  assert.deepEqual([typed.remaining, typed.isGuessed], [20, true]);
   assert.equal(new Till({}, { dayDigits: { digits: [1, 3, 5, 7, 9] } }).serve(car).basket.denial, 2);
   assert.equal(new Till({ sales: [sale("1")] }, { limits: [...LIMITS, limit({ sales: 1 })] }).serve(car).basket.denial, 3);
   assert.equal(new Till({}, { limits: [], limit: 3 }).serve("CAB1234").basket.remaining, 3000, "a rule without a list");
@@ -199,9 +197,14 @@ test("only a grant can be raised, and only if the clerk overrules the till", () 
   assert.deepEqual([settled(sale("15"), "16", "Shift+F12"), settled(sale("15"), "15")], ["beyondSale", []]);
 });
 
+/** Its window is in hours from now. */
+const allowance = (remaining, from, until, more) => ({
+  ...{ limit: limit({ amount: "15" }), allowed: "15", remaining },
+  ...{ windowStart: at(NOW_MS + from * 3600_000), windowEnd: at(NOW_MS + until * 3600_000), ...more },
+});
 const verdict = (remaining, more) => ({
   ...{ purchases: [], decidedAt: at(NOW_MS - 60_000), windowEnd: at(NOW_MS + 3600_000), holderClass: "car", members: 1 },
-  standings: [{ limit: LIMITS[0], allowed: "15", remaining, windowEnd: at(NOW_MS + 3600_000) }],
+  standings: [allowance(remaining, -1, 1, { limit: LIMITS[0] })],
   ...more,
 });
 const granted = (remaining) => ({ kind: "yes", verdict: verdict(remaining) });
@@ -227,6 +230,8 @@ test("an answer that comes after the sale is compared with it", () => {
   const serial = next.state.checks;
   next.serve(household).on(counter.checked, { serial, answer: USED_UP });
   assert.deepEqual([objection(next).answer, next.state.customer.answer], [USED_UP, UNANSWERED]);
+  const sales = [{ ...next.state.books.sales[0], ...next.work("amend")[0].fields }];
+  assert.deepEqual(objection(new Till({ sales }).on(late.objectionsRecalled)), { answer: USED_UP }, "after a reload");
   const [kept] = next.state.books.sales;
   assert.equal(objection(next.on(machine.learned, { sales: [{ ...kept, undoId: "undo" }] })), null);
 });
@@ -238,7 +243,7 @@ test("without a connection, the till knows its earlier sales and the ledger's la
   assert.equal(left(own), 5000);
   assert.equal(left(memories.withSale(own, "sale", sale("10", { soldAtMs: NOW_MS - 7200_000 }))), 15_000, "of the last window");
   assert.equal(left(told(memories.NOTHING, USED_UP.verdict)), 0);
-  assert.equal(left(told(memories.NOTHING, verdict("0", { decidedAt: at(NOW_MS - 7200_000) }))), 15_000);
+  assert.equal(left(told(memories.NOTHING, verdict("0", { standings: [allowance("0", -3, -1)] }))), 15_000);
   const shared = told(own, verdict("2"));
   assert.equal(left(shared), 2000, "its own sale counts once");
   assert.equal(left(memories.withSale(shared, "sale", sale("7.5"))), 4500, "after a settlement");
@@ -251,22 +256,82 @@ test("without a connection, the till knows its earlier sales and the ledger's la
   const blocked = told(memories.NOTHING, { decidedAt: at(NOW_MS), purchases: [], detail: 2 });
   assert.equal(new Till().serve(car, UNANSWERED, blocked).basket.isDoubtful, true);
 
-  const older = { site: { programs: [{ ...fuel, extended: false }] } };
+  const older = { site: { programs: [{ ...fuel, extended: false, products: [{ id: "mask" }] }] } };
   const rule = { limits: [], limit: 3, windowStart: at(NOW_MS - 3600_000) };
-  const elsewhere = told(memories.NOTHING, verdict("", { standings: [], holderClass: "", remaining: 1 }));
+  const elsewhere = told(
+    memories.NOTHING,
+    verdict("", { standings: [], holderClass: "", limit: 3, remaining: 1, windowStart: rule.windowStart }),
+  );
   assert.equal(offers.offerOf(new Till(older, rule).serve(car, UNANSWERED, elsewhere).state).remaining, 1);
 });
 
-test("a memory ends with the longest window of the rule", () => {
+const allowing = (allowances, more, memory = memories.NOTHING) =>
+  memories.withVerdict(memory, verdict("15", { allowances, ...more }), () => false);
+
+test("all allowances hold until they end, with or without a rule, and replace their limit", () => {
+  const left = (memory, known) => new Till(known).serve(car, UNANSWERED, memory).basket.remaining;
+  const rolling = allowing([allowance("0.1", -72, -1), allowance("4", -48, 24), allowance("9", -24, 48)]);
+  assert.deepEqual([left(rolling), left(rolling, { rules: {} }), left(rolling, { sales: [sale("1")] })], [4000, 4000, 3000]);
+  assert.equal(left(allowing([allowance("18", -1, 1, { allowed: "25" })])), 18_000, "an operator's grant");
+  assert.equal(
+    left(allowing([allowance("30", -1, 1, { limit: limit({ amount: "30" }), allowed: "30" })])),
+    15_000,
+    "a lowered rule",
+  );
+  for (const more of [{ reason: 4 }, { decidedAt: at(NOW_MS - 120_000) }]) assert.equal(allowing([], more, rolling), rolling);
+});
+
+test("a refusal holds without a connection, and no exception lifts it", () => {
+  const refusal = allowing([allowance("0", -1, 1, { limit: limit({ amount: "0" }), allowed: "0" })]);
+  const ofOlderGateway = allowing([], { standings: [] });
+  for (const memory of [refusal, ofOlderGateway]) {
+    const till = new Till().on(counter.chosen, { exception: "ambulance" }).serve(car, UNANSWERED, memory).write("1");
+    assert.deepEqual([till.basket.isEntitled, till.press("F12").work("sell")], [false, []]);
+  }
+  assert.deepEqual(
+    [13, 14].map((days) => memories.allowancesAt(ofOlderGateway.told, NOW_MS + days * 86_400_000).length),
+    [1, 0],
+  );
+  const usedUp = allowing([], { standings: [allowance("0", -9, -1, { tightest: true })], nextEligibleTime: at(NOW_MS + 1000) });
+  assert.equal(new Till().serve(car, UNANSWERED, usedUp).basket.remaining, 0, "a rolling window of an older gateway");
+});
+
+test("an unknown holder gets the ration that the gateway has published, less the sales of this till", () => {
+  const memory = memories.withSale(memories.NOTHING, "sale", sale("10"));
+  const basket = (rule) => new Till({}, { limit: 15, ...rule }).serve("CAB1234", UNANSWERED, memory).basket;
+  assert.equal(basket({ unknownHolderLimits: [{ limit: limit({ amount: "12" }) }] }).remaining, 2000);
+  assert.deepEqual([basket().remaining, basket().isGuessed], [5000, true], "an older gateway");
+});
+
+test("with a connection, waiting slips count as far as the answer lacks them", () => {
+  const left = (...purchases) =>
+    new Till({ sales: [sale("6", { isPaper: true })] }).serve(car, { kind: "yes", verdict: verdict("10", { purchases }) }).basket
+      .remaining;
+  const listed = (litres) => ({ requestId: "sale", lines: lines(["petrol", litres]) });
+  assert.deepEqual([left(), left(listed("5")), left(listed("6")), left(listed("7"))], [4000, 9000, 10_000, 10_000]);
+});
+
+test("what release 1.0.0 has stored of an answer in the older form still holds", () => {
+  const told = { atMs: NOW_MS - 1000, standings: [{ remaining: "1", untilMs: NOW_MS + 1000 }], counted: [] };
+  const till = new Till(
+    { site: { programs: [{ ...fuel, extended: false, products: [{ id: "mask" }] }] } },
+    { limits: [], limit: 3 },
+  );
+  assert.equal(offers.offerOf(till.serve(car, UNANSWERED, { sales: [], told }).state).remaining, 1);
+});
+
+test("a memory ends with its last allowance or the longest window of the rule, whichever is later", () => {
   const period = { end: at(NOW_MS + 1000), windowStart: at(NOW_MS - 1000), limits: [{ windowStart: at(NOW_MS - 90_000) }] };
   assert.deepEqual(
     [[period], undefined].map((it) => NOW_MS - memories.horizonMs(it, NOW_MS)),
     [90_000, 35 * 86_400_000],
   );
   const memory = memories.withVerdict(memories.withSale(memories.NOTHING, "sale", sale("10")), verdict("5"), () => false);
-  assert.equal(memories.pruned(memory, NOW_MS - 90_000), memory);
-  assert.deepEqual(memories.pruned(memory, NOW_MS - 2000), { sales: memory.sales });
-  assert.equal(memories.pruned(memory, NOW_MS), null);
+  const laterMs = NOW_MS + 3600_000;
+  assert.equal(memories.pruned(memory, NOW_MS, NOW_MS), memory);
+  assert.equal(memories.pruned(memory, NOW_MS - 90_000, laterMs), memory);
+  assert.deepEqual(memories.pruned(memory, NOW_MS - 2000, laterMs), { sales: memory.sales });
+  assert.equal(memories.pruned(memory, NOW_MS, laterMs), null);
 });
 
 test("the stock is not counted while a grant of its product is open", () => {
@@ -303,7 +368,7 @@ test("a journal of format 4 is read: its open visit, a settlement on a slip, wha
   const answer = { reading: {}, answer: UNANSWERED, memory: facts[`memory ${settled.tag}`] };
   const state = { ...machine.INITIAL, books: { ...known, sales: [] }, nowMs: settled.soldAtMs + 60_000 };
   const [{ afterSale }, { closingOf }] = await Promise.all(["receipt", "closing"].map((it) => import(join(folder, `${it}.js`))));
-  const left = [ration.sharesOf(state, answer), afterSale(known, settled).shares].map((shares) => shares.map((it) => it.left));
+  const left = [shares.sharesOf(state, answer), afterSale(known, settled).shares].map((all) => all.map((it) => it.left));
   assert.deepEqual(left, [[4_500_000_000_000n], [4_500_000_000_000n]]);
   assert.equal(closingOf(state).products[0].counts[0].variance, -9_100_000);
 });

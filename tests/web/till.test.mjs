@@ -316,6 +316,77 @@ test("a sale is repeated with its id, and stays unknown if the repetition is ref
     (route) => route.fulfill(rejection(8, "TOO_MANY_LOOKUPS", 1000)),
   );
   await page.getByText("The sale may be recorded").waitFor();
+  await show(page, customer(106));
+  await page.locator(".state.paper", { hasText: "1 sale waiting" }).waitFor();
+  const nextWeek = Date.now() + 7 * 86_400_000;
+  assert.equal(await page.evaluate(async (ms) => (await (await import("/journal.js")).sales(ms, ms)).length, nextWeek), 1);
+  await page.locator("main .note").getByRole("button", { name: "They were" }).click();
+  await roundNow(page);
+  await page.locator(".state.good").waitFor();
+  assert.equal(quorate("history", customer(104)).purchases.length, 1);
+  await page.context().close();
+});
+
+test("a till opens a closed database again, and names a slip whose sale was undone elsewhere", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  await page.evaluate(() => {
+    const { transaction } = IDBDatabase.prototype;
+    IDBDatabase.prototype.transaction = function (...all) {
+      IDBDatabase.prototype.transaction = transaction;
+      this.close();
+      return this.transaction(...all);
+    };
+  });
+  await show(page, customer(107));
+  await page.locator(".answer.good .sell").waitFor();
+  await cut(page);
+  await page.route("**/Record", (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await roundNow(page);
+  await confirm(page);
+  await page.locator(".answer.paper .sell").click();
+  const [{ request_id: sale }] = quorate("history", customer(107)).purchases;
+  quorate("admin", "void", customer(107), "--sale", sale, "--reason=asked", "--case=1");
+  await restore(page);
+  await page.locator(".note", { hasText: new RegExp(`undone elsewhere.*${sale.slice(0, 8)}`, "i") }).waitFor();
+  await page.context().close();
+});
+
+test("a suspension outlasts a reload without a connection, and ends when a gateway accepts the till", async () => {
+  const page = await open({ serviceWorkers: "block", locale: "en-US" });
+  await enrol(page, site);
+  await cut(page);
+  await page.route("**/Check", (route) => route.fulfill(rejection(7, "SITE_SUSPENDED")), { times: 1 });
+  for (const next of [() => page.reload(), () => restore(page)]) {
+    await show(page, customer(108));
+    await page.locator(".answer.bad", { hasText: "suspended" }).waitFor();
+    await next();
+  }
+  await page.locator(".state.good").waitFor();
+  await page.context().close();
+});
+
+test("after a silence, a check gets past a dead connection, and time limits follow the line", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  await page.route("**/GetStock", (route) => route.abort());
+  await roundNow(page);
+  await page.route("**/Check", () => {}, { times: 1 });
+  await page.evaluate(() => {
+    const now = performance.now.bind(performance);
+    globalThis.passedMs = 21_000;
+    performance.now = () => now() + globalThis.passedMs;
+  });
+  await show(page, customer(109));
+  assert.match(await page.locator(".answer:has(.sell)").getAttribute("class"), /good/);
+  const limitMs = await page.evaluate(async () => {
+    const { limitMs, send } = await import("/line.js");
+    const answers = Array.from({ length: 5 }, () => send("/icon.svg", {}, false));
+    globalThis.passedMs += 1000;
+    await Promise.all(answers);
+    return limitMs(4000);
+  });
+  assert.ok(limitMs >= 10_000, `${limitMs} ms`);
   await page.context().close();
 });
 
@@ -332,10 +403,15 @@ test("a till counts its own sale without reading the stock", async () => {
   await page.context().close();
 });
 
-test("an update fetches only the page and the files that differ", async (t) => {
+test("a broken installation is repeated, and an update fetches only the page and the files that differ", async (t) => {
   const fetched = [];
+  let isBroken = true;
   const proxy = createServer(({ url, headers }, response) => {
     fetched.push(url);
+    if (url === "/sound.js" && /worker/.test(fetched.join()) && isBroken) {
+      isBroken = false;
+      return response.writeHead(502).end();
+    }
     // Without the browser's own cache, which may drop a file at any time.
     get(tills + url, { headers }, (answer) =>
       answer.pipe(response.writeHead(answer.statusCode, { ...answer.headers, "cache-control": "no-store" })),
@@ -345,12 +421,13 @@ test("an update fetches only the page and the files that differ", async (t) => {
   t.after(() => proxy.close().closeAllConnections());
   const page = await open({ bypassCSP: true });
   await page.goto(`http://127.0.0.1:${proxy.address().port}`);
-  await page.waitForFunction(() => navigator.serviceWorker.controller);
+  await page.waitForFunction(() => dispatchEvent(new Event("online")) && navigator.serviceWorker.controller, null, { polling: 200 });
+  assert.deepEqual([isBroken, ...new Set(fetched.filter((url) => url.startsWith("/languages/")))], [false, "/languages/ko.json"]);
   fetched.length = 0;
   await page.evaluate(async () => {
     const [old] = await caches.keys();
     await (await caches.open(old)).put("/sound.js", new Response("// Of an earlier release."));
-    await navigator.serviceWorker.register("/worker.js?next");
+    await navigator.serviceWorker.register("/worker.js?languages=ko&next");
     while (await caches.has(old)) await new Promise((resolve) => setTimeout(resolve, 50));
   });
   // The browser asks for these whenever it likes.
@@ -396,6 +473,7 @@ test("a sale whose answer was lost is listed after a reload, and another till un
   assert.equal(quorate("check", customer(51)).remaining, 2);
 
   await enrol(other, "11000008");
+  await other.locator(".update button").click();
   const undoWith = async (number) => {
     await other.locator("aside li.foreign button").first().click();
     await other.locator(".task input").fill(customer(number));
@@ -745,15 +823,17 @@ test("nothing is sold if a slip cannot be kept", async () => {
   await page.context().close();
 });
 
-test("a second window sells nothing until the first is closed", async () => {
+test("a second window sells nothing until it takes the till over, or the first is closed", async () => {
   const page = await open();
   await enrol(page, site);
   const other = await page.context().newPage();
   await other.goto(tills);
   await other.getByText("다른 창").waitFor();
   assert.equal(await other.locator("#id").count(), 0);
-  await page.close();
-  await other.locator("#id").waitFor();
+  await other.getByRole("button", { name: "여기서 사용" }).click();
+  await Promise.all([other.locator("#id").waitFor(), page.getByText("다른 창").waitFor()]);
+  await other.close();
+  await page.locator("#id").waitFor();
   await page.context().close();
 });
 
@@ -815,7 +895,7 @@ async function hasNoBarriers(locale, colorScheme, width) {
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it scrolls sideways");
     const small = await page.evaluate(() =>
       [...document.querySelectorAll("button, select, input")]
-        .filter((it) => it.getBoundingClientRect().height < 44)
+        .filter((it) => it.checkVisibility() && it.getBoundingClientRect().height < 44)
         .map((it) => it.outerHTML.slice(0, 80)),
     );
     assert.deepEqual(small, []);
@@ -830,6 +910,7 @@ async function hasNoBarriers(locale, colorScheme, width) {
   await show(page, person);
   await page.locator(".answer.bad").waitFor();
   await isUsable();
+  if (await page.locator(".opens-menu").isVisible()) await page.locator(".opens-menu").click().then(isUsable);
   await page.context().setOffline(true);
   await show(page, customer(5));
   await page.locator(".answer.paper .sell").waitFor();

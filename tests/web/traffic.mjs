@@ -95,6 +95,7 @@ try {
   }, earlier);
   await sleep(2000);
   await page.reload();
+  await page.locator(".update button").click();
   await page.locator("aside li.foreign").first().waitFor();
   await measure("a day", SALES / PLAYED, async () => {
     for (let at = 0; at < PLAYED; at += 1) {

@@ -282,6 +282,22 @@ test("open visits have their own numbers, and a second scan finishes one", () =>
   assert.deepEqual([till.work("check").length, till.state.task, till.customer], [checks + 1, null, SECOND], "a new sale instead");
 });
 
+test("a resumed visit is no new grant, keeps the exception, and shows a refusal that the visit has not caused", () => {
+  const granted = () => new Till().serve(FIRST).press("F12").grant();
+  const resumed = () => granted().on(counter.chosen, { exception: "threat" }).serve(FIRST, { kind: "checking" });
+  const after = (denial) => {
+    const till = resumed().answer({ kind: "no", verdict: verdict([], denial) });
+    return [counter.refusalOfResumed(till.state)?.reason, till.work("cue").at(-1).cue];
+  };
+  assert.deepEqual([granted().state.task.isNew, resumed().state.task.isNew], [true, undefined]);
+  assert.deepEqual(after({ reason: 1 }), [undefined, "doubt"]);
+  assert.deepEqual(after({ reason: 9, detail: 2 }), [9, "bad"]);
+  assert.equal(resumed().press("Escape").state.choices.exception, "threat");
+  const till = resumed();
+  till.on(machine.learned, { sales: [{ ...till.state.books.sales[0], isSettled: true }] }).answer();
+  assert.equal(till.state.task, null, "another till has finished it");
+});
+
 test("another till of the site finishes an open visit from the ID", () => {
   const finished = (more) => {
     const lines = [{ product: "rice", quantity: "35" }];

@@ -100,9 +100,9 @@ function reset() {
 }
 
 Object.assign(document.documentElement, { lang: language, dir: words.direction });
-document.title = words.ration.card;
+document.title = words.ration.balance;
 for (const [selector, text] of [
-  ["h1", words.ration.card],
+  ["h1", words.ration.balance],
   ["#hint", words.ration.howToScan],
   ["#check", words.ration.check],
 ]) {

@@ -15,7 +15,8 @@
  * @property {string} timeZone
  * @property {Product[]} products
  * @property {Limit[]} limits
- * @property {{ day: number, lines: { product: string, quantity: string }[] }[]} sales the last few, newest first
+ * @property {{ day: number, isOpen?: boolean, lines: { product: string, quantity: string }[] }[]} sales the last few, newest
+ *   first; an open one counts in full until the shop enters what was handed over
  * @property {({ language: string } & Record<Kind, Record<string, string>>)[]} names
  */
 
@@ -81,22 +82,35 @@ export function describe(balance, { words, language, locale, plurals }) {
     return `${number}\u00a0${named("units", `${unit}.${plurals.select(Number(text))}`) ?? named("units", unit) ?? unit}`;
   };
 
+  const rationed = balance.products.filter((it) => it.isEntitled && balance.limits.length > 0);
+  /** @param {Limit} limit */
+  const productsOf = ({ countsVisits, products }) =>
+    rationed.filter(({ id }) => !countsVisits && (products.length === 0 || products.includes(id)));
+  // A product needs no row if that of its limit has the same figure. Two rows would look like two rations.
+  const apart = rationed.filter(
+    (it) =>
+      !balance.limits.some(
+        (limit) => productsOf(limit).includes(it) && limit.remaining === it.remaining && it.unit === balance.unit,
+      ),
+  );
+
   /** @type {(limit: Limit) => [string, string]} */
-  const limitRow = ({ remaining, allowed, countsVisits, products, start, end }) => {
+  const limitRow = (limit) => {
+    const { remaining, allowed, countsVisits, start, end } = limit;
+    const goods = productsOf(limit).map(({ id }) => productName(id));
     const [left, all] = [remaining, allowed].map((it) => (countsVisits ? words.ration.visits(it) : amount(it, balance.unit)));
-    return [[...products.map(productName), days.formatRange(start, end - 1)].join(" · "), words.ration.standing(left, all)];
+    return [[goods.join(" + "), days.formatRange(start, end - 1)].filter(Boolean).join(" · "), words.ration.standing(left, all)];
   };
   /** @type {(sale: Balance["sales"][number]) => [string, string]} */
-  const saleRow = ({ day, lines }) => {
+  const saleRow = ({ day, isOpen, lines }) => {
     const goods = lines.map(({ product, quantity }) => `${productName(product)} ${amount(quantity, productOf(product)?.unit)}`);
-    return [days.format(day), words.ration.sold(goods.join(" + "))];
+    return [days.format(day), (isOpen ? words.ration.reserved : words.ration.sold)(goods.join(" + "))];
   };
   const facts = [balance.next !== null && words.nextTime(moment(balance.next)), named("classes", balance.class) ?? balance.class];
   const verdict = [element("h2", [headline(balance, words)]), ...facts.filter(Boolean).map((it) => element("p", [it]))];
-  const rationed = balance.products.filter((it) => it.isEntitled && balance.limits.length > 0);
   return [
     element("div", verdict, balance.reason === 0 ? "verdict good" : "verdict"),
-    list(rationed.map(({ id, remaining, unit }) => [productName(id), words.visit.left(amount(remaining, unit))])),
+    list(apart.map(({ id, remaining, unit }) => [productName(id), words.visit.left(amount(remaining, unit))])),
     list(balance.limits.map(limitRow)),
     list(balance.sales.map(saleRow)),
   ].filter((part) => part.hasChildNodes());

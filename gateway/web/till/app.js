@@ -2,21 +2,33 @@
 
 import { hasUnsent, siteFrom, UNREAD } from "./books.js";
 import { decimalMark, html } from "./format.js";
+import { install, isInstalled } from "./install.js";
 import * as journal from "./journal.js";
 import { focusCounter, listen } from "./keyboard.js";
+import { objectionsRecalled } from "./late.js";
 import { render } from "./libraries.js";
-import { learned } from "./machine.js";
+import { isAnswering, learned } from "./machine.js";
 import { isReloadDue } from "./pace.js";
-import { check, keepPump, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
+import { amend, check, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
 import { cue, prepareSound } from "./sound.js";
 import { change, count, readStatement } from "./stock.js";
 import { dispatch, employ, remember, till } from "./store.js";
 import { keepInStep, look, readJournal, roundNow, syncNow } from "./sync.js";
-import { App } from "./view.js";
+import { App, OtherWindow } from "./view.js";
 import { file, words } from "./words.js";
 
 /** The books that are read from the journal only at the start. */
-const FACTS = /** @type {const} */ (["isRevoked", "choice", "rules", "limits", "clock", "stock", "counts", "device"]);
+const FACTS = /** @type {const} */ ([
+  "isRevoked",
+  "isSuspended",
+  "choice",
+  "rules",
+  "limits",
+  "clock",
+  "stock",
+  "counts",
+  "device",
+]);
 
 const startedOn = new Date().toDateString();
 const turn = Math.random();
@@ -34,22 +46,26 @@ async function open() {
   }
   dispatch(learned, { ...facts, device: null, siteSales: [], listing: null });
   await readJournal();
+  dispatch(objectionsRecalled);
   dispatch(learned, { device: facts.device ?? undefined });
   if (facts.device) await look();
 }
 
 /** Each night the page starts anew: with the newest version, and with nothing in memory. */
 function renew() {
-  const { entry, task, notes, beingSent, isBusy } = till.value;
+  const { entry, task, notes, beingSent, isBusy, isOnline } = till.value;
   const isInUse = entry.text !== "" || task !== null || notes.length + beingSent.length > 0;
-  // A new page would forget the retry-after delay, and log in.
-  if (isInUse || isBusy || !isReloadDue(startedOn, new Date(), turn)) return;
+  // A new page would forget the retry-after delay, and log in. In an outage, it opens only from the stored files.
+  if (!isInUse && !isBusy && isReloadDue(startedOn, new Date(), turn) && (isInstalled.value || isOnline)) reload();
+}
+
+function reload() {
   isRenewing = true;
   location.reload();
 }
 
 async function run() {
-  const atCounter = { check, sell, writeSlip, settle, undo, keepPump, focusCounter, cue, print: () => print() };
+  const atCounter = { check, sell, writeSlip, settle, undo, amend, focusCounter, cue, print: () => print() };
   employ({ ...atCounter, change, count, readStatement, roundNow, keepChoice: ({ choice }) => remember("choice", choice) });
   dispatch(() => ({ decimalMark }));
   listen();
@@ -59,20 +75,28 @@ async function run() {
   addEventListener("beforeunload", (event) => !isRenewing && hasUnsent(till.value.books) && event.preventDefault());
   render(html`<${App} enrolled=${open} />`, document.body);
   await open();
-  await keepInStep(() => writeDueSlips().then(renew));
+  await keepInStep(() => {
+    if (isAnswering(till.value)) install();
+    writeDueSlips().then(renew);
+  });
 }
 
 document.title = words.title;
 document.documentElement.lang = file;
 document.documentElement.dir = words.direction;
-const worker = "/worker.js";
-const policy = /** @type {any} */ (globalThis).trustedTypes?.createPolicy("worker", { createScriptURL: () => worker });
-// Without a network, the worker that is installed stays.
-navigator.serviceWorker?.register(policy ? policy.createScriptURL("") : worker).catch(() => {});
+install();
 
-// Two windows would show two customers of one till. The second one waits until the first is closed.
-navigator.locks.request("till", { ifAvailable: true }, (lock) => {
-  if (lock) return run();
-  document.body.textContent = words.otherWindow;
-  navigator.locks.request("till", () => location.reload());
-});
+/**
+ * Two windows would show two customers of one till. The second one waits until the first is closed, or takes the till from it.
+ * @param {LockOptions} how
+ */
+function claim(how) {
+  const start = (/** @type {Lock | null} */ lock) => {
+    if (lock) return run();
+    render(html`<${OtherWindow} useHere=${() => claim({ steal: true })} />`, document.body);
+    navigator.locks.request("till", reload);
+  };
+  navigator.locks.request("till", how, start).catch((error) => (error.name === "AbortError" ? reload() : Promise.reject(error)));
+}
+
+claim({ ifAvailable: true });

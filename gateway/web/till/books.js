@@ -3,7 +3,7 @@
 import { msOf, startOfDayMs, UNKNOWN_CLOCK } from "./clock.js";
 import { DECIMALS_MAX, stepsIn, stepsOf, textOf, wholeUp } from "./quantity.js";
 
-/** @import { Books, Change, Customer, Goods, Line, Product, ProductStock, Program, Sale, Site, SiteSale, State, Task } from "./types.js" */
+/** @import { Books, Change, Customer, Goods, Line, Product, ProductStock, Program, Purchase, Sale, Site, SiteSale, State, Task } from "./types.js" */
 
 /** `SaleKind` of the contract. */
 const PAPER = 2;
@@ -12,6 +12,7 @@ const PAPER = 2;
 export const UNREAD = {
   device: null,
   isRevoked: false,
+  isSuspended: false,
   site: undefined,
   choice: null,
   rules: {},
@@ -158,15 +159,28 @@ export function settlementOf(sale, decimalMark) {
  */
 export const isUnreported = (sale) => Boolean(sale.settleId || sale.isSlipDue);
 
+/**
+ * Whether a sale has no answer, and the clerk has not said yet whether its goods were handed over.
+ * @param {Sale} sale
+ */
+export const isUndecided = (sale) => sale.isUnsure === true && isSold(sale);
+
+/**
+ * The sales about which the till must ask the clerk.
+ * @param {State} state
+ */
+export const undecided = ({ books, beingSent }) =>
+  books.sales.filter((it) => isUndecided(it) && !beingSent.includes(it.requestId));
+
 /** @param {{ quantity: number }[]} sales */
 export const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
 
 /**
- * Whether the till has something that the ledger lacks.
+ * Whether the till has something that the ledger lacks, or may lack.
  * @param {Books} books
  */
 export const hasUnsent = ({ slips, changes, sales }) =>
-  slips.length + changes.length > 0 || sales.some((sale) => sale.undoId || isUnreported(sale));
+  slips.length + changes.length > 0 || sales.some((sale) => sale.undoId || isUnreported(sale) || isUndecided(sale));
 
 /**
  * The sales of all tills of the site, newest first.
@@ -211,16 +225,18 @@ function foreign({ requestId, program, product, quantity, lines, soldAt, voidedA
 }
 
 /**
- * A sale of this till, with what the ledger's list says of it. The same object if that is nothing new.
+ * A sale of this till, with what the ledger's list or a verdict says of it. The same object if that is nothing new.
  * @param {Sale} sale
- * @param {SiteSale | undefined} recorded
+ * @param {Partial<SiteSale & Purchase> | undefined} recorded
  * @returns {Sale}
  */
 export function reconciled(sale, recorded) {
+  // The answer to its slip decides, and tells the clerk if the sale was undone elsewhere.
+  if (isWaiting(sale)) return sale;
   if (recorded?.voidedAt && isSold(sale)) return { ...sale, isUnsure: false, isUndone: true, isRefused: false };
-  const isSettled = Boolean(recorded?.grantedQuantity);
+  const isSettled = Boolean(recorded?.grantedQuantity || recorded?.settledAt);
   // The ledger may have granted less than was asked for, and an operator may have settled the sale.
-  if (recorded?.lines && !isWaiting(sale) && (sale.isUnsure || (isSettled && !sale.isSettled))) {
+  if (recorded?.lines?.length && (sale.isUnsure || (isSettled && !sale.isSettled))) {
     return { ...sale, ...withLines(recorded.lines), isUnsure: false, isSettled };
   }
   return recorded && sale.isUnsure ? { ...sale, isUnsure: false } : sale;

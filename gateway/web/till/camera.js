@@ -46,9 +46,8 @@ function stop() {
   scan.value = null;
 }
 
-/** @param {{ look: string }} props */
-export const CameraButton = ({ look }) =>
-  html`<button class=${look} onClick=${scan.value ? stop : start}>${scan.value ? words.close : words.ration.scan}</button>`;
+export const CameraButton = () =>
+  html`<button class="scan" onClick=${scan.value ? stop : start}>${scan.value ? words.close : words.ration.scan}</button>`;
 
 export const Viewfinder = () =>
   scan.value && html`<div class="viewfinder"><video muted playsinline aria-hidden="true" /><p>${words.ration.aim}</p></div>`;

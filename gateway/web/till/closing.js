@@ -1,6 +1,6 @@
 // The figures of the day's closing report. Pure.
 
-import { catalogue, isAuthorised, isSold, linesOf, listed, lookUp, shelf, todayMs } from "./books.js";
+import { catalogue, isAuthorised, isSold, isUndecided, linesOf, listed, lookUp, shelf, todayMs } from "./books.js";
 import { stepsIn } from "./quantity.js";
 
 /** @import { Product, Sale, State } from "./types.js" */
@@ -34,6 +34,6 @@ export function closingOf(state) {
     slips: books.slips.length,
     unsent: books.changes.length + books.sales.filter((sale) => sale.undoId || sale.settleId).length,
     open: books.sales.filter(isAuthorised).length,
-    problems: books.sales.filter((sale) => sale.problem || (sale.isUnsure && isSold(sale))).length,
+    problems: books.sales.filter((sale) => sale.problem || isUndecided(sale)).length,
   };
 }

@@ -30,22 +30,30 @@ watchBusy((isBusy) => {
  */
 export async function ask(service, method, request, options) {
   const answersBefore = answers;
-  /** @type {(isOnline: boolean, isRevoked: boolean) => void} */
-  const note = (isOnline, isRevoked) => {
+  /** @type {(isOnline: boolean, bars: { isRevoked?: boolean, isSuspended?: boolean }) => Promise<void>} */
+  const note = async (isOnline, bars) => {
     if (isOnline !== till.value.isOnline) dispatch(connectionChanged, { isOnline });
-    if (isRevoked !== till.value.books.isRevoked) remember("isRevoked", isRevoked);
+    for (const name of /** @type {(keyof typeof bars)[]} */ (Object.keys(bars))) {
+      if (bars[name] !== till.value.books[name]) await remember(name, bars[name] === true);
+    }
   };
   try {
     const result = await call(service, method, request, { ...(!till.value.isOnline && ONCE), ...options });
     answers += 1;
-    note(true, false);
+    // A suspended site can still hand in slips.
+    await note(true, { isRevoked: false, ...(service !== "Slips" && { isSuspended: false }) });
     return result;
   } catch (error) {
     const reason = refusal(error);
     // A lost call is no outage if another one was answered meanwhile.
     const isAlone = answers > answersBefore && till.value.isOnline;
     const isOnline = reason !== null || isUnimplemented(error) || isOverload(error) || isAlone;
-    note(isOnline, till.value.books.isRevoked || NOT_REGISTERED.includes(reason ?? ""));
+    const bars = NOT_REGISTERED.includes(reason ?? "")
+      ? { isRevoked: true }
+      : reason === "SITE_SUSPENDED"
+        ? { isSuspended: true }
+        : {};
+    await note(isOnline, bars);
     throw error;
   }
 }

@@ -5,15 +5,21 @@ import { msOf } from "./clock.js";
 import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
 import { uncheckedWith, withUnchecked } from "./late.js";
-import { grounds, offerOf, quantities, ruleNow } from "./offer.js";
+import { allowancesAt } from "./memory.js";
+import { mayOffer, offerOf, quantities } from "./offer.js";
 import { textOf } from "./quantity.js";
-import { alternativeTo, basketOf, shareLimits, sharesOf } from "./ration.js";
+import { alternativeTo, basketOf, shareLimits } from "./ration.js";
 import { balanceAfter, balanceBefore } from "./receipt.js";
+import { grounds, ruleNow } from "./rule.js";
+import { sharesOf } from "./shares.js";
 
 /** @import { Answer, Change, Choices, Customer, Goods, Memory, Question, Sale, Slip, State, Step, Task } from "./types.js" */
 
-/** `DenialReason` of the contract. */
+/** `DenialReason` and `DenialDetail` of the contract. */
 const OVER_LIMIT = 1;
+const ALREADY_VISITED = 3;
+const NOT_ENTITLED = 1;
+const CARD_NOT_VALID = 2;
 
 /** @type {Choices} */
 const NO_CHOICES = {
@@ -25,11 +31,21 @@ const NO_CHOICES = {
   product: "",
   probe: "",
   exception: "",
+  dropped: "",
   isGrantShown: false,
 };
 
 /** A counter without a customer. */
 export const FREE = { entry: EMPTY, customer: null, choices: NO_CHOICES, sold: null };
+
+/**
+ * The counter after a visit. A ground that no sale has used may have been meant for the next customer, so the screen names it.
+ * @param {State} state
+ */
+export function freed(state) {
+  const { ground, exception, dropped } = state.choices;
+  return { ...FREE, choices: { ...NO_CHOICES, dropped: isDecided(state) ? dropped : ground || exception } };
+}
 
 /**
  * Whether a task takes the place of the answer. The next ID ends it.
@@ -67,7 +83,7 @@ export const takesQuantities = (state) =>
   !isDecided(state) &&
   !isScreen(state.task) &&
   !state.books.isRevoked &&
-  ["checking", "yes", "asking", "unanswered"].includes(state.customer?.answer.kind ?? "");
+  (mayOffer(state) || ["checking", "asking"].includes(state.customer?.answer.kind ?? ""));
 
 /**
  * Any change of the number ends the visit. What was chosen before the first digit is for the visit that it opens.
@@ -85,10 +101,9 @@ export function typed(state, field) {
  * @param {State} state
  * @returns {Step}
  */
-export const visitEnded = ({ customer, choices, task }) => ({
-  ...FREE,
-  choices: customer ? NO_CHOICES : choices,
-  task: isScreen(task) ? null : task,
+export const visitEnded = (state) => ({
+  ...(state.customer ? freed(state) : { ...FREE, choices: state.choices }),
+  task: isScreen(state.task) ? null : state.task,
   isInTask: false,
   misread: null,
 });
@@ -122,7 +137,11 @@ export const revealed = ({ entry }) => ({ entry: { ...entry, isRevealed: true, i
  * @param {Partial<Choices>} choices
  * @returns {Step}
  */
-export const chosen = (state, choices) => (isDecided(state) ? {} : { choices: { ...state.choices, ...choices } });
+export function chosen(state, choices) {
+  const ground = choices.ground || choices.exception;
+  if (isDecided(state)) return ground ? { choices: { ...state.choices, dropped: ground } } : {};
+  return { choices: { ...state.choices, ...(ground && { dropped: "" }), ...choices } };
+}
 
 /**
  * @param {State} state
@@ -162,7 +181,8 @@ export function goodsChosen(state, choice) {
   const { books, customer } = state;
   const isSameProgram = choice.program === onSale(books).program.id;
   const product = customer ? choice.product : "";
-  const kept = chosen(state, isSameProgram ? { product, probe: "" } : { product, probe: "", amounts: {}, exception: "" });
+  const ofProgram = { amounts: {}, exception: "", dropped: state.choices.exception || state.choices.dropped };
+  const kept = chosen(state, { product, probe: "", ...(!isSameProgram && ofProgram) });
   // Less of another product may still fit.
   if (hasBasket(state) && customer?.answer.kind === "no" && !isDecided(state)) kept.customer = { ...customer, asked: "" };
   return { ...kept, books: { ...books, choice }, effects: [{ type: "keepChoice", choice }] };
@@ -184,7 +204,7 @@ export function nextGoods(state) {
 export function checkIfNeeded(state) {
   if (!state.books.site || isDecided(state)) return {};
   const person = personIn(state.entry, schemesOf(state), state.nowMs);
-  if (!person) return state.customer ? { customer: null, choices: NO_CHOICES } : {};
+  if (!person) return state.customer ? { customer: null, choices: freed(state).choices } : {};
   const question = questionOf(state, person.id);
   // An answer has the limits of all products.
   const asked = JSON.stringify({ ...question, product: null, lines: state.choices.probe });
@@ -246,13 +266,36 @@ export function checked(state, { serial, answer, ...known }) {
   const grant = state.choices.isGrantShown ? undefined : openGrantOf(state, next);
   if (grant) {
     const task = { ...settlementOf(grant, state.decimalMark), isOfCustomer: true };
-    return { customer: next, task, isInTask: true, choices: { ...NO_CHOICES, isGrantShown: true } };
+    return { customer: next, task, isInTask: true, choices: { ...state.choices, amounts: {}, isGrantShown: true } };
+  }
+  if (state.task?.isOfCustomer) {
+    const shown = saleOnScreen(state);
+    // The answer has shown that the visit was finished elsewhere. A quantity that the clerk has written must not get lost.
+    const isOver = shown && !isAuthorised(shown) && !state.task.texts?.some(Boolean);
+    return isOver ? { customer: { ...next, asked: "" }, task: null, isInTask: false } : { customer: next };
   }
   if (hasBasket(state) && answer.kind === "no" && answer.verdict.reason === OVER_LIMIT && !state.choices.probe) {
-    const other = alternativeTo(onSale(state.books).program, sharesOf(state, next, answer.verdict), probeOf(state));
+    const other = alternativeTo(onSale(state.books).program, sharesOf(state, next), probeOf(state));
     if (other) return chosen(state, { probe: other.id });
   }
   return { customer: next };
+}
+
+/**
+ * Why the customer whose open visit is on the screen must get nothing more. That the visit has used up the ration is no reason.
+ * @param {State} state
+ * @returns {{ reason: number, detail?: number } | string | null} a denial, or the reason of an error
+ */
+export function refusalOfResumed({ customer, task, nowMs }) {
+  if (!customer || !task?.isOfCustomer) return null;
+  const { answer, memory } = customer;
+  if (answer.kind === "failed") return answer.reason;
+  if ("verdict" in answer) {
+    const { reason, detail } = answer.verdict;
+    return answer.kind === "no" && (detail || ![OVER_LIMIT, ALREADY_VISITED].includes(reason)) ? answer.verdict : null;
+  }
+  const isRefused = allowancesAt(memory?.told, nowMs).some((it) => it.allowed === "0");
+  return isRefused ? { reason: OVER_LIMIT, detail: memory?.told?.isBlocked ? CARD_NOT_VALID : NOT_ENTITLED } : null;
 }
 
 /**
@@ -272,12 +315,12 @@ function openGrantOf(state, customer) {
     return it.ownSite && it.orLess && !it.settledAt && !it.voidedAt && (!kept || isAuthorised(kept));
   });
   if (!listed?.lines) return undefined;
-  const { requestId, lines, soldAt } = listed;
+  const { requestId, lines, soldAt, proxyGround: ground, exception } = listed;
   const sale = { requestId, program, ...withLines(lines), soldAtMs: msOf(soldAt), isPaper: false, orLess: true };
   const balance = balanceAfter(state, sale, answer.verdict);
   // A sale of this till has another tag if it was made to the typed ID, and this is the card.
   const kept = books.sales.find((it) => it.requestId === requestId);
-  return kept ?? { ...sale, name: reading.name, mark, tag, balance, isAdopted: true };
+  return kept ?? { ...sale, ground, exception, name: reading.name, mark, tag, balance, isAdopted: true };
 }
 
 /**
@@ -331,6 +374,7 @@ export function sell(state, { overrules }) {
   };
   return {
     customer: { ...customer, answer: { kind: "selling" } },
+    choices: unsure ? state.choices : { ...state.choices, dropped: "" },
     unchecked: sale.isPaper && !unsure ? withUnchecked(state, { serial }) : state.unchecked,
     effects: [unsure ? { type: "writeSlip", serial, sale: unsure } : { type: "sell", serial, question, sale }],
   };
@@ -367,9 +411,15 @@ export function sold(state, { serial, sale, changes, slip }) {
   const isAtCounter = state.customer?.serial === serial || state.customer?.unsure?.requestId === sale.requestId;
   // A form in which the clerk has written something stays.
   const isFormFree = !state.task || (state.task.texts?.every((text) => !text) ?? state.task.text === "");
-  const form = isAuthorised(sale) && isFormFree && { task: settlementOf(sale, state.decimalMark), isInTask: true };
+  const form = isAuthorised(sale) &&
+    isFormFree && { task: { ...settlementOf(sale, state.decimalMark), isNew: true }, isInTask: true };
   const unchecked = uncheckedWith(state, serial, { requestId: sale.requestId });
-  return { books: { ...books, changes, slips }, beingSent, unchecked, ...(isAtCounter && { ...FREE, sold: sale, ...form }) };
+  return {
+    books: { ...books, changes, slips },
+    beingSent,
+    unchecked,
+    ...(isAtCounter && { ...freed(state), sold: sale, ...form }),
+  };
 }
 
 /**

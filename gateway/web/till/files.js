@@ -50,9 +50,10 @@ export async function handInFile(text) {
   /** @type {string[]} */
   const refused = [];
   try {
-    await handInAll(slips, ({ requestId }, { outcome }, isFinal) => {
+    await handInAll(slips, ({ requestId }, { outcome, undoneAt }, isFinal) => {
       if (isFinal) open.delete(requestId);
-      if (isFinal && outcome === REJECTED) refused.push(words.notRecorded(reference(requestId)));
+      const isUndoneElsewhere = undoneAt && !corrections.some((it) => it.saleRequestId === requestId && !it.lines);
+      if (isUndoneElsewhere || (isFinal && outcome === REJECTED)) refused.push(words.notRecorded(reference(requestId)));
     });
     // The ledger must have a sale before it can correct it.
     for (const correction of corrections.filter((it) => !open.has(it.saleRequestId))) {

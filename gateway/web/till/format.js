@@ -1,6 +1,6 @@
 // Times, goods and sales in the clerk's words, for all parts of the view.
 
-import { linesOf, lookUp, onSale, productOf, takesLines } from "./books.js";
+import { linesOf, lookUp, onSale, productOf, takesLines, todayMs } from "./books.js";
 import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
 import { textOf } from "./quantity.js";
@@ -29,6 +29,12 @@ export const date = (ms) => dates(ms, timeZone());
 
 /** @param {number} ms */
 export const time = (ms) => times(ms, timeZone());
+
+/**
+ * A time, with its day unless that is today.
+ * @param {number} ms
+ */
+export const moment = (ms) => (ms >= todayMs(till.value) ? time(ms) : `${day(ms)} ${time(ms)}`);
 
 /** Cards, meters and the till's own counts have these digits in every language. */
 export const decimalMark = new Intl.NumberFormat(locale, { numberingSystem: "latn" }).format(0.5).replace(/\d/g, "");
@@ -107,6 +113,9 @@ export const soldName = (sale) =>
 
 /** @param {string} id */
 export const className = (id) => named("classes", id) ?? id;
+
+/** @param {string} id the ground of a proxy or of an exception */
+export const groundName = (id) => named("grounds", id) ?? wordFor(words.grounds, id) ?? id;
 
 /** @param {Name | undefined} name */
 export function customerName(name) {

@@ -10,11 +10,18 @@ import {
   fromBinary,
 } from "./libraries.js";
 import * as journal from "./journal.js";
+import { limitMs, send } from "./line.js";
 import { loginBytes, sign } from "./slip.js";
 
 /** Reasons for which a call is repeated, and a sale goes on a slip: the gateway is there, but the ledger has not answered. */
 const NOT_RECORDED = ["OVERLOADED", "SHARD_UNAVAILABLE", "DEADLINE_PASSED"];
 const PERHAPS_RECORDED = ["OUTCOME_UNKNOWN", "INTERNAL"];
+
+/** The time for a call on a line without delay, and for one whose answer has whole programs or rules. */
+const CALL_MS = 5000;
+export const LONG_CALL_MS = 10_000;
+/** For this time after an overload, a slow answer is no sign of a dead connection. */
+const RECOVERY_MS = 300_000;
 
 /** The mean pause after the first attempt. It doubles with each further one. */
 const BACKOFF_MIN_MS = 200;
@@ -32,7 +39,10 @@ const UPLOAD_PAUSE_MAX_MS = 600_000;
 const contract = fetch("/contract.bin")
   .then((answer) => answer.arrayBuffer())
   .then((bytes) => createFileRegistry(fromBinary(FileDescriptorSetSchema, new Uint8Array(bytes))));
-const transport = createGrpcWebTransport({ baseUrl: location.origin });
+const transport = createGrpcWebTransport({
+  baseUrl: location.origin,
+  fetch: (url, request) => send(url, request, performance.now() > strainedAt + RECOVERY_MS),
+});
 
 const service = async (name) => createClient((await contract).getService(`quorate.v1.${name}`), transport);
 
@@ -92,6 +102,8 @@ let loggingIn = null;
 
 /** How often the till asks whether the cluster's history has changed. */
 const HISTORY_INTERVAL_MS = 120_000;
+/** The same without any slip that the cluster could lose. Operators see a till as quiet after 15 minutes without a call. */
+const SIGN_OF_LIFE_MS = 720_000;
 /** From the last login that had one. */
 let historyId = "";
 /** By `performance.now()`. */
@@ -102,7 +114,8 @@ let historyAskedAt = -Infinity;
  * between logins. Without an answer, the till goes on with its session.
  */
 export async function watchHistory() {
-  if (performance.now() - historyAskedAt < HISTORY_INTERVAL_MS) return historyId;
+  const intervalMs = (await journal.hasSlips()) ? HISTORY_INTERVAL_MS : SIGN_OF_LIFE_MS;
+  if (performance.now() - historyAskedAt < intervalMs) return historyId;
   historyAskedAt = performance.now();
   try {
     const announced = await call("Sessions", "getChallenge", await journal.fact("device"), ONCE);
@@ -120,7 +133,7 @@ async function openSession() {
   const signature = await sign(keys.privateKey, loginBytes(challenge));
   // A suspended site can still hand in slips. Its other calls are refused.
   const request = { ...device, challenge, signature, forSlips: true };
-  const opened = await call("Sessions", "openSession", request, ONCE);
+  const opened = await call("Sessions", "openSession", request, { ...ONCE, timeoutMs: limitMs(LONG_CALL_MS) });
   const { sealingKey, cardKeys, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
   const all = programs.map((program) => {
@@ -152,12 +165,15 @@ export let aheadOfGatewayMs = Number.NaN;
 
 /** When the pauses end that a gateway has asked for, by `performance.now()`. */
 const pauseEnds = { customers: -Infinity, uploads: -Infinity };
+/** When a gateway has last rejected a call or asked for a pause, by `performance.now()`. */
+let strainedAt = -Infinity;
 
 /** @param {Headers} headers those of the answer to a sale, or of a rejection */
 function notePauses(headers) {
   const end = (name, maxMs) => performance.now() + Math.min(Number(headers.get(name)) || 0, maxMs);
   pauseEnds.customers = Math.max(pauseEnds.customers, end("quorate-pause-ms", PAUSE_MAX_MS));
   pauseEnds.uploads = end("quorate-upload-pause-ms", UPLOAD_PAUSE_MAX_MS);
+  if (pauseEndOf("handInSlips") > performance.now()) strainedAt = performance.now();
 }
 
 /** @param {string} method */
@@ -184,7 +200,7 @@ export function watchBusy(listener) {
  * @typedef {object} CallOptions
  * @property {number} [timeoutMs] For one attempt.
  * @property {number} [withinMs] For all attempts and pauses. By default the same.
- * @property {(attempts: number) => boolean} [isWanted] Whether to make another attempt, after so many.
+ * @property {(attempts: number, hasTimedOut: boolean) => boolean} [isWanted] Whether to make another attempt, after so many.
  * @property {(response: any) => unknown} [read] Reads a stream, as part of the attempt.
  */
 
@@ -201,7 +217,8 @@ export const ONCE = { isWanted: (attempts) => attempts === 0 };
  * @returns {Promise<any>}
  */
 export async function call(name, method, request, options = {}) {
-  const { timeoutMs = 5000, withinMs = timeoutMs, isWanted = (attempts) => attempts < ATTEMPTS_MAX, read = (it) => it } = options;
+  const { timeoutMs = limitMs(CALL_MS), withinMs = timeoutMs } = options;
+  const { isWanted = (attempts) => attempts < ATTEMPTS_MAX, read = (it) => it } = options;
   const [client, needsSession] = [await service(name), name !== "Sessions"];
   const onHeader = (headers) => {
     aheadOfGatewayMs = Date.now() - Date.parse(headers.get("date"));
@@ -215,7 +232,7 @@ export async function call(name, method, request, options = {}) {
     const startAt = Math.max(now, retryAt, overload.until, pausedUntil);
     if (now < pausedUntil) failure = PAUSED;
     if (now < overload.until) failure = overload.error;
-    if (failure && (!isWanted(attempts) || startAt > deadline - ATTEMPT_MIN_MS)) break;
+    if (failure && (!isWanted(attempts, failure.code === Code.DeadlineExceeded) || startAt > deadline - ATTEMPT_MIN_MS)) break;
     if (startAt > now) {
       await new Promise((resolve) => setTimeout(resolve, Math.ceil(startAt - now)));
       // Another call may have got a longer delay meanwhile.
@@ -246,6 +263,7 @@ export async function call(name, method, request, options = {}) {
       if (refusal(error) !== null || isUnimplemented(error)) break;
       if (used && !NOT_RECORDED.includes(reasonOf(error))) isUnknown = true;
       retryAt = performance.now() + pauseMs(error, attempts++);
+      if (isOverload(error)) strainedAt = performance.now();
       // A login has noted its own delay.
       const isOwn = used || !needsSession;
       if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };

@@ -5,7 +5,7 @@
 // The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
-import { heldChanges, isAuthorised, isSold, isWaiting, ticketChange } from "./books.js";
+import { heldChanges, isAuthorised, isSold, isUndecided, isWaiting, ticketChange } from "./books.js";
 import { expired, inDoubt, undoneAmong } from "./kept.js";
 import { NOTHING, pruned, withSale } from "./memory.js";
 
@@ -14,7 +14,8 @@ import { NOTHING, pruned, withSale } from "./memory.js";
 /**
  * 2: the fact "history", and the fields `resend` and `isUndone` of slips.
  * 3: extended programs. Sales and slips with `lines`, grants and settlements, and changes of the stock with decimals.
- * 4: the facts "memory PROGRAM TAG" and "counts", and the fields `tag`, `problem`, `pump` and `balance` of sales.
+ * 4: the facts "memory PROGRAM TAG" and "counts", and the fields `tag`, `problem`, `pump` and `balance` of sales. The fact
+ *    "isSuspended", `lateAnswer` of sales, and `allowed` and `fromMs` of allowances may be missing.
  */
 const FORMAT = 4;
 
@@ -30,7 +31,7 @@ const done = (request) =>
     request.onerror = () => reject(request.error);
   });
 
-const opened = (() => {
+function open() {
   const request = indexedDB.open("till", 1);
   request.onupgradeneeded = () => {
     request.result.createObjectStore("facts");
@@ -38,25 +39,47 @@ const opened = (() => {
     request.result.createObjectStore("sales", { keyPath: "requestId" });
   };
   return done(request);
-})();
+}
+
+let opened = open();
+
+/** Calls `use` with a new transaction. Phones close the database of a page in the background, so this opens it again. */
+async function transact(use, ...options) {
+  const tried = opened;
+  let transaction;
+  try {
+    transaction = (await tried).transaction(...options);
+  } catch {
+    if (opened === tried) opened = open();
+    transaction = (await opened).transaction(...options);
+  }
+  return use(transaction);
+}
+
+const query = (store, ask) => transact((transaction) => done(ask(transaction.objectStore(store))), store);
+
+function commit(stores, change, durability) {
+  const use = (transaction) =>
+    new Promise((resolve, reject) => {
+      transaction.oncomplete = resolve;
+      transaction.onabort = () => reject(transaction.error);
+      change(...stores.map((store) => transaction.objectStore(store)));
+    });
+  return transact(use, stores, "readwrite", { durability });
+}
 
 /** Counts the writes, so that a reader can tell whether it has seen the last. */
 export let version = 0;
 
 async function write(stores, change) {
-  const transaction = (await opened).transaction(stores, "readwrite", { durability: "strict" });
-  change(...stores.map((store) => transaction.objectStore(store)));
-  await new Promise((resolve, reject) => {
-    transaction.oncomplete = resolve;
-    transaction.onabort = () => reject(transaction.error);
-  });
+  await commit(stores, change, "strict");
   version += 1;
 }
 
-const all = async (store) => done((await opened).transaction(store).objectStore(store).getAll());
+const all = (store) => query(store, (it) => it.getAll());
 
 /** Such as "device": its name and its key. */
-export const fact = async (name) => done((await opened).transaction("facts").objectStore("facts").get(name));
+export const fact = (name) => query("facts", (facts) => facts.get(name));
 
 export const setFact = (name, value) => write(["facts"], (facts) => facts.put(value, name));
 
@@ -68,7 +91,7 @@ export async function register(device, keys) {
     if (isMoved) sales.clear();
     if (isMoved) facts.delete(memories());
     for (const { sequence } of settled) slips.delete(sequence);
-    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts"] : [])];
+    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts", "isSuspended"] : [])];
     for (const name of outdated) facts.delete(name);
     facts.put(keys, "keys");
     facts.put(device, "device");
@@ -86,7 +109,8 @@ export async function register(device, keys) {
 export async function sales(nowMs, answeredAtMs, timeZone) {
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
   const isOpen = (sale, atMs) =>
-    sale.undoId || sale.settleId || sale.problem || isWaiting(sale) || (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
+    sale.undoId || sale.settleId || sale.problem || isWaiting(sale) || isUndecided(sale) ||
+    (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
   const isOver = (sale, atMs) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
     // If the clock was set back, sales of its old day stay.
@@ -114,7 +138,7 @@ export const beingUndone = async () => (await all("sales")).filter((sale) => sal
 export const beingSettled = async () => (await all("sales")).filter((sale) => sale.settleId);
 
 /** @returns {Promise<Sale | undefined>} */
-export const sale = async (requestId) => done((await opened).transaction("sales").objectStore("sales").get(requestId));
+export const sale = (requestId) => query("sales", (sales) => sales.get(requestId));
 
 /**
  * Changes of the stock without an answer, oldest first.
@@ -151,22 +175,25 @@ function editMemory(facts, tag, edit) {
  * @param {string} tag
  * @param {(memory: Memory) => Memory} edit
  */
-export async function changeMemory(tag, edit) {
-  const facts = (await opened).transaction("facts", "readwrite", { durability: "relaxed" }).objectStore("facts");
-  editMemory(facts, tag, edit);
-  facts.put(FORMAT, "format");
+export function changeMemory(tag, edit) {
+  const change = (facts) => {
+    editMemory(facts, tag, edit);
+    facts.put(FORMAT, "format");
+  };
+  return commit(["facts"], change, "relaxed");
 }
 
 /**
  * Removes from all memories what no longer counts.
  * @param {(program: string) => number} horizonMs
+ * @param {number} nowMs
  */
-export const forget = (horizonMs) =>
+export const forget = (horizonMs, nowMs) =>
   write(["facts"], (facts) => {
     const [keys, values] = [facts.getAllKeys(memories()), facts.getAll(memories())];
     values.onsuccess = () =>
       keys.result.forEach((key, at) => {
-        const rest = pruned(values.result[at], horizonMs(key.split(" ")[1]));
+        const rest = pruned(values.result[at], horizonMs(key.split(" ")[1]), nowMs);
         if (!rest) facts.delete(key);
         else if (rest !== values.result[at]) facts.put(rest, key);
       });
@@ -229,7 +256,10 @@ export const addSlip = (make, sale) =>
 export const resending = async (what) => (await all("slips")).filter(({ resend }) => resend && resend === (what ?? resend));
 
 /** @returns {Promise<Slip>} */
-export const slip = async (sequence) => done((await opened).transaction("slips").objectStore("slips").get(sequence));
+export const slip = (sequence) => query("slips", (slips) => slips.get(sequence));
+
+/** Whether the journal has any slip, settled or not. */
+export const hasSlips = async () => (await query("slips", (slips) => slips.getAllKeys(null, 1))).length > 0;
 
 /** Keeps another history of the cluster, and marks the slips that were settled before it, all at once. */
 export const noteHistory = (historyId) =>
@@ -250,12 +280,11 @@ export async function expire(nowMs) {
 export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip));
 
 /** Notes the final answer to a slip, and with its sale. The slip stays in the journal until it expires. */
-export const settle = (slip, outcome, answeredAtMs, isRejected) =>
+export const settle = (slip, outcome, answeredAtMs, problem) =>
   write(["slips", "sales"], (slips, sales) => {
     slips.put({ ...slip, outcome });
     const sale = sales.get(slip.requestId);
     sale.onsuccess = () => {
-      const problem = isRejected && sale.result && isSold(sale.result) && { problem: { kind: "notRecorded" } };
-      if (sale.result) sales.put({ ...sale.result, outcome, answeredAtMs, ...problem });
+      if (sale.result) sales.put({ ...sale.result, outcome, answeredAtMs, ...(problem && isSold(sale.result) && { problem }) });
     };
   });

@@ -3,7 +3,7 @@
 import { isSold, linesOf, lookUp } from "./books.js";
 import { shortfall } from "./ration.js";
 
-/** @import { Answer, Line, State, Unchecked } from "./types.js" */
+/** @import { Answer, Effect, Line, State, Step, Unchecked } from "./types.js" */
 
 /** @typedef {{ answer: Answer, left?: Line }} Objection `left`: the ledger would have granted only so much. */
 
@@ -51,10 +51,36 @@ export function objectionTo({ books, unchecked }, requestId) {
 }
 
 /**
+ * The work that stores the objections which a step has raised, so that they outlast a reload.
+ * @param {State} before
+ * @param {State} after
+ * @returns {Effect[]}
+ */
+export function newObjections(before, after) {
+  if (before.unchecked === after.unchecked) return [];
+  return after.unchecked.flatMap(({ requestId, answer }) => {
+    if (!requestId || !answer || !objectionTo(after, requestId) || objectionTo(before, requestId)) return [];
+    // The till keeps nothing about the customer's sales elsewhere.
+    const lateAnswer = "verdict" in answer ? { ...answer, verdict: { ...answer.verdict, purchases: [] } } : answer;
+    return [{ type: "amend", requestId, fields: { lateAnswer } }];
+  });
+}
+
+/**
+ * The page has opened, and shows the stored objections again. Their serial is that of no check.
+ * @param {State} state
+ */
+export const objectionsRecalled = ({ books }) => ({
+  unchecked: books.sales.flatMap(({ requestId, lateAnswer: answer }) => (answer ? [{ serial: -1, requestId, answer }] : [])),
+});
+
+/**
  * The clerk has read an objection.
  * @param {State} state
  * @param {string} requestId
+ * @returns {Step}
  */
 export const objectionDismissed = ({ unchecked }, requestId) => ({
   unchecked: unchecked.filter((it) => it.requestId !== requestId),
+  effects: [{ type: "amend", requestId, fields: { lateAnswer: undefined } }],
 });

@@ -6,7 +6,7 @@
 import * as basket from "./basket.js";
 import { isAuthorised, UNREAD } from "./books.js";
 import * as counter from "./counter.js";
-import { objectionTo } from "./late.js";
+import { newObjections } from "./late.js";
 import { IDLE } from "./scanner.js";
 import { settleConfirmed, settleNextAsked } from "./settling.js";
 import { statementAsked } from "./statement.js";
@@ -46,6 +46,7 @@ export const INITIAL = {
   beingSent: [],
   task: null,
   isInTask: false,
+  isMenuOpen: false,
   notes: [],
 };
 
@@ -106,17 +107,17 @@ function printed(state) {
  * The sound for a step, if the clerk must notice it without looking.
  * @param {State} before
  * @param {State} after
+ * @param {boolean} isObjected a late answer objects to a sale
  * @returns {Effect[]}
  */
-function cues(before, after) {
-  /** @param {State} state */
-  const objections = (state) => state.unchecked.filter((it) => it.answer && objectionTo(state, it.requestId)).length;
+function cues(before, after, isObjected) {
   const { answer } = after.customer ?? {};
   const kind = answer === before.customer?.answer ? undefined : answer?.kind;
-  const isObjected = after.unchecked !== before.unchecked && objections(after) > objections(before);
-  if (isObjected || (after.misread && !before.misread) || kind === "no" || kind === "failed")
-    return [{ type: "cue", cue: "bad" }];
-  if (kind === "yes" || (after.task?.isOfCustomer && !before.task?.isOfCustomer)) return [{ type: "cue", cue: "good" }];
+  const isResumed = after.task?.isOfCustomer;
+  const isRefused = isResumed ? kind && counter.refusalOfResumed(after) : kind === "no" || kind === "failed";
+  if (isObjected || isRefused || (after.misread && !before.misread)) return [{ type: "cue", cue: "bad" }];
+  if (isResumed) return before.task?.isOfCustomer ? [] : [{ type: "cue", cue: "doubt" }];
+  if (kind === "yes") return [{ type: "cue", cue: "good" }];
   if (kind === "unanswered") return [{ type: "cue", cue: "doubt" }];
   return after.sold && after.sold !== before.sold ? [{ type: "cue", cue: "done" }] : [];
 }
@@ -136,8 +137,19 @@ export function update(state, machineMs, event, detail) {
   const { effects = [], ...changed } = event(timed(state), detail);
   const next = timed({ ...state, ...changed });
   const { effects: checks = [], ...checking } = counter.checkIfNeeded(next);
-  return { state: { ...next, ...checking }, effects: [...effects, ...checks, ...cues(state, next)] };
+  const objections = newObjections(state, next);
+  const isMenuOpen = next.isMenuOpen && objections.length === 0 && !hasNewsAtCounter(state, next);
+  const work = [...effects, ...checks, ...objections, ...cues(state, next, objections.length > 0)];
+  return { state: { ...next, ...checking, isMenuOpen }, effects: work };
 }
+
+/** @type {(before: State, after: State) => boolean} */
+const hasNewsAtCounter = (before, after) =>
+  (after.task !== before.task && counter.isScreen(after.task)) ||
+  /** @type {const} */ (["entry", "customer", "notes", "misread"]).some((name) => after[name] !== before[name]);
+
+/** @param {State} state */
+export const menuToggled = ({ isMenuOpen }) => ({ isMenuOpen: !isMenuOpen });
 
 /**
  * Whether a key is a command now, and not text. Within a number or a form, signs are text.
@@ -180,8 +192,13 @@ function ended(state) {
 function escaped(state) {
   const { isInTask, entry, task, notes, misread, reader } = state;
   if (misread || reader.scan) return { misread: null, reader: IDLE, effects: [{ type: "focusCounter" }] };
+  if (state.isMenuOpen && (!task || counter.isScreen(task))) return menuToggled(state);
   if (isInTask || counter.isScreen(task) || (task && !entry.text)) return tasks.taskClosed(state);
-  return { ...counter.FREE, notes: entry.text || state.sold ? notes : notes.slice(1), effects: [{ type: "focusCounter" }] };
+  return {
+    ...counter.freed(state),
+    notes: entry.text || state.sold ? notes : notes.slice(1),
+    effects: [{ type: "focusCounter" }],
+  };
 }
 
 /**

@@ -1,17 +1,22 @@
 // What the till remembers of a customer for an outage: its own sales, and the ledger's last answer. Pure.
 //
-// Invariant: a memory has no ID, and nothing from before the longest window of the rule.
+// Invariant: a memory has no ID, and nothing that counts neither towards an allowance nor in the longest window of the rule.
 
-import { isSold } from "./books.js";
+import { isSold, withLines } from "./books.js";
 import { msOf } from "./clock.js";
 
-/** @import { Limit, Memory, Period, Remembered, Sale, Told, Verdict } from "./types.js" */
+/** @import { Allowance, Limit, Memory, Period, Remembered, Sale, Standing, Told, Verdict } from "./types.js" */
 
-/** `DenialDetail` of the contract. */
+/** `DenialReason` and `DenialDetail` of the contract. */
+const PROGRAM_CLOSED = 4;
 const CARD_NOT_VALID = 2;
 
 /** How long the till remembers if it knows no rule: as long as a slip can be recorded. */
 const WITHOUT_RULE_MS = 35 * 86_400_000;
+/** How long a refusal holds if the gateway does not say. */
+const REFUSAL_MS = 14 * 86_400_000;
+/** A verdict lists the sales of its window for at least this time back. */
+const LISTED_MS = 29 * 86_400_000;
 
 /** @type {Memory} */
 export const NOTHING = { sales: [] };
@@ -49,47 +54,76 @@ export const withCounted = ({ sales, told }, sale) => ({
  * @returns {Memory}
  */
 export function withVerdict(memory, verdict, isUnsent) {
-  const { decidedAt, nextEligibleTime, holderClass, members, windowEnd, purchases } = verdict;
+  const { decidedAt, holderClass, members, purchases } = verdict;
   const isBlocked = verdict.detail === CARD_NOT_VALID;
-  const all = verdict.standings?.length ? verdict.standings : [{ remaining: String(verdict.remaining), windowEnd }];
-  if (!decidedAt || (!isBlocked && !windowEnd && !holderClass)) return memory;
-  const standings = all.flatMap(({ remaining, windowEnd, ...rest }) => {
-    if (!windowEnd || (holderClass && !("limit" in rest))) return [];
-    // A rolling window ends every night, but what is used up stays so until the next possible sale.
-    const nextMs = Number(remaining) === 0 && nextEligibleTime ? msOf(nextEligibleTime) : 0;
-    const isRolling = msOf(windowEnd) - msOf(decidedAt) <= 86_400_000;
-    const untilMs = Math.max(msOf(windowEnd), isRolling ? nextMs : 0);
-    return [{ ...("limit" in rest && { limit: rest.limit }), remaining, untilMs }];
+  const allowances = verdict.allowances?.length ? verdict.allowances : allowancesOfOlderGateway(verdict);
+  const saysNothing = verdict.reason === PROGRAM_CLOSED || !(allowances.length > 0 || isBlocked || holderClass);
+  if (!decidedAt || saysNothing || msOf(decidedAt) < (memory.told?.atMs ?? 0)) return memory;
+  const standings = allowances.map(({ limit, allowed, remaining, windowStart = decidedAt, windowEnd = decidedAt }) => {
+    return { limit, allowed, remaining, fromMs: msOf(windowStart), untilMs: msOf(windowEnd) };
   });
-  /** @param {Remembered} sale */
-  const listed = ({ requestId }) => purchases.find((it) => it.requestId === requestId);
-  // Another till, or an operator, may have undone or lowered a sale of this one.
-  const sales = memory.sales.filter((sale) => !listed(sale)?.voidedAt);
-  const counted = sales.flatMap((sale) => {
-    const lines = listed(sale)?.lines;
-    if (!listed(sale) && isUnsent(sale)) return [];
-    return [lines?.length ? { ...sale, lines: lines.map(({ product, quantity }) => ({ product, quantity })) } : sale];
+  // Another till, or an operator, may have undone or settled a sale of this one.
+  const sales = memory.sales.flatMap((sale) => {
+    const { voidedAt, settledAt } = purchases.find((it) => it.requestId === sale.requestId) ?? {};
+    return (voidedAt || settledAt) && !isUnsent(sale) ? asCounted(verdict, sale, false) : [sale];
   });
-  /** @param {Remembered} sale */
-  const latest = (sale) => (listed(sale)?.settledAt && counted.find((it) => it.requestId === sale.requestId)) || sale;
-  return { sales: sales.map(latest), told: { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted } };
+  const counted = sales.flatMap((sale) => asCounted(verdict, sale, isUnsent(sale)));
+  return { sales, told: { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted } };
 }
 
 /**
- * What the ledger last said was left of a limit. Undefined: it has said nothing, or that was in an earlier window.
- * @param {Told | undefined} told
- * @param {Limit | undefined} limit none in the older form
- * @param {{ fromMs: number, nowMs: number }} window
+ * A sale of this till as a verdict has counted it. Empty: it has not.
+ * @param {Verdict} verdict
+ * @param {Remembered} sale
+ * @param {boolean} isUnsent decides about a sale that is too old for the verdict's list
+ * @returns {Remembered[]}
  */
-export function toldOf(told, limit, { fromMs, nowMs }) {
-  if (!told || told.atMs < fromMs) return undefined;
-  return told.standings.find((it) => isSameLimit(it.limit, limit) && nowMs < it.untilMs)?.remaining;
+export function asCounted({ purchases, windowStart, decidedAt }, sale, isUnsent) {
+  const listed = purchases.find((it) => it.requestId === sale.requestId);
+  const listedFromMs = windowStart && decidedAt ? Math.max(msOf(windowStart), msOf(decidedAt) - LISTED_MS) : Infinity;
+  if (listed ? listed.voidedAt || listed.awaitsConfirmation : isUnsent || sale.soldAtMs >= listedFromMs) return [];
+  return [listed?.lines?.length ? { ...sale, ...withLines(listed.lines) } : sale];
 }
 
-/** @type {(one: Limit | undefined, other: Limit | undefined) => boolean} */
-export function isSameLimit(one, other) {
-  const [first, second] = [one, other].map((it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products, it.per]));
-  return first === second;
+/**
+ * An amount of all products, for every holder.
+ * @param {string} amount
+ * @returns {Limit}
+ */
+export const plainLimit = (amount) => ({ amount, sales: 0, classes: [], products: [], perMember: false });
+
+/**
+ * The standings of a verdict. One in the older form has a single amount in their place.
+ * @param {Verdict} verdict
+ * @returns {Standing[]}
+ */
+export function standingsOf({ standings = [], holderClass, limit, remaining, windowStart, windowEnd }) {
+  if (standings.length > 0 || holderClass || !windowStart) return standings;
+  return [
+    { limit: plainLimit(`${limit}`), allowed: `${limit}`, remaining: `${remaining}`, windowStart, windowEnd, tightest: true },
+  ];
+}
+
+/**
+ * A gateway of release 1.0.0 sends no allowances. It ends a rolling window every night, but what is used up stays so for longer.
+ * @param {Verdict} verdict
+ */
+const allowancesOfOlderGateway = (verdict) =>
+  standingsOf(verdict).map((it) =>
+    it.tightest && Number(it.remaining) === 0 ? { ...it, windowEnd: verdict.nextEligibleTime ?? it.windowEnd } : it,
+  );
+
+/**
+ * The allowances of the ledger's last answer that still hold. The defaults are for gateways and journals of release 1.0.0.
+ * @param {Told | undefined} told
+ * @param {number} nowMs
+ */
+export function allowancesAt(told, nowMs) {
+  if (!told) return [];
+  const isRefused = told.standings.every((it) => it.limit?.sales);
+  /** @type {Allowance[]} */
+  const all = isRefused ? [{ allowed: "0", remaining: "0", untilMs: told.atMs + REFUSAL_MS }] : told.standings;
+  return all.filter((it) => nowMs < it.untilMs).map((it) => ({ limit: plainLimit("0"), fromMs: 0, ...it }));
 }
 
 /**
@@ -107,12 +141,14 @@ export function horizonMs(periods, nowMs) {
 }
 
 /**
- * The memory without what is older than the horizon. Null: nothing remains. The same object if nothing is older.
+ * The memory without what no longer counts. Null: nothing remains. The same object if everything counts.
  * @param {Memory} memory
- * @param {number} fromMs
+ * @param {number} ruleFromMs the horizon of its program
+ * @param {number} nowMs
  * @returns {Memory | null}
  */
-export function pruned(memory, fromMs) {
+export function pruned(memory, ruleFromMs, nowMs) {
+  const fromMs = Math.min(ruleFromMs, ...allowancesAt(memory.told, nowMs).map((it) => it.fromMs));
   /** @param {Remembered[]} sales */
   const recent = (sales) => sales.filter((sale) => sale.soldAtMs >= fromMs);
   const { sales, told } = memory;

@@ -7,6 +7,7 @@ import { undone } from "./counter.js";
 import { problemText } from "./format.js";
 import { isUnimplemented, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
+import { limitMs } from "./line.js";
 import { learned, noted } from "./machine.js";
 import { sign, signedBytes, timestamp } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
@@ -25,7 +26,9 @@ const ALREADY_SETTLED = 4;
 /** Rejections of slips, and refusals of calls, that no later try can change. */
 const FINAL_REJECTIONS = [9, 10, 11];
 const FINAL_REFUSALS = /^(INVALID_|REQUEST_ID_CONFLICT|UNKNOWN_PROGRAM)/;
-const SLIPS_PER_CALL_MAX = 100;
+/** A gateway allows 5 seconds for a request. These take about one at 40 kbit/s, which leaves room for a customer's check. */
+const SLIPS_PER_CALL_MAX = 10;
+const UPLOAD_MS = 15_000;
 
 /** Slips go first: the ledger must know a sale before it can settle or undo it. Fails if the ledger does not answer. */
 export const sendAll = () =>
@@ -46,8 +49,9 @@ export const sendAll = () =>
 
 async function sendSlips() {
   await correctTimes();
-  await handInAll(await journal.waiting(), async (slip, { outcome, rejection }, isFinal) => {
-    if (isFinal) await journal.settle(slip, outcome, now(), outcome === REJECTED);
+  await handInAll(await journal.waiting(), async (slip, { outcome, rejection, undoneAt }, isFinal) => {
+    const problem = (undoneAt || outcome === REJECTED) && { kind: "notRecorded", reason: undoneAt && "SALE_UNDONE" };
+    if (isFinal) await journal.settle(slip, outcome, now(), problem);
     else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
   });
 }
@@ -97,7 +101,7 @@ export async function keepOnSlip(sale) {
 /**
  * Hands slips in, and calls `answered` for each. A slip whose answer is not final needs another try.
  * @param {Slip[]} slips
- * @param {(slip: Slip, answer: { outcome: number, rejection: number }, isFinal: boolean) => unknown} answered
+ * @param {(slip: Slip, answer: { outcome: number, rejection: number, undoneAt?: object }, isFinal: boolean) => unknown} answered
  */
 export async function handInAll(slips, answered) {
   for (let at = 0; at < slips.length; at += SLIPS_PER_CALL_MAX) {
@@ -113,7 +117,7 @@ export async function handInAll(slips, answered) {
         if (slip) await answered(slip, answer, !isOpen);
       }
     };
-    await ask("Slips", "handInSlips", () => ({ slips: batch }), { timeoutMs: 30_000, read });
+    await ask("Slips", "handInSlips", () => ({ slips: batch }), { timeoutMs: limitMs(UPLOAD_MS), read });
   }
 }
 

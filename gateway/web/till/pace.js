@@ -1,12 +1,15 @@
 // When the till reads the stock and the site's sales, and when it loads its page again. Pure.
 
-import { isAuthorised, isSold, isWaiting, linesOf, listed, lookUp } from "./books.js";
+import { isAuthorised, isSold, isUndecided, isWaiting, linesOf, listed, lookUp } from "./books.js";
 import { DECIMALS_MAX, stepsIn, stepsOf } from "./quantity.js";
 
 /** @import { Sale, State } from "./types.js" */
 
-/** The pause between two reads of the stock: while the till waits for news, while others change the stock, and otherwise. */
-const LOOK_MS = { waiting: 25_000, changing: 60_000, idle: 300_000 };
+/**
+ * The pause between two reads of the stock: while the till waits for news, while others change the stock, after a sale of its own,
+ * and otherwise. An idle till calls only so that it knows a new rule or a suspension before an outage.
+ */
+const LOOK_MS = { waiting: 25_000, changing: 60_000, selling: 300_000, idle: 900_000 };
 /** A list of this length costs about as much as two calls, so it needs no pause. */
 const SHORT_LIST = 25;
 /** The ledger lists only whole days, at 90 bytes a sale. This pause for each further sale keeps that near 16 kB an hour. */
@@ -20,11 +23,11 @@ const NIGHT_MS = 4 * 3600_000;
  * Whether the ledger may know more of a sale than the till does.
  * @param {Sale} sale
  */
-const isOpen = (sale) => (sale.isUnsure && isSold(sale)) || isAuthorised(sale);
+const isOpen = (sale) => isUndecided(sale) || isAuthorised(sale);
 
 /**
  * @param {State} state
- * @param {keyof typeof LOOK_MS} last what the last read has found
+ * @param {keyof typeof LOOK_MS} last what has happened at the last read, or since
  */
 export const lookPauseMs = (state, last) => LOOK_MS[state.isBusy || listed(state).some(isOpen) ? "waiting" : last];
 
@@ -53,12 +56,16 @@ export function totalsOf(state) {
  */
 export const isListBehind = (state) => state.books.listing?.unlisted !== totalsOf(state).unlisted;
 
-/** @param {State} state */
+/**
+ * Whether the till needs the site's list for its own sales. Otherwise it reads that only when the clerk asks.
+ * @param {State} state
+ */
 export function isListDue(state) {
   const { listing } = state.books;
+  if (!listing) return state.books.sales.some((sale) => isOpen(sale) || sale.tickets || sale.held?.length);
   // The undone sale may be one of this till, which must then give its tickets back and forget it.
-  if (!listing || listing.undone !== totalsOf(state).undone) return true;
-  if (!isListBehind(state)) return false;
+  if (listing.undone !== totalsOf(state).undone) return state.books.sales.length > 0;
+  if (!isListBehind(state) || !listed(state).some(isOpen)) return false;
   const [sales, ageMs] = [listed(state), Math.abs(state.nowMs - listing.atMs)];
   // An open sale is looked for each time its age has doubled, because a clerk may leave it open all day.
   const isLookedFor = sales.filter(isOpen).some(({ isUnsure, soldAtMs }) => {

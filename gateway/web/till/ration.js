@@ -1,18 +1,13 @@
 // What the till offers for a basket: the limits of the customer at the counter, and whether the basket fits them.
-//
-// The limits come from the ledger's answer, or else from today's rule and the card. Amounts are millionths of millionths of the
-// program's unit, because a quantity and a weight have six decimals each.
 
-import { linesOf, onSale, productOf, shelf, todayMs } from "./books.js";
-import { msOf } from "./clock.js";
-import { toldOf } from "./memory.js";
-import { denialBy, limitOf, ruleNow, unseenSales } from "./offer.js";
+import { linesOf, onSale, productOf, shelf } from "./books.js";
+import { mayOffer } from "./offer.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
+import { denialBy, ruleNow } from "./rule.js";
+import { AMOUNT_DECIMALS, counted, covers, holderOf, isForAll, ONE, salesIn, sharesOf, stepOf, stepsLeft } from "./shares.js";
 
-/** @import { Customer, Limit, Line, Product, Program, Remembered, State, Timestamp, Verdict } from "./types.js" */
-
-export const AMOUNT_DECIMALS = 12;
-const ONE = scaled("1", AMOUNT_DECIMALS);
+/** @import { Share } from "./shares.js" */
+/** @import { Limit, Line, Product, Program, State, Verdict } from "./types.js" */
 
 /** `DenialReason` of the contract. */
 const OVER_LIMIT = 1;
@@ -23,16 +18,6 @@ const ID_NOT_ACCEPTED = 9;
 const PIECES_OFFERED_MAX = 10;
 /** Products of one sale. */
 const LINES_MAX = 6;
-
-/**
- * A holder's share of one limit. A visit counts as one unit.
- * @typedef {object} Share
- * @property {Limit} limit
- * @property {number} fromMs
- * @property {bigint} allowed
- * @property {bigint} granted What the ledger would grant.
- * @property {bigint} left The same, less the sales of this till that the ledger has not counted.
- */
 
 /**
  * @typedef {object} Basket
@@ -59,7 +44,7 @@ const LINES_MAX = 6;
  */
 export function basketOf(state) {
   const { customer, choices, books } = state;
-  if (!customer || books.isRevoked || !["yes", "unanswered"].includes(customer.answer.kind)) return null;
+  if (!customer || !mayOffer(state)) return null;
   if (customer.unsure) {
     // Its slip repeats the request, so that the ledger records only one of them.
     const { lines = [], orLess = false, held = [] } = customer.unsure;
@@ -69,9 +54,10 @@ export function basketOf(state) {
   const { program } = onSale(books);
   const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
   const rule = ruleNow(state);
-  const isKnown = Boolean(verdict || (rule && !rule.closed));
-  const isLifted = program.exceptions?.some((it) => it.ground === choices.exception && it.liftsLimits) ?? false;
-  const shares = sharesOf(state, customer, verdict);
+  const shares = sharesOf(state, customer);
+  const isKnown = Boolean(verdict || (rule && !rule.closed)) || shares.length > 0;
+  const isRefused = shares.some((it) => it.toldAtMs && it.allowed === 0n);
+  const isLifted = !isRefused && Boolean(program.exceptions?.some((it) => it.ground === choices.exception && it.liftsLimits));
   const product = activeProduct(state, shares);
   const others = writtenLines(state).filter((line) => line.product !== product.id);
   const largest = rule?.largestSale ? BigInt(rule.largestSale) * ONE : null;
@@ -81,16 +67,15 @@ export function basketOf(state) {
   const { lines, orLess, fault } = chosenLines(state, product, isLifted ? 0 : most);
 
   const products = lines.length > 0 ? lines.map((line) => line.product) : [product.id];
-  const isEntitled = !isKnown || products.every((id) => shares.some(({ limit }) => covers(limit, id)));
+  const isEntitled = !isKnown || (!isRefused && products.every((id) => shares.some(({ limit }) => covers(limit, id))));
   /** @param {"granted" | "left"} rest */
   const isBeyond = (rest) => !isEntitled || (!isLifted && shares.some((it) => counted(program, lines, it.limit) > it[rest]));
   const isUsedUp = isBeyond("left") || (!isLifted && lines.length === 0 && remaining === 0);
   const hasNoVisit = !isLifted && shares.some(({ limit, left }) => limit.sales > 0 && left < ONE);
   const ofRule = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
-  const isBlocked = !verdict && customer.memory?.told?.isBlocked;
+  const isBlocked = isRefused && customer.memory?.told?.isBlocked;
   const denial = (isBlocked && ID_NOT_ACCEPTED) || ofRule || (hasNoVisit ? ALREADY_VISITED : isUsedUp ? OVER_LIMIT : 0);
   const isTooLarge = largest !== null && counted(program, lines) > largest;
-  const dependsOnHolder = rule?.limits?.some(({ limit }) => limit.classes.length > 0 || limit.perMember) ?? false;
   return {
     lines,
     orLess,
@@ -98,10 +83,10 @@ export function basketOf(state) {
     remaining,
     most,
     shares,
-    bought: summed(unseenSales(state, customer, verdict, earliestMs(shares)).flatMap(linesOf)),
+    bought: summed(salesIn(shares).flatMap(linesOf)),
     isLifted,
-    isGuessed: !verdict && !holderOf(customer) && dependsOnHolder,
-    toldAtMs: verdict ? undefined : customer.memory?.told?.atMs,
+    isGuessed: !verdict && !isRefused && !holderOf(customer) && !(rule?.limits ?? []).every(isForAll),
+    toldAtMs: shares.find((it) => it.toldAtMs)?.toldAtMs,
     isEntitled,
     denial,
     fault: fault ?? (verdict && isBeyond("granted") ? "beyondRation" : isTooLarge ? "tooLarge" : null),
@@ -195,68 +180,6 @@ export function rowsOf(state) {
 }
 
 /**
- * The limits of the customer, and what is left of each.
- * @param {State} state
- * @param {Customer} customer
- * @param {Verdict | undefined} verdict
- * @returns {Share[]}
- */
-export function sharesOf(state, customer, verdict) {
-  const { program } = onSale(state.books);
-  /** @param {Timestamp | undefined} start */
-  const fromMs = (start) => (start ? msOf(start) : todayMs(state));
-  const known = verdict
-    ? (verdict.standings ?? []).map(({ limit, windowStart, allowed, remaining }) => {
-        const amounts = { allowed: scaled(allowed, AMOUNT_DECIMALS), granted: scaled(remaining, AMOUNT_DECIMALS) };
-        return { limit, fromMs: fromMs(windowStart), ...amounts };
-      })
-    : limitsOf(state, customer).map(({ limit, windowStart }) => {
-        const members = limit.perMember ? (holderOf(customer)?.members ?? 1) : 1;
-        const allowed = scaled(limit.amount || String(limit.sales), AMOUNT_DECIMALS) * BigInt(members);
-        return { limit, fromMs: fromMs(windowStart), allowed, granted: allowed };
-      });
-  const told = verdict ? undefined : customer.memory?.told;
-  return known.map((share) => {
-    /** @param {Remembered[]} sales */
-    const sum = (sales) => sales.reduce((all, sale) => all + counted(program, linesOf(sale), share.limit), 0n);
-    const then = toldOf(told, share.limit, { fromMs: share.fromMs, nowMs: state.nowMs });
-    // What other tills had left of it: the answer has counted some of this till's sales, which are taken off again below.
-    const own = sum(told?.counted.filter((sale) => sale.soldAtMs >= share.fromMs) ?? []);
-    const most = then === undefined ? share.granted : scaled(then, AMOUNT_DECIMALS) + own;
-    const elsewhere = less(share.granted, most);
-    return { ...share, left: less(share.granted, elsewhere + sum(unseenSales(state, customer, verdict, share.fromMs))) };
-  });
-}
-
-/** @type {(amount: bigint, taken: bigint) => bigint} */
-export const less = (amount, taken) => (taken > amount ? 0n : amount - taken);
-
-/**
- * The class and the household by the ledger's answer, or else by its last one, or else by the card.
- * @param {Customer} customer
- */
-export const holderOf = ({ answer, memory, reading }) =>
-  ["verdict" in answer ? answer.verdict : undefined, memory?.told].find((it) => it?.holderClass) ?? reading.card;
-
-/**
- * The limits of today's rule for the customer's class. If that is not known, those of all classes apply.
- * @param {State} state
- * @param {Customer} customer
- * @returns {{ limit: Limit, windowStart?: Timestamp }[]}
- */
-function limitsOf(state, customer) {
-  const rule = ruleNow(state);
-  if (!rule || rule.closed) return [];
-  const [{ reading }, holderClass] = [customer, holderOf(customer)?.holderClass];
-  if (rule.limits?.length) {
-    return rule.limits.filter(({ limit: { classes } }) => !holderClass || classes.length === 0 || classes.includes(holderClass));
-  }
-  const amount = { amount: String(limitOf(state, reading)), sales: 0, classes: [], products: [], perMember: false };
-  const limits = rule.singleVisit ? [amount, { ...amount, amount: "", sales: 1 }] : [amount];
-  return limits.map((limit) => ({ limit, windowStart: rule.windowStart }));
-}
-
-/**
  * What a verdict leaves of the first product whose line does not fit into it. Null: all fit.
  * @param {Program} program
  * @param {Line[]} lines
@@ -270,48 +193,6 @@ export function shortfall(program, lines, { standings = [] }) {
     return stepsIn(lines, product) > stepsLeft(program, shares, others, product);
   });
   return short ? { product: short.id, quantity: textOf(stepsLeft(program, shares, [], short), short.decimals) } : null;
-}
-
-/** @param {Share[]} shares */
-const earliestMs = (shares) => (shares.length > 0 ? Math.min(...shares.map((share) => share.fromMs)) : undefined);
-
-/**
- * Whether a limit is an amount towards which the product counts.
- * @param {Limit} limit
- * @param {string} product
- */
-const covers = ({ sales, products }, product) => sales === 0 && (products.length === 0 || products.includes(product));
-
-/**
- * What one step of a product counts.
- * @param {Product} product
- */
-const stepOf = ({ weight, decimals = 0 }) => scaled(weight || "1", AMOUNT_DECIMALS - decimals);
-
-/**
- * What the lines of one sale count, in all or towards a limit.
- * @param {Program} program
- * @param {Line[]} lines
- * @param {Limit} [limit]
- * @returns {bigint}
- */
-export function counted(program, lines, limit) {
-  if (limit?.sales) return counted(program, lines) > 0n ? ONE : 0n;
-  const products = program.products.filter((product) => !limit || covers(limit, product.id));
-  return products.reduce((sum, product) => sum + BigInt(stepsIn(lines, product)) * stepOf(product), 0n);
-}
-
-/**
- * @param {Program} program
- * @param {Pick<Share, "limit" | "left">[]} shares
- * @param {Line[]} others
- * @param {Product} product
- */
-function stepsLeft(program, shares, others, product) {
-  const amounts = shares.filter(({ limit }) => covers(limit, product.id));
-  if (amounts.length === 0 || shares.some(({ limit, left }) => limit.sales > 0 && left < ONE)) return 0;
-  const steps = amounts.map(({ limit, left }) => Number((left - counted(program, others, limit)) / stepOf(product)));
-  return Math.max(0, Math.min(...steps));
 }
 
 /**

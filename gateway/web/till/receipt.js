@@ -2,10 +2,10 @@
 
 import { linesOf, lookUp, onSale, takesLines } from "./books.js";
 import { msOf } from "./clock.js";
-import { isSameLimit } from "./memory.js";
 import { offerOf } from "./offer.js";
 import { scaled, textOf } from "./quantity.js";
-import { AMOUNT_DECIMALS, basketOf, counted, less } from "./ration.js";
+import { basketOf } from "./ration.js";
+import { AMOUNT_DECIMALS, counted, less } from "./shares.js";
 
 /** @import { Balance, Books, Limit, Line, Sale, State, Timestamp, Verdict } from "./types.js" */
 
@@ -14,6 +14,12 @@ const DAY_MS_MAX = 25 * 3600_000;
 
 /** @param {bigint} amount */
 const exact = (amount) => textOf(amount, AMOUNT_DECIMALS);
+
+/** @type {(one: Limit | undefined, other: Limit | undefined) => boolean} */
+function isSameLimit(one, other) {
+  const [first, second] = [one, other].map((it) => it && JSON.stringify([it.amount, it.sales, it.classes, it.products, it.per]));
+  return first === second;
+}
 
 /**
  * When a limit's window no longer has today's sales. Undefined: the till cannot tell.
@@ -45,13 +51,15 @@ export function balanceBefore(state) {
   }
   const basket = basketOf(state);
   if (!basket || basket.isGuessed) return undefined;
-  const shares = basket.shares.map(({ limit, allowed, left, fromMs }) => ({
-    limit,
-    fromMs,
-    allowed: exact(allowed),
-    before: exact(left),
-    renewsMs: renewsMs(state, program.id, { limit }),
-  }));
+  const shares = basket.shares
+    .filter((it) => it.allowed > 0n)
+    .map(({ limit, allowed, left, fromMs }) => ({
+      limit,
+      fromMs,
+      allowed: exact(allowed),
+      before: exact(left),
+      renewsMs: renewsMs(state, program.id, { limit }),
+    }));
   return { shares, isUnchecked };
 }
 

@@ -25,7 +25,7 @@ export async function followHistory() {
     // Both clocks must agree: a slip that was removed cannot be sent again.
     const nowMs = Math.min(now(), answeredAtMs);
     await navigator.locks.request("slips", () => journal.expire(nowMs));
-    await journal.forget((program) => horizonMs(till.value.books.rules[program], nowMs));
+    await journal.forget((program) => horizonMs(till.value.books.rules[program], nowMs), nowMs);
   }
   const historyId = await watchHistory();
   if (!historyId || historyId === (await journal.fact("history"))) return false;

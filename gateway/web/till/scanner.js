@@ -7,11 +7,11 @@
 import { activeText, activeTyped } from "./basket.js";
 import { onSale } from "./books.js";
 import { beginsCard, CARD, lastCardAt, readCard } from "./card.js";
-import { buyerTyped, chosen, FREE, scanned, schemesOf, visitEnded } from "./counter.js";
+import { buyerTyped, chosen, freed, scanned, schemesOf, visitEnded } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
 import { isCertain, narrow, needsEnd, normalize } from "./id.js";
 import { isLicence, licenceSchemes, readLicence } from "./licence.js";
-import { ruleNow } from "./offer.js";
+import { ruleNow } from "./rule.js";
 
 /** @import { Field, Reader, Scheme, State, Step, Stroke } from "./types.js" */
 
@@ -268,7 +268,7 @@ function lineEnded(state, atMs) {
   if (field === "undo" || field === "buyer" || !(scan || isScanned || (field === "id" && strokes.length > 0))) return passed;
   // A code of several lines is nobody's ID, whatever its first or last line looks like.
   if (isScanned && strokes[0].atMs - lineEndedAtMs <= BURST_MS) {
-    return refused(field === "notice" ? ended : { ...restored(ended, field, strokes[0].before), ...FREE }, "scan");
+    return refused(field === "notice" ? ended : { ...restored(ended, field, strokes[0].before), ...freed(ended) }, "scan");
   }
   if (field === "id" && !scan) return idFieldEnded(ended, isScanned ? burst : strokes, isScanned) ?? passed;
   const found = field === "notice" ? [] : readings(ended);

@@ -6,15 +6,16 @@ import { ask, compareClocks } from "./connection.js";
 import { answerFound, answerLost, checked, notSold, sending, sold } from "./counter.js";
 import { mayBeRecorded, ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
+import { limitMs, roundTripMs } from "./line.js";
 import { connectionChanged, isAnswering, noted } from "./machine.js";
 import { withCounted, withVerdict } from "./memory.js";
-import { ruleNow } from "./offer.js";
 import { keepOnSlip } from "./outbox.js";
 import { balanceAfter } from "./receipt.js";
+import { ruleNow } from "./rule.js";
 import { settled } from "./settling.js";
 import { mark, seal, tag } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
-import { catchUp, countSale, readJournal, refreshRules, syncNow } from "./sync.js";
+import { countSale, readJournal, readRules, reconcile, syncNow } from "./sync.js";
 import { words } from "./words.js";
 
 /** @import { Answer, Citizen, Line, Question, Sale, Site, Verdict } from "./types.js" */
@@ -23,10 +24,11 @@ import { words } from "./words.js";
 const GRANTED = 1;
 /** `CardUse` of the contract. */
 const CARDS_REQUIRED = 2;
-/** After this time, the screen says that the ledger is slow, and the clerk may go on without it. */
+/** After this time and a round trip, the screen says that the ledger is slow, and the clerk may go on without it. */
 const SLOW_MS = 1500;
-/** After this time, a slip is offered. */
+/** After this time, a slip is offered: on a line without delay, and on any line. */
 const GIVEN_UP_MS = 4000;
+const GIVEN_UP_MAX_MS = 15_000;
 /** How long one attempt may take. */
 const ATTEMPT_MS = 15_000;
 /** Until this time, an answer still changes the screen. It is longer than any retry-after delay. */
@@ -93,11 +95,15 @@ function askPatiently(method, request, givenUp, isAwaited) {
     if (!till.value.isBusy) dispatch(connectionChanged, { isOnline: false });
     givenUp();
   };
-  const timer = setTimeout(giveUp, GIVEN_UP_MS);
-  /** @param {number} attempts */
-  const isWanted = (attempts) => {
-    // The browser knows that it has no network, so the clerk need not wait.
-    if (attempts > 0 && !navigator.onLine && !till.value.isBusy) giveUp();
+  // The login of this call may be the first to measure the line.
+  let timer = setTimeout(() => {
+    timer = setTimeout(giveUp, Math.min(limitMs(GIVEN_UP_MS), GIVEN_UP_MAX_MS) - GIVEN_UP_MS);
+  }, GIVEN_UP_MS);
+  /** @type {(attempts: number, hasTimedOut: boolean) => boolean} */
+  const isWanted = (attempts, hasTimedOut) => {
+    // A slow line does not refuse a call, so the outage goes on, and the clerk need not wait.
+    const isStillDown = attempts > 0 && !hasTimedOut && !(navigator.onLine && till.value.isOnline);
+    if (isStillDown && !till.value.isBusy) giveUp();
     return isAwaited();
   };
   return ask("Ration", method, request, { timeoutMs: ATTEMPT_MS, withinMs: CALL_MS, isWanted }).finally(() =>
@@ -118,12 +124,9 @@ export async function check({ serial, question }) {
   // A gateway may know a newer key than the till, so it has the last word on a signature.
   if (fault && fault !== "CARD_NOT_GENUINE") return show(UNANSWERED);
   show({ kind: "checking" });
-  // The scan has found an open grant. The ledger would refuse a check, and count that in its reports.
-  if (till.value.task?.isOfCustomer && till.value.customer?.serial === serial) return catchUp();
-  const wasOnline = till.value.isOnline;
-  if (!wasOnline) show(UNANSWERED);
+  const { isOnline: wasOnline, books } = till.value;
   // The clerk cannot go on with a card whose signature the till has refused.
-  const slow = setTimeout(show, SLOW_MS, fault ? { kind: "checking" } : { kind: "asking" });
+  const slow = setTimeout(show, SLOW_MS + roundTripMs(), fault ? { kind: "checking" } : { kind: "asking" });
   const isAwaited = () => {
     const { customer, isBusy, unchecked } = till.value;
     // A busy ledger will answer soon, perhaps in time to stop a sale on a slip.
@@ -133,9 +136,11 @@ export async function check({ serial, question }) {
     const request = { ...question, quantity: question.lines ? 0 : 1 };
     const { verdict } = await askPatiently("check", request, () => show(UNANSWERED), isAwaited);
     const isClockNew = compareClocks(verdict.decidedAt);
+    // The answer is stored first, so that the till never forgets what the clerk has seen.
+    await reconcile(verdict.purchases).catch(() => {});
+    await memorise(known.tag, verdict, books.sales);
     show(answerOf(verdict));
     learnRule(question.program, verdict);
-    memorise(known.tag, verdict);
     if (isClockNew || !wasOnline) syncNow();
   } catch (error) {
     show(fault ? UNANSWERED : failureOf(error));
@@ -147,12 +152,13 @@ export async function check({ serial, question }) {
 /**
  * @param {string} customerTag
  * @param {Verdict} verdict
+ * @param {Sale[]} sales as they were when the ledger was asked; a slip may have been recorded after its answer
  */
-function memorise(customerTag, verdict) {
+function memorise(customerTag, verdict, sales) {
   /** @param {{ requestId: string }} sale */
   const isUnsent = ({ requestId }) =>
-    till.value.books.sales.some((it) => it.requestId === requestId && (isWaiting(it) || it.isUnsure));
-  journal.changeMemory(customerTag, (memory) => withVerdict(memory, verdict, isUnsent)).catch(() => {});
+    [...sales, ...till.value.books.sales].some((it) => it.requestId === requestId && (isWaiting(it) || it.isUnsure));
+  return journal.changeMemory(customerTag, (memory) => withVerdict(memory, verdict, isUnsent)).catch(() => {});
 }
 
 /**
@@ -161,7 +167,7 @@ function memorise(customerTag, verdict) {
  */
 function learnRule(program, { ruleVersion, limit }) {
   const rule = ruleNow(till.value);
-  if (rule && rule.ruleVersion !== ruleVersion) refreshRules();
+  if (rule && rule.ruleVersion !== ruleVersion) readRules(program);
   const { limits } = till.value.books;
   const isNews = limits[program]?.ruleVersion !== ruleVersion || limit < limits[program].limit;
   if (limit > 0 && isNews) remember("limits", { ...limits, [program]: { ruleVersion, limit } });
@@ -190,10 +196,11 @@ export async function sell({ serial, question, sale: decided }) {
     const { customer } = till.value;
     return !isLost || (customer?.unsure?.requestId === requestId && customer.answer.kind === "unanswered");
   };
-  const { stock } = till.value.books;
+  const { stock, sales } = till.value.books;
   const recording = askPatiently("record", { ...question, requestId, quantity }, lose, isUndecided);
   const answer = await recording.then(answerToSale, (error) => (mayBeRecorded(error) ? UNANSWERED : failureOf(error)));
   if (answer === UNANSWERED) return lose();
+  if ("verdict" in answer && sale.tag) await memorise(sale.tag, answer.verdict, sales);
   if (isLost) {
     if (!isUndecided()) return dispatch(checked, { serial, answer });
     dispatch(answerFound, serial);
@@ -203,7 +210,6 @@ export async function sell({ serial, question, sale: decided }) {
   const granted = answer.kind === "yes" ? { ...recorded, balance: balanceAfter(till.value, recorded, answer.verdict) } : sale;
   // If this is not kept, the sale stays unsure until the ledger lists it.
   const kept = await journal.changeSale(requestId, () => (answer.kind === "yes" ? granted : null)).catch(() => till.value.books);
-  if ("verdict" in answer && sale.tag) memorise(sale.tag, answer.verdict);
   if (answer.kind !== "yes") return dispatch(notSold, { serial, sale, answer });
   dispatch(sold, { serial, sale: granted, changes: kept.changes });
   countSale(granted, stock);
@@ -266,9 +272,9 @@ export async function settle({ requestId, lines, isRaised, adopted }) {
   syncNow();
 }
 
-/** @param {{ requestId: string, pump: number }} effect */
-export async function keepPump({ requestId, pump }) {
-  const keep = () => journal.changeSale(requestId, (sale) => (sale ? { ...sale, pump } : null));
+/** @param {{ requestId: string, fields: Partial<Sale> }} effect */
+export async function amend({ requestId, fields }) {
+  const keep = () => journal.changeSale(requestId, (sale) => (sale ? { ...sale, ...fields } : null));
   await navigator.locks.request("grants", keep).catch(() => dispatch(noted, words.notKept));
   await readJournal();
 }

@@ -1,7 +1,7 @@
 // The events of the form in which the clerk enters what was handed over after a grant, or what a customer keeps of a sale.
 
 import { isAuthorised, isSettleable, linesOf, productOf, settlementOf } from "./books.js";
-import { FREE } from "./counter.js";
+import { freed } from "./counter.js";
 import { readQuantity, stepsIn, textOf } from "./quantity.js";
 
 /** @import { Line, Sale, State, Step } from "./types.js" */
@@ -46,7 +46,7 @@ export const lineChosen = ({ task }, at) => (task?.texts ? { task: { ...task, at
  * @returns {Step}
  */
 export const pumpChosen = ({ task }, pump) =>
-  task?.sale ? { effects: [{ type: "keepPump", requestId: task.sale.requestId, pump }, { type: "focusCounter" }] } : {};
+  task?.sale ? { effects: [{ type: "amend", requestId: task.sale.requestId, fields: { pump } }, { type: "focusCounter" }] } : {};
 
 /**
  * The clerk confirms the form.
@@ -54,7 +54,8 @@ export const pumpChosen = ({ task }, pump) =>
  * @param {{ overrules: boolean }} how
  * @returns {Step}
  */
-export function settleConfirmed({ task, books, decimalMark, customer }, { overrules }) {
+export function settleConfirmed(state, { overrules }) {
+  const { task, books, decimalMark, customer } = state;
   if (!task?.sale || !task.texts) return {};
   const { requestId } = task.sale;
   const sale = books.sales.find((it) => it.requestId === requestId) ?? task.sale;
@@ -81,7 +82,7 @@ export function settleConfirmed({ task, books, decimalMark, customer }, { overru
   const adopted = sale.isAdopted && customer && task.isOfCustomer && { adopted: { sale, citizen: customer.id } };
   /** @type {Step["effects"]} */
   const work = isUnchanged ? [] : [{ type: "settle", requestId, lines, isRaised, ...adopted }];
-  return { ...(task.isOfCustomer && FREE), task: null, isInTask: false, effects: [{ type: "focusCounter" }, ...work] };
+  return { ...(task.isOfCustomer && freed(state)), task: null, isInTask: false, effects: [{ type: "focusCounter" }, ...work] };
 }
 
 /**

@@ -53,5 +53,5 @@ export const now = () => Date.now() - till.value.books.clock.aheadMs;
  */
 export function remember(name, value) {
   dispatch(learned, { [name]: value });
-  journal.setFact(name, value).catch(() => {});
+  return journal.setFact(name, value).catch(() => {});
 }

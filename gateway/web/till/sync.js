@@ -2,15 +2,16 @@
 
 import { afterSale, hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
 import { ask, compareClocks } from "./connection.js";
-import { refusal } from "./gateway.js";
+import { isUnimplemented, LONG_CALL_MS, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
+import { limitMs } from "./line.js";
 import { connectionChanged, isAnswering, learned } from "./machine.js";
 import { sendAll } from "./outbox.js";
-import { isListBehind, isListDue, lookPauseMs, totalsOf } from "./pace.js";
+import { isListDue, lookPauseMs, totalsOf } from "./pace.js";
 import { followHistory, resendAll } from "./resend.js";
 import { dispatch, now, remember, till } from "./store.js";
 
-/** @import { Books, Sale, SiteSale } from "./types.js" */
+/** @import { Books, Purchase, Sale, SiteSale } from "./types.js" */
 
 /** The stock has a sale after this time. */
 const STOCK_DELAY_MS = 1500;
@@ -19,18 +20,23 @@ const PAUSE_MIN_MS = 5000;
 const PAUSE_MAX_MS = 40_000;
 /** The first read of the stock after this time also reads the rules, so that the till knows a new one before an outage. */
 const RULES_MS = 840_000;
+/** The 700 sales of a long day take 13 seconds at 40 kbit/s. */
+const LIST_MS = 20_000;
 /** How often the till sends settled slips again that the cluster has not confirmed. */
 const RESEND_MS = 60_000;
 
 /** By `performance.now()`. */
 let resentAt = -Infinity;
 let lookedAt = -Infinity;
-let rulesReadAt = -Infinity;
 let soldAt = -Infinity;
 /** @type {Parameters<typeof lookPauseMs>[1]} */
 let lastRead = "waiting";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let refreshTimer;
+/** @type {Map<string, number>} When each program's rules were asked for, by `Date.now()`, which goes on while a phone sleeps. */
+const rulesAskedAt = new Map();
+/** The rules of the other programs are read one after the other, so that they leave the line to customers. */
+let otherRules = Promise.resolve();
 
 /** Reads what changes in the journal while the page is open. */
 export async function readJournal() {
@@ -46,18 +52,35 @@ export async function readJournal() {
   }
 }
 
-/** Reads the rules of all programs. Without an answer, as from a gateway of an earlier release, the known ones stay. */
-export async function refreshRules() {
-  const rules = { ...till.value.books.rules };
+/**
+ * Reads the rules of a program. Without an answer, as from a gateway of an earlier release, the known ones stay.
+ * @param {string} program
+ */
+export async function readRules(program) {
+  rulesAskedAt.set(program, Date.now());
   try {
-    for (const { id } of siteFrom(await journal.fact("site"))?.programs ?? []) {
-      rules[id] = (await ask("Ration", "getRules", { program: id })).periods;
-    }
-  } catch {
-    if (!isAnswering(till.value)) return;
+    const { periods } = await ask("Ration", "getRules", { program }, { timeoutMs: limitMs(LONG_CALL_MS) });
+    await remember("rules", { ...till.value.books.rules, [program]: periods });
+  } catch (error) {
+    if (isUnimplemented(error)) return;
+    rulesAskedAt.delete(program);
+    lastRead = "waiting";
   }
-  rulesReadAt = performance.now();
-  remember("rules", rules);
+}
+
+/** Reads the rules that are due, and waits only for those of the program on sale: all together can take a minute on a slow line. */
+async function refreshRules() {
+  const site = siteFrom(await journal.fact("site"));
+  if (!site) return;
+  if (!till.value.books.site) rulesAskedAt.clear();
+  /** @param {{ id: string }[]} programs */
+  const readDue = async (programs) => {
+    for (const { id } of programs) {
+      if (isAnswering(till.value) && Math.abs(Date.now() - (rulesAskedAt.get(id) ?? 0)) > RULES_MS) await readRules(id);
+    }
+  };
+  await readDue([onSale({ ...till.value.books, site }).program]);
+  otherRules = otherRules.then(() => readDue(site.programs));
 }
 
 /** Reads the stock if there is a connection, and then the journal. Returns whether the ledger has answered. */
@@ -72,8 +95,7 @@ async function refresh() {
     lastRead = onHand() === expected ? "idle" : "changing";
     if (askedAt - soldAt < STOCK_DELAY_MS) refreshSoon();
     dispatch(connectionChanged, { refused: null });
-    const isSiteNew = !till.value.books.site;
-    if (isSiteNew || performance.now() - rulesReadAt > RULES_MS) await refreshRules();
+    await refreshRules();
     return true;
   } catch (error) {
     lastRead = "waiting";
@@ -96,6 +118,7 @@ function refreshSoon() {
  */
 export function countSale(sale, before) {
   soldAt = performance.now();
+  if (lastRead === "idle") lastRead = "selling";
   if (!before || before !== till.value.books.stock) refreshSoon();
   else remember("stock", { ...before, products: afterSale(before.products, sale) });
 }
@@ -114,12 +137,22 @@ export const refreshExactly = () =>
 /** Reads the stock, and the sales of the site if they are due. */
 export async function look(isListWanted = false) {
   lookedAt = performance.now();
-  if ((await refresh()) && till.value.books.site && (isListWanted || isListDue(till.value))) await list();
+  if (!(await refresh()) || !till.value.books.site) return;
+  if (isListWanted || isListDue(till.value)) await list();
+  // Without a list, the till still notices when a sale is undone from now on.
+  else if (!till.value.books.listing) dispatch(learned, { listing: { ...totalsOf(till.value), atMs: 0, unlisted: "unread" } });
 }
 
-/** Reads the sales of the site at once if others have changed them: another till may have finished a visit that is open here. */
-export async function catchUp() {
-  if ((await refresh()) && till.value.books.site && isListBehind(till.value)) await list();
+/**
+ * Keeps what the ledger says of this till's sales: which are recorded, settled or undone.
+ * @param {(SiteSale | Purchase)[]} sales
+ */
+export async function reconcile(sales) {
+  const recorded = new Map(sales.map((sale) => [sale.requestId, sale]));
+  const changed = till.value.books.sales.filter((sale) => reconciled(sale, recorded.get(sale.requestId)) !== sale);
+  for (const sale of changed)
+    await journal.changeSale(sale.requestId, (kept = sale) => reconciled(kept, recorded.get(sale.requestId)));
+  if (changed.length > 0) await readJournal();
 }
 
 /** Reads the sales of the site. They tell which sales without an answer were recorded, and which others have undone. */
@@ -132,18 +165,13 @@ async function list() {
   };
   const program = onSale(till.value.books).program.id;
   /** @type {SiteSale[] | null} */
-  const rows = await ask("Stock", "listSiteSales", { program }, { timeoutMs: 10_000, read }).catch(() => null);
+  const rows = await ask("Stock", "listSiteSales", { program }, { timeoutMs: limitMs(LIST_MS), read }).catch(() => null);
   if (!rows) {
     lastRead = "waiting";
     return;
   }
   const siteSales = joined(till.value.books, rows);
-  const recorded = new Map(siteSales.map((sale) => [sale.requestId, sale]));
-  for (const sale of till.value.books.sales) {
-    const listed = recorded.get(sale.requestId);
-    if (reconciled(sale, listed) !== sale) await journal.changeSale(sale.requestId, (kept = sale) => reconciled(kept, listed));
-  }
-  await readJournal();
+  await reconcile(siteSales);
   dispatch(learned, { siteSales });
   dispatch(learned, { listing: { atMs: now(), ...totalsOf(till.value) } });
 }

@@ -21,7 +21,7 @@ const NOTICE_BYTES_MAX = 200;
  */
 export function taskOpened(state, kind) {
   const { task } = state;
-  if (task?.kind === kind) return { isInTask: true };
+  if (task?.kind === kind) return { isInTask: true, isMenuOpen: state.isMenuOpen && !isScreen(task) };
   return {
     ...taskClosed(state),
     task: { kind, text: "" },

@@ -56,12 +56,16 @@
  * @property {(Born & { ground: string })[]} proxies
  * @property {boolean} proxyEitherDay
  * @property {{ limit: Limit, windowStart?: Timestamp }[]} [limits]
+ * @property {{ limit: Limit, windowStart?: Timestamp }[]} [unknownHolderLimits]
  */
 
 /**
- * `Purchase`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
+ * `Purchase`, `Standing`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
  * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
- * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[], orLess?: boolean, settledAt?: Timestamp }} Purchase
+ * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[], orLess?: boolean, settledAt?: Timestamp,
+ *   awaitsConfirmation?: boolean, proxyGround?: string, exception?: string }} Purchase
+ * @typedef {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp,
+ *   tightest?: boolean }} Standing
  * @typedef {object} Verdict
  * @property {number} decision
  * @property {number} reason
@@ -75,7 +79,8 @@
  * @property {Timestamp} [decidedAt]
  * @property {number} [detail]
  * @property {Line[]} [lines]
- * @property {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp }[]} [standings]
+ * @property {Standing[]} [standings]
+ * @property {Standing[]} [allowances]
  * @property {string} [holderClass]
  * @property {number} [members]
  * @typedef {Recorded & Goods & { kind: number, decimalQuantity?: string, grantedQuantity?: string, lines?: Line[] }} SiteSale
@@ -118,6 +123,7 @@
  * @property {number} [pump] Tells an open grant from the others of this till.
  * @property {Balance} [balance]
  * @property {boolean} [isAdopted] Another till has granted it, and this one finishes it.
+ * @property {Answer} [lateAnswer] It came after the sale, and objects to it. The clerk has not dismissed it.
  * @property {Problem | null} [problem] The sale stays in the journal until the clerk has dismissed this.
  */
 
@@ -155,8 +161,11 @@
  * @property {string} [holderClass]
  * @property {number} [members]
  * @property {boolean} isBlocked The card was not valid.
- * @property {{ limit?: Limit, remaining: string, untilMs: number }[]} standings In the older form, one without a limit.
+ * @property {Allowance[]} standings Its allowances.
  * @property {Remembered[]} counted The sales of this till as the answer has counted them.
+ *
+ * @typedef {{ limit?: Limit, allowed?: string, remaining: string, fromMs?: number, untilMs: number }} Allowance Release 1.0.0 has
+ *   stored neither `allowed` nor `fromMs`, and no limit in the older form.
  */
 
 /**
@@ -199,6 +208,7 @@
  * @typedef {object} Books
  * @property {{ siteCode: string, deviceId: string } | null | undefined} device Null: not read yet. Undefined: not enrolled.
  * @property {boolean} isRevoked
+ * @property {boolean} isSuspended A gateway has said that the site is suspended, and none has accepted the till since.
  * @property {Site | undefined} site
  * @property {Goods | null} choice What the clerk has chosen to sell. Null: the default.
  * @property {Record<string, Period[]>} rules By program.
@@ -258,6 +268,7 @@
  * @property {string} product The one that the keys are for. Empty: the till chooses.
  * @property {string} probe The product that the check asks for, after the usual one was refused.
  * @property {string} exception
+ * @property {string} dropped A ground that the clerk has chosen, and that no sale has used. The screen says that it is gone.
  * @property {boolean} isGrantShown The customer's open grant was on the screen. If it is closed, this visit is a new sale.
  */
 
@@ -272,6 +283,7 @@
  * @property {string[]} [texts] A settlement has one for each line.
  * @property {number} [at] The line that the keys are for.
  * @property {boolean} [isOfCustomer] The ID at the counter has opened this settlement.
+ * @property {boolean} [isNew] The grant has opened this settlement, so the goods are yet to be handed over.
  * @property {Statement} [statement]
  */
 
@@ -325,6 +337,7 @@
  * @property {string[]} beingSent Request ids of sales whose call has not ended.
  * @property {Task | null} task
  * @property {boolean} isInTask The keys are for the task, not for the customer.
+ * @property {boolean} isMenuOpen On a small screen, the menu covers the counter.
  * @property {Note[]} notes
  */
 
@@ -340,7 +353,7 @@
  *   | { type: "count", product: string, units: number }
  *   | { type: "keepChoice", choice: Goods }
  *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean, adopted?: { sale: Sale, citizen: Citizen } }
- *   | { type: "keepPump", requestId: string, pump: number }
+ *   | { type: "amend", requestId: string, fields: Pick<Sale, "pump" | "lateAnswer"> }
  *   | { type: "cue", cue: "good" | "doubt" | "bad" | "done" }
  *   | { type: "print" }
  *   | { type: "roundNow" }

@@ -1,19 +1,21 @@
 // The answer for the customer at the counter, and the button that sells.
 
 import { isAuthorised, isSold, onSale } from "./books.js";
-import { CameraButton } from "./camera.js";
 import { msOf } from "./clock.js";
 import { hasBasket, isDecided, isScreen, saleOnScreen, schemesOf, sell, takesQuantities } from "./counter.js";
 import { faultOf } from "./entry.js";
 import * as format from "./format.js";
 import { objectionTo } from "./late.js";
 import { CONFIRM_KEY, OVERRULE_KEY, pressed } from "./machine.js";
-import { offerOf, ruleNow } from "./offer.js";
-import { basketOf, holderOf, rowsOf, sharesOf } from "./ration.js";
+import { offerOf } from "./offer.js";
+import { basketOf, rowsOf } from "./ration.js";
+import { ruleNow } from "./rule.js";
+import { holderOf, sharesOf } from "./shares.js";
 import { dispatch, till } from "./store.js";
+import { undoAsked } from "./tasks.js";
 import { Exception, Pad, Products } from "./view-basket.js";
 import { basketOffered, standings } from "./view-ration.js";
-import { settlement } from "./view-settle.js";
+import { isRecent, settlement } from "./view-settle.js";
 import { Closing, PrintButton, Receipt } from "./view-sheet.js";
 import { Statement } from "./view-statement.js";
 import { explain, words } from "./words.js";
@@ -26,6 +28,7 @@ const { className, customerName, day, denialText, html, named, productName, quan
 /**
  * @typedef {object} Screen
  * @property {string} [colour]
+ * @property {boolean} [isOffer] Nothing is recorded yet, so the screen must not look like permission to hand over.
  * @property {boolean} [isDoubtful]
  * @property {string} headline
  * @property {unknown} [who]
@@ -48,6 +51,7 @@ const symbols = {
   bad: "M8 8l8 8m0-8l-8 8",
   paper: "M8 6h5l3 3v9H8zm3 8h2",
   doubt: "M12 6v7m0 4v.1",
+  resumed: "M9 9.5a3 3 0 1 1 4.5 2.6c-1 .6-1.5 1-1.5 1.9m0 3.5v.1",
 };
 
 /** The task whose screen was last brought into view. On a phone, the buttons that open one are further down. */
@@ -62,11 +66,12 @@ function bringIntoView(section) {
 }
 
 export function Answer() {
-  const { colour = "", isDoubtful, headline, who, details = [], rest, main, below } = screenOf(till.value);
-  const symbol = wordFor(symbols, isDoubtful ? "doubt" : colour);
+  const { colour = "", isOffer, isDoubtful, headline, who, details = [], rest, main, below } = screenOf(till.value);
+  const look = isDoubtful ? "doubt" : isOffer ? "offer" : "";
+  const symbol = wordFor(symbols, look || colour);
   const hasFields = takesQuantities(till.value) && !isInterrupted(till.value);
   const hasDecimals = hasFields && rowsOf(till.value).some(({ product, isActive }) => isActive && product.decimals);
-  return html`<section class="answer ${colour} ${isDoubtful ? "doubt" : ""}" ref=${(/** @type {any} */ it) => bringIntoView(it)}>
+  return html`<section class="answer ${colour} ${look}" ref=${(/** @type {any} */ it) => bringIntoView(it)}>
     <h1 role="status">${symbol && html`<svg viewBox="0 0 24 24" aria-hidden="true"><path d=${symbol} /></svg>`}${headline}</h1>
     ${who && html`<div class="who">${who}</div>`}
     <div class="details">${details.filter(Boolean).map((detail) => html`<p>${detail}</p>`)}</div>
@@ -128,17 +133,20 @@ function screenOf(state) {
  * @param {Sale} sale
  * @returns {Screen}
  */
-function soldScreen({ task, isBusy }, sale) {
-  const colour = sale.isPaper && !sale.isRaised ? "paper" : "good";
+function soldScreen(state, sale) {
+  const { task, isBusy } = state;
+  const isPast = task?.kind === "receipt" || !isRecent(state, sale);
+  const colour = isPast ? "" : sale.isPaper && !sale.isRaised ? "paper" : "good";
   const main = leave(task?.kind === "receipt" ? words.close : words.next);
   const who = [customerName(sale.name), format.soldName(sale)].filter(Boolean).join(" · ");
   if (!isSold(sale)) return { headline: words.undone, who, main };
-  if (isAuthorised(sale)) return { colour, headline: words.ration.authorised(soldQuantity(sale)), who, main };
+  if (isAuthorised(sale))
+    return { colour, headline: (isPast ? words.visit.allowed : words.ration.authorised)(soldQuantity(sale)), who, main };
   return {
     colour,
     headline: sale.lines ? words.ration.sold(soldQuantity(sale)) : words.sold(sale.quantity),
     details: [
-      colour === "paper" && task?.kind !== "receipt" && (isBusy ? words.soldWhileBusy : words.soldOnPaper),
+      colour === "paper" && (isBusy ? words.soldWhileBusy : words.soldOnPaper),
       sale.tickets && words.ticketsUsed(sale.tickets),
     ],
     rest: html`<${Receipt} sale=${sale} />`,
@@ -168,12 +176,17 @@ function visitScreen(state, customer) {
   const offer = hasBasket(state) ? basketOf(state) : offerOf(state);
   if (offer) {
     const screen = "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
-    return { ...screen, isDoubtful: offer.isDoubtful };
+    const { unsure } = customer;
+    const undo =
+      unsure && html`<button class="later" key="undo" onClick=${() => dispatch(undoAsked, unsure)}>${words.undo}</button>`;
+    return { ...screen, main: [undo, screen.main], isOffer: true, isDoubtful: offer.isDoubtful };
   }
   const { answer, reading } = customer;
   const main = leave(words.next);
   if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)], main };
-  if (answer.kind === "asking") {
+  if (answer.kind === "unanswered")
+    return { colour: "bad", headline: words.cannotSell, details: [explain("SITE_SUSPENDED")], main };
+  if (answer.kind === "asking" && !state.books.isSuspended) {
     const goOn = html`<button class="main go-on confirms" key="go-on" onClick=${() => dispatch(sell, { overrules: true })}>
       ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
     return { colour: "asking", headline: state.isBusy ? words.busy : words.asking, details: [words.askingHint], main: goOn };
@@ -184,7 +197,7 @@ function visitScreen(state, customer) {
   const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;
   const advice = reading.checkDigitFits ? mayBeMistyped && words.ration.checkId : words.readAgain;
   const details = [next && words.nextTime(day(msOf(next))), advice];
-  const limits = hasBasket(state) && standings(state, sharesOf(state, customer, answer.verdict));
+  const limits = hasBasket(state) && standings(state, sharesOf(state, customer));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
 }
 
@@ -197,8 +210,7 @@ function withoutCustomer(state) {
   const isCardOnly = onSale(state.books).program.cards === CARDS_REQUIRED;
   if (!fault || fault === "unended") {
     const hint = isCardOnly ? words.ration.howToScan : words.howToBegin;
-    const main = isCardOnly && html`<${CameraButton} look="main begin" />`;
-    return { colour: "free", headline: words.next, details: [fault ? words.ration.howToEnd : hint], main };
+    return { colour: "free", headline: words.next, details: [fault ? words.ration.howToEnd : hint] };
   }
   if (fault === "script") return { headline: words.latinLetters };
   const headlines = { card: words.ration.notACard, "check-digit": words.readAgain, wrong: words.refusals.INVALID_CITIZEN_ID };

@@ -5,11 +5,12 @@ import { CameraButton, Viewfinder } from "./camera.js";
 import { needsSetting } from "./clock.js";
 import * as counter from "./counter.js";
 import { shown } from "./entry.js";
-import { goodsName, html, named, wordFor } from "./format.js";
+import { goodsName, groundName, html, named } from "./format.js";
 import { hasLetters, hidden, needsEnd, whole } from "./id.js";
 import { focusCounter } from "./keyboard.js";
 import { pressed, TICKET_KEY } from "./machine.js";
-import { grounds, quantities } from "./offer.js";
+import { quantities } from "./offer.js";
+import { grounds } from "./rule.js";
 import { dispatch, till } from "./store.js";
 import { words } from "./words.js";
 
@@ -29,7 +30,11 @@ const keyboard = () => (hasLetters(counter.schemesOf(till.value)) ? "text" : "nu
 
 export function Entry() {
   const state = till.value;
-  const warning = needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`;
+  const { dropped } = state.choices;
+  const warning = [
+    needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`,
+    dropped && html`<p class="warning" role="status">${words.groundDropped(groundName(dropped))}</p>`,
+  ];
   if (counter.hasBasket(state)) {
     const { entry, customer } = state;
     const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
@@ -41,7 +46,7 @@ export function Entry() {
     const isBusy = customer || counter.isScreen(state.task);
     const hasGoods = catalogue(state.books).length > (isBusy ? program.products.length : 1);
     return html`<div class="entry">
-      <${IdField} />${end}${Boolean(program.cards) && html`<${CameraButton} look="scan" />`}
+      <${IdField} />${end}${Boolean(program.cards) && html`<${CameraButton} />`}
       <${Viewfinder} />
       <div class="choices">${hasGoods && html`<${Goods} />`}<${Buyer} /><${Ticket} /></div>${warning}
     </div>`;
@@ -72,7 +77,7 @@ function IdField() {
   /** @param {KeyboardEvent} event */
   const onKeyDown = ({ key }) => ["ArrowLeft", "ArrowRight", "Home", "End"].includes(key) && reveal();
   return html`<div class="number" onMouseDown=${onPress} onClick=${onClick}><label for="id">${label}</label>
-    <input id="id" data-field="id" inputmode=${isCardOnly || isCovered ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
+    <input id="id" data-field="id" inputmode=${isCardOnly || isCovered || state.isMenuOpen ? "none" : keyboard()} autocomplete="off" spellcheck=${false}
       ref=${(/** @type {any} */ field) => write(field)}
       onInput=${onInput} oncompositionend=${onInput} onKeyDown=${onKeyDown} />
     ${isHidden && html`<span aria-hidden="true">${hidden(reading.card ? value.slice(-6) : value)}</span>`}</div>`;
@@ -169,7 +174,7 @@ function Buyer() {
     data-field="buyer" inputmode=${keyboard()} autocomplete="off" value=${buyer} onInput=${type} /></label>`;
   return html`<label>${words.buyer}<kbd>F3</kbd>
       <select value=${ground} onChange=${choose}>
-        ${all.map((id) => html`<option value=${id}>${named("grounds", id) ?? wordFor(words.grounds, id) ?? id}</option>`)}
+        ${all.map((id) => html`<option value=${id}>${groundName(id)}</option>`)}
       </select></label>
     ${ground && field}`;
 }

@@ -1,20 +1,24 @@
 // What the clerk must know or put right. Nothing here is a dialog of the browser, which a scanner's Enter would close.
 
+import { undecided } from "./books.js";
 import { fromZone, isExplained, msOf, toZone } from "./clock.js";
 import { isClockKnown } from "./connection.js";
-import { saleOnScreen } from "./counter.js";
+import { handedOver, saleOnScreen } from "./counter.js";
 import { isKept } from "./enrol.js";
-import { customerName, described, html, objectionText, problemText, refusalText, timeZone, wordFor } from "./format.js";
+import { customerName, described, html, moment, objectionText, problemText, refusalText, timeZone, wordFor } from "./format.js";
+import { isInstalled } from "./install.js";
 import { focusCounter } from "./keyboard.js";
 import { objectionDismissed, objectionTo } from "./late.js";
 import { dismissed, noted } from "./machine.js";
+import { mayOffer } from "./offer.js";
 import { canBeRedated, correctTime } from "./outbox.js";
 import { dismissProblem } from "./selling.js";
 import { dispatch, now, till } from "./store.js";
 import { syncNow } from "./sync.js";
+import { undoAsked } from "./tasks.js";
 import { explain, words } from "./words.js";
 
-/** @import { Note } from "./types.js" */
+/** @import { Note, Sale } from "./types.js" */
 
 /**
  * @param {string} text
@@ -36,7 +40,19 @@ export function Notes() {
     (sale) => sale.problem && note(problemText(sale, sale.problem), () => dismissProblem(sale.requestId)),
   );
   const notes = state.notes.map((it) => note(textOf(it), () => dispatch(dismissed, it)));
-  return [...objections, ...problems, ...notes].filter(Boolean);
+  // The answer itself asks about the sale at the counter. One question at a time leaves room for the next customer.
+  const asked = undecided(state).findLast((sale) => !(mayOffer(state) && sale.requestId === state.customer?.unsure?.requestId));
+  return [asked && question(asked), ...objections, ...problems, ...notes].filter(Boolean);
+}
+
+/** @param {Sale} sale */
+function question(sale) {
+  /** @param {MouseEvent} event The second tap of a double tap has not seen the next question. */
+  const keep = ({ detail }) => detail <= 1 && dispatch(handedOver, sale);
+  return html`<div class="note unsure" key=${sale.requestId}>
+    <p role="alert">${moment(sale.soldAtMs)} · ${described(sale)}. ${words.unsure}</p>
+    <button class="confirms" onClick=${keep}>${words.handedOver}</button>
+    <button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button></div>`;
 }
 
 /** @param {Note} it */
@@ -47,6 +63,7 @@ export function Problems() {
   const rejections = new Set([...books.slips, ...books.resending].map((slip) => wordFor(words.rejections, slip.rejection)));
   const warnings = [
     refused && explain(refused),
+    !isInstalled.value && (navigator.serviceWorker ? words.notInstalled : words.offline[1]),
     isKept.value === false && words.kept[1],
     isKept.value === false && books.slips.length > 0 && words.slipsAtRisk(books.slips.length),
     books.resending.length > 0 && words.resending(books.resending.length),

@@ -4,14 +4,16 @@ import { onSale, productOf } from "./books.js";
 import { sell } from "./counter.js";
 import { amount, day, denialText, html, measured, named, productName, quantities } from "./format.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
-import { ruleNow } from "./offer.js";
 import { textOf } from "./quantity.js";
-import { AMOUNT_DECIMALS, rowsOf, shareLimits } from "./ration.js";
+import { rowsOf, shareLimits } from "./ration.js";
+import { ruleNow } from "./rule.js";
+import { AMOUNT_DECIMALS } from "./shares.js";
 import { dispatch } from "./store.js";
 import { fitted } from "./view-basket.js";
 import { words } from "./words.js";
 
-/** @import { Basket, Share } from "./ration.js" */
+/** @import { Basket } from "./ration.js" */
+/** @import { Share } from "./shares.js" */
 /** @import { Customer, Limit, State } from "./types.js" */
 /** @import { Screen } from "./view-answer.js" */
 
@@ -52,13 +54,13 @@ export function basketOffered(state, { answer, reading, unsure }, basket) {
     exception && `${words.ration.exception}: ${named("grounds", exception) ?? exception}`,
     isPaper && [words.unanswered, available && known].filter(Boolean).join(". "),
     bought.length > 0 && words.ration.hasBought(quantities(bought)),
-    basket.isGuessed && words.ration.classUnknown,
+    basket.isGuessed && words.ration.holderUnknown,
     unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
   ].filter(Boolean);
   const problem = fault && words.problems[fault];
   const main = problem ? html`<p class="main fault" style=${fitted(problem)}>${problem}</p>` : button(state, basket, isPaper);
-  // Without the class, the limits of all classes would contradict each other.
-  const below = !basket.isGuessed && standings(state, basket.shares);
+  // Neither guessed limits nor those of a refused holder are the customer's ration.
+  const below = !basket.isGuessed && basket.shares.every((it) => it.allowed > 0n) && standings(state, basket.shares);
   return { colour: isPaper ? "paper" : "good", headline, details, main, below };
 }
 
@@ -101,7 +103,7 @@ export function standings({ books }, shares) {
   const rows = shares.map(({ limit, allowed, left, fromMs }) => {
     const products = limit.products.map((id) => productName(productOf(books, id))).join(" + ");
     const standing = words.ration.standing(inUnit(left, limit, unit), inUnit(allowed, limit, unit));
-    return html`<li>${[products, standing, words.ration.since(day(fromMs))].filter(Boolean).join(" · ")}
+    return html`<li>${[products, standing, fromMs && words.ration.since(day(fromMs))].filter(Boolean).join(" · ")}
       <progress aria-hidden="true" max="100" value=${allowed ? Number((left * 100n) / allowed) : 0} /></li>`;
   });
   return html`<ul class="standings">${rows}</ul>`;

@@ -1,8 +1,8 @@
 // The sales of the site's day.
 
-import { isAuthorised, isSettleable, isSold, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
-import { handedOver, hasBasket } from "./counter.js";
-import { customerName, day, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
+import { isAuthorised, isSettleable, isSold, isUndecided, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
+import { hasBasket } from "./counter.js";
+import { customerName, day, groundName, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
 import { isListBehind } from "./pace.js";
 import { summed } from "./quantity.js";
 import { settleAsked } from "./settling.js";
@@ -41,14 +41,19 @@ export function Sales() {
  * @param {number} todayMs
  */
 function row(sale, todayMs) {
-  const isOpen = sale.isUnsure && isSold(sale);
   const exception = sale.exception && (named("grounds", sale.exception) ?? sale.exception);
   const quantity = isAuthorised(sale) ? words.ration.upTo(soldQuantity(sale)) : soldQuantity(sale);
   const settle = html`<button class="settles" onClick=${() => dispatch(settleAsked, sale)}>
     ${sale.orLess ? words.ration.settle : words.ration.giveBack}</button>`;
-  const remarks = [soldName(sale), exception, wordFor(words.outcomes, sale.outcome), sale.isRefused && words.undoRefused];
+  const remarks = [
+    soldName(sale),
+    sale.ground && groundName(sale.ground),
+    exception,
+    isUndecided(sale) && words.unanswered,
+    wordFor(words.outcomes, sale.outcome),
+    sale.isRefused && words.undoRefused,
+  ];
   const undo = html`<button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button>`;
-  const keep = html`<button class="confirms" onClick=${() => dispatch(handedOver, sale)}>${words.handedOver}</button>`;
   const when = html`<time>${sale.soldAtMs >= todayMs ? time(sale.soldAtMs) : day(sale.soldAtMs)}</time>`;
   const hasReceipt = isSold(sale) && !sale.isForeign && !sale.isUnsure && !isAuthorised(sale);
   /** @param {Event} event */
@@ -63,6 +68,5 @@ function row(sale, todayMs) {
     <span>${customerName(sale.name)} <b>${quantity}</b> ${sale.isPaper && html`<i>${words.paper}</i>`}
       <small>${remarks.filter(Boolean).join(" · ")}</small></span>
     ${isSettleable(sale) && settle}${isSold(sale) ? undo : sale.undoId ? words.undoing : words.undone}
-    ${isOpen && html`<p class="warning">${words.unsure}${keep}</p>`}
   </li>`;
 }

@@ -1,7 +1,8 @@
 // The screen for what was handed over, and the open visits that still wait for it.
 
-import { isAuthorised, linesOf, productOf } from "./books.js";
-import { customerName, html, measured, productName, soldName, soldQuantity, time } from "./format.js";
+import { isAuthorised, linesOf, productOf, todayMs } from "./books.js";
+import { refusalOfResumed } from "./counter.js";
+import { customerName, day, denialText, html, measured, moment, productName, soldName, soldQuantity, time } from "./format.js";
 import { objectionTo } from "./late.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
 import { readQuantity } from "./quantity.js";
@@ -9,7 +10,7 @@ import { lineChosen, lineDrafted, pumpChosen, settleAsked, settleConfirmed } fro
 import { dispatch, till } from "./store.js";
 import { taskClosed } from "./tasks.js";
 import { fitted, Pad, Quantity } from "./view-basket.js";
-import { words } from "./words.js";
+import { explain, words } from "./words.js";
 
 /** @import { Sale, State, Task } from "./types.js" */
 /** @import { Screen } from "./view-answer.js" */
@@ -18,6 +19,11 @@ import { words } from "./words.js";
 const PUMPS = 24;
 /** What comes out of a pump has one of these units. */
 const PUMPED = /^(l|gal)$/i;
+/** A lorry's tank is full after this time. A screen that is left open for longer no longer says to hand anything over. */
+const RECENT_MS = 1800_000;
+
+/** @type {(state: State, sale: Sale) => boolean} */
+export const isRecent = ({ nowMs }, sale) => nowMs - sale.soldAtMs < RECENT_MS;
 
 /**
  * @param {State} state
@@ -29,13 +35,17 @@ export function settlement(state, task, sale) {
   const who = [customerName(sale.name), soldName(sale), time(sale.soldAtMs)].filter(Boolean).join(" · ");
   const rest = form(state, task, sale);
   if (!sale.orLess) return { headline: words.ration.giveBack, who: `${who} · ${soldQuantity(sale)}`, rest };
-  return {
-    colour: sale.isPaper ? "paper" : "good",
-    headline: words.ration.authorised(soldQuantity(sale)),
-    who: html`<span>${who}</span>${pumpChoice(state, sale)}`,
-    details: [sale.isAdopted && words.visit.elsewhere],
-    rest,
-  };
+  const screen = { who: html`<span>${who}</span>${pumpChoice(state, sale)}`, rest };
+  if (task.isNew && isAuthorised(sale) && isRecent(state, sale)) {
+    return { ...screen, colour: sale.isPaper ? "paper" : "good", headline: words.ration.authorised(soldQuantity(sale)) };
+  }
+  // The goods of a resumed visit may have been handed over already, so the till only asks.
+  const question = sale.soldAtMs >= todayMs(state) ? words.visit.howMuch : words.visit.howMuchOn(day(sale.soldAtMs));
+  const details = [words.visit.allowed(soldQuantity(sale)), sale.isAdopted && words.visit.elsewhere];
+  const refusal = refusalOfResumed(state);
+  if (!refusal) return { ...screen, colour: "resumed", headline: question, details };
+  const headline = typeof refusal === "string" ? explain(refusal) : denialText(refusal);
+  return { ...screen, colour: "bad", headline, details: [html`<b>${question}</b>`, ...details] };
 }
 
 /**
@@ -93,7 +103,7 @@ export function Grants() {
     (sale) => html`<li key=${sale.requestId}>
       <button class=${objectionTo(state, sale.requestId) ? "objected" : ""} onClick=${() => dispatch(settleAsked, sale)}>
         ${sale.pump && html`<b>${sale.pump}</b>`}
-        <span>${customerName(sale.name)} <small>${time(sale.soldAtMs)} · ${soldName(sale)} ${soldQuantity(sale)}</small></span>
+        <span>${customerName(sale.name)} <small>${moment(sale.soldAtMs)} · ${soldName(sale)} ${soldQuantity(sale)}</small></span>
       </button></li>`,
   );
   return rows.length > 0 && html`<ul class="grants" aria-label=${words.ration.open}>${rows}</ul>`;

@@ -1,12 +1,12 @@
 // The page of the till: it draws the state, and turns clicks into events.
 
-import { hasUnsent, isUnreported, lastSale, onSale, takesLines } from "./books.js";
+import { hasUnsent, isUnreported, lastSale, onSale, takesLines, undecided } from "./books.js";
 import { Enrol } from "./enrol.js";
 import { handInFile, saveFile } from "./files.js";
 import { described, html } from "./format.js";
-import { CONFIRM_KEY } from "./machine.js";
+import { CONFIRM_KEY, menuToggled, noted } from "./machine.js";
 import { isMuted, toggleSound } from "./sound.js";
-import { till } from "./store.js";
+import { dispatch, till } from "./store.js";
 import { Answer } from "./view-answer.js";
 import { Entry } from "./view-entry.js";
 import { Notes, Problems } from "./view-problems.js";
@@ -17,7 +17,7 @@ import { explain, language, offered, ownName, switchLanguage, words } from "./wo
 
 /** @param {{ enrolled: () => void }} props */
 export function App({ enrolled }) {
-  const { books, isOnline, isBusy, refused } = till.value;
+  const { books, isOnline, isBusy, refused, isMenuOpen } = till.value;
   if (books.device === null) return null;
   if (!books.device || (!books.site && books.isRevoked))
     return html`<main class="enrol"><${Enrol} enrolled=${enrolled} /></main>`;
@@ -27,28 +27,36 @@ export function App({ enrolled }) {
     <main class=${takesLines(onSale(books).program) ? "with-basket" : undefined}>
       <${Notes} /><${Entry} /><${Grants} /><${Answer} />
       ${books.isRevoked && html`<section class="enrol again"><${Enrol} enrolled=${enrolled} /></section>`}</main>
-    <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside>
-    <${Footer} />`;
+    <div class="menu ${isMenuOpen ? "open" : ""}">
+      <aside><${Stock} /><${Tasks} /><${Problems} /><${Sales} /></aside><${Footer} /></div>`;
 }
 
+/** @param {{ useHere: () => void }} props */
+export const OtherWindow = ({ useHere }) =>
+  html`<main class="enrol"><form><img src="/icon.svg" alt="" width="44" height="44" /><h1>${words.title}</h1>
+    <p>${words.otherWindow}</p><button type="button" onClick=${useHere}>${words.useHere}</button></form></main>`;
+
 function Header() {
-  const { books, isOnline, isBusy } = till.value;
+  const { books, isOnline, isBusy, isMenuOpen } = till.value;
   const connection = isBusy ? words.busy : isOnline ? words.connected : words.disconnected;
-  const unreported = books.sales.filter(isUnreported).length;
+  const unreported = books.sales.filter(isUnreported).length + undecided(till.value).length;
   const { icon } = onSale(books).program;
   const image = icon
     ? html`<span class="icon" aria-hidden="true">${icon}</span>`
     : html`<img src="/icon.svg" alt="" width="26" height="26" />`;
   const state = [
-    books.isRevoked ? words.revoked : connection,
+    books.isRevoked ? words.revoked : books.isSuspended ? words.suspended : connection,
     books.slips.length > 0 && words.slips(books.slips.length),
     unreported > 0 && words.ration.unsent(unreported),
     books.changes.length > 0 && words.changes(books.changes.length),
   ];
   const colour = isOnline && !isBusy && !hasUnsent(books) ? "good" : "paper";
-  return html`<header>${image}<strong>${books.site?.name}</strong>
+  return html`<header>${image}<strong dir="auto">${books.site?.name}</strong>
     <small>${books.device?.deviceId}</small>
-    <span class="state ${books.isRevoked ? "bad" : colour}">${state.filter(Boolean).join(" · ")}</span></header>`;
+    <span class="state ${books.isRevoked || books.isSuspended ? "bad" : colour}">${state.filter(Boolean).join(" · ")}</span>
+    <button class="opens-menu" aria-label=${words.menu} aria-expanded=${isMenuOpen} onClick=${() => dispatch(menuToggled)}>
+      <svg viewBox="0 0 24 24" aria-hidden="true"><path d=${isMenuOpen ? "M5 5l14 14M19 5L5 19" : "M3 6h18M3 12h18M3 18h18"} /></svg>
+    </button></header>`;
 }
 
 function Footer() {
@@ -76,5 +84,7 @@ function Footer() {
 
 function Languages() {
   const others = offered.filter((tag) => tag !== language);
-  return others.map((tag) => html`<button lang=${tag} onClick=${() => switchLanguage(tag)}>${ownName(tag)}</button>`);
+  /** @param {string} tag */
+  const choose = (tag) => switchLanguage(tag).catch(() => dispatch(noted, words.noAnswer));
+  return others.map((tag) => html`<button lang=${tag} onClick=${() => choose(tag)}>${ownName(tag)}</button>`);
 }

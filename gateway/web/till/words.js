@@ -31,8 +31,22 @@ export const ownName = (tag) => nameOf(known, tag);
 
 export const plurals = new Intl.PluralRules(file);
 
-/** @type {Record<string, any>} */
-export const words = compile(await fetchJson(`/languages/${file}.json`), plurals);
+const textsOf = (tag) => fetchJson(`/languages/${tag}.json`);
+const usedBefore = (localStorage.getItem("usedLanguages") ?? "").split(",").filter((tag) => known.some((it) => it.tag === tag));
+
+/** The language files that this till has used. It keeps only these for an outage. */
+export const usedFiles = [...new Set([...usedBefore, file])];
+
+/**
+ * If the browser or the program asks for a new language during an outage, one that is stored stands in.
+ * @type {Record<string, any>}
+ */
+export const words = compile(await textsOf(file).catch(() => Promise.any(usedBefore.map(textsOf))), plurals);
+try {
+  localStorage.setItem("usedLanguages", usedFiles.join());
+} catch {
+  // The till must also open on a full disk.
+}
 
 /** Why a call has failed; null: there was no answer. */
 export function explain(reason) {
@@ -40,8 +54,12 @@ export function explain(reason) {
   return reason === null ? words.noAnswer : (words.refusals[reason] ?? words.refused(reason));
 }
 
-/** @param {string} tag */
-export function switchLanguage(tag) {
+/**
+ * Fails if the language is not stored and the gateway does not answer.
+ * @param {string} tag
+ */
+export async function switchLanguage(tag) {
+  await textsOf(choose(onOffer, known, [tag]).file);
   localStorage.setItem("language", tag);
   location.reload();
 }

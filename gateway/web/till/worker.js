@@ -4,6 +4,11 @@
 /** By path: the first 8 bytes of the file's SHA-256, in hexadecimal. */
 const digests = {};
 
+/** The languages that this till has used. The page of release 1.0.0 names none, and gets all. */
+const languages = new URLSearchParams(location.search).get("languages")?.split(",");
+
+const isNeeded = (path) => !languages || !path.startsWith("/languages/") || languages.some((it) => path === `/languages/${it}.json`);
+
 async function digestOf(response) {
   const digest = await crypto.subtle.digest("SHA-256", await response.clone().arrayBuffer());
   return new DataView(digest).getBigUint64(0).toString(16).padStart(16, "0");
@@ -30,7 +35,7 @@ async function update() {
     await (file ? cache.put(path, file) : cache.add(new Request(path, { cache: "no-cache" })));
   };
   try {
-    await Promise.all(Object.keys(digests).map(keep));
+    await Promise.all(Object.keys(digests).filter(isNeeded).map(keep));
   } catch (error) {
     await caches.delete(name);
     throw error;

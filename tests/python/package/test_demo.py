@@ -5,6 +5,7 @@ import os
 import re
 import signal
 import subprocess
+import sys
 import time
 from contextlib import contextmanager
 from dataclasses import replace
@@ -13,6 +14,7 @@ from pathlib import Path
 from uuid import uuid4
 
 import pytest
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from scripted import PORT_BASE, ROOT
 
 import quorate
@@ -192,3 +194,36 @@ def test_what_a_settlement_gives_back_is_sold_lawfully_in_an_outage(demo, tmp_pa
     with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
         assert [it.outcome for it in till.hand_in().answers] == [slips.SLIP_OUTCOME_ACCEPTED] * 3
         assert [till.check(it).standings[0].remaining for it in sales] == [0] * 3
+
+
+def test_a_shop_with_only_json_records_an_outage_and_an_overrun(demo, tmp_path):
+    page = (ROOT / "docs/terminals/https-and-json.md").read_text()
+    settings = json.loads(re.search(r"```json shop.json\n(.*?)```", page, re.DOTALL)[1])
+    settings |= {"site_code": demo.context.site, "device_id": demo.context.device, "ca": str(demo.directory / settings["ca"])}
+    (tmp_path / settings["key"]).write_bytes(demo.context.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
+    for forbidden in ("grpc", "google", "quorate"):
+        (tmp_path / f"{forbidden}.py").write_text("raise ImportError")
+
+    def shop(*arguments, port=PORT_BASE):
+        (tmp_path / "shop.json").write_text(json.dumps(settings | {"port": port}))
+        command = [sys.executable, ROOT / "gateway/python/examples/json_shop.py", *arguments]
+        done = subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": tmp_path}, capture_output=True, text=True, check=False)
+        return done.stdout + done.stderr
+
+    # Nothing listens on the second port.
+    citizen, plate, down = "7002011970011", "ZZD0001", PORT_BASE + 10
+    assert shop("hand-in") == "waiting: 0\n"
+    assert shop("sell", citizen, "1").startswith("sold online")
+    assert shop("sell", citizen, "0.5", port=down) == "failed: INVALID_QUANTITY\n"
+    assert shop("sell", citizen, "1", port=down).startswith("sold on paper")
+    assert citizen.encode() not in (tmp_path / "shop.sqlite").read_bytes()
+    assert shop("hand-in", port=down).endswith("failed: NO_ANSWER\n")
+    settings |= {"program": "fuel", "id_scheme": "PLATE"}
+    assert shop("hand-in").endswith("SLIP_OUTCOME_ACCEPTED\nwaiting: 0\n")
+    with quorate.Terminal.open(timeout=60) as terminal:
+        sale_id = terminal.sell(plate, 40, program="fuel", or_less=True).request_id
+        assert shop("overrun", plate, "15.02", str(sale_id)).startswith("sold on paper")
+        assert shop("hand-in") == f"{sale_id} SLIP_OUTCOME_OVER_QUOTA_RECORDED\nwaiting: 0\n"
+        assert shop("sell", plate, "0.5") == "refused DENIAL_REASON_OVER_LIMIT\n"
+        assert [it.lines[0].quantity for it in terminal.history(plate, program="fuel").purchases] == ["15.02"]
+        assert units(terminal, citizen) == 2

@@ -1,5 +1,6 @@
 //! The answers of shards as messages of the contract.
 
+mod allowances;
 mod balance;
 mod holder;
 mod stock;
@@ -22,6 +23,7 @@ use quorate_proto::{
 
 use crate::dispatch::Answered;
 
+pub(crate) use allowances::allowances;
 pub(crate) use balance::{add_settlement, lines, settled, standings};
 pub(crate) use holder::holder_balance;
 pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
@@ -162,7 +164,7 @@ mod tests {
         SiteCode::parse(code).unwrap()
     }
 
-    fn sale(code: &str) -> Sale {
+    pub(super) fn sale(code: &str) -> Sale {
         let correction = Correction {
             case_number: "C-1".to_owned(),
             reason: "mistyped".to_owned(),

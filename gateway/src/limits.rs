@@ -215,6 +215,16 @@ pub(crate) const SLIP_WAIT_MAX: Duration = Duration::from_secs(1);
 /// whose day it is.
 pub(crate) const RULE_DAYS: usize = 14;
 
+/// How long a terminal goes on refusing a holder on hold or a blocked card, milliseconds: for any outage during which it knows the rule.
+pub(crate) const REFUSAL_HOLDS_MS: i64 = RULE_DAYS as i64 * 86_400_000;
+
+/// Allowances of one rolling window in a verdict. They are exact through an outage of three days, even for a daily customer.
+pub(crate) const ALLOWANCE_STEPS_MAX: usize = 4;
+
+/// The household that a terminal assumes if it knows none. Seven members get as much grain in India as its poorest households. For a
+/// larger one, the clerk overrules the terminal.
+pub(crate) const UNKNOWN_HOUSEHOLD_MEMBERS: u16 = 7;
+
 /// People that a device may look up without selling to them, on average. A busy shop serves one customer in ten seconds
 /// or so, and serves most of those whom it looks up.
 pub const LOOKUPS_PER_MINUTE_DEFAULT: u32 = 60;
@@ -661,7 +671,7 @@ pub(crate) const RETRY_AFTER_OVERLOADED: Duration = Duration::from_millis(500);
 /// Concurrent uploads of slips: after an outage all terminals upload at the same time, and most of them wait.
 pub(crate) const SLIP_STREAMS_MAX: usize = 8192;
 
-/// Slips of one `HandInSlips`, by contract: about 40 KiB.
+/// Slips of one `HandInSlips` or `RecordSlips`, by contract: about 40 KiB.
 pub(crate) const SLIPS_HANDED_IN_MAX: usize = 100;
 
 /// Slips of one upload that are being decided or whose answer is unread: enough to hide the latency of a shard, few enough to

@@ -1,5 +1,7 @@
 //! A program's rules day by day, so that a terminal without a connection needs neither a calendar nor a time zone.
 
+mod unknown_holder;
+
 use jiff::civil::Date;
 use quorate_proto::{
     ids::SiteType,
@@ -54,10 +56,10 @@ fn terms(
     let amounts = limits.iter().filter(|limit| !limit.counts_visits());
     let largest = amounts.max_by_key(|limit| limit.allowed(1));
     let largest = largest.ok_or(DenialReason::ProgramClosed)?;
-    let listed = rule.allow.iter().map(|limit| LimitOfPeriod {
+    let listed = |limit: &Limit| LimitOfPeriod {
         limit: Some(limit.into()),
         window_start: window_start(limit),
-    });
+    };
     if !rule.site_types.is_empty() && !rule.site_types.contains(&site_type) {
         return Err(DenialReason::SiteTypeNotAllowed);
     }
@@ -70,7 +72,11 @@ fn terms(
     });
     Ok(RulePeriod {
         limit: largest.allowed(1).whole_down(),
-        limits: listed.collect(),
+        limits: rule.allow.iter().map(listed).collect(),
+        unknown_holder_limits: unknown_holder::limits(program, rule)
+            .iter()
+            .map(listed)
+            .collect(),
         birth_year_limits: rule.birth_year_limits.iter().map(limit).collect(),
         largest_sale: rule.sale_quantity_max,
         single_visit: rule.single_visit,

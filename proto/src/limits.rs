@@ -148,6 +148,10 @@ pub const LATE_SLIPS_ACCEPTED_MS: i64 = RETENTION_MS;
 /// Longest `window` of a rule, local days: a month. It ends before a sale in it expires. A verdict lists the sales of as many days.
 pub const WINDOW_DAYS_MAX: u8 = 31;
 
+/// The last sales of a holder, voided ones included, that an answer can list. A person rarely buys more often in a month. The
+/// request ids of voids and settlements are recognised among as many sales.
+pub const SALES_KEPT_MAX: usize = 128;
+
 /// Rule versions of one program: a change every working day for three months. All of them are read with each log
 /// entry.
 pub const RULES_MAX: usize = 64;

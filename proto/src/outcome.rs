@@ -126,6 +126,9 @@ pub struct SlipOutcome {
     /// Of the first line, whose steps `over_by` and `remaining` are; `None`: the program's first product.
     #[n(5)]
     pub product: Option<ProductId>,
+    /// For a duplicate: when its sale was undone, Unix milliseconds.
+    #[n(6)]
+    pub undone_at_ms: Option<i64>,
 }
 
 /// Whether a slip was recorded.

@@ -125,7 +125,8 @@ fn definition(kind: &Kind) -> Value {
                 }
             }
             let names: Value = values.values().map(|it| it.name().to_owned()).collect();
-            json!({"type": "string", "enum": names, "description": text.trim()})
+            // With `enum`, a generated client would fail on a value that a later release adds.
+            json!({"type": "string", "x-extensible-enum": names, "description": text.trim()})
         }
         scalar => schema(scalar),
     }

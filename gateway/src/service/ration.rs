@@ -6,7 +6,7 @@ use quorate_proto::{
     ids::RequestId,
     outcome::{RecordOutcome, VoidOutcome},
     query::{Page, Query},
-    sale::{Sale, Verdict, VoidBy},
+    sale::{Sale, SaleRequest, Verdict, VoidBy},
     status::ErrorReason,
     time::timestamp,
     v1::{
@@ -57,7 +57,7 @@ impl Ration for Services {
         let denial = verdict.answer.denied.map_or(0, i32::from);
         shared.metrics.check_verdicts.add(denial);
         let reader = shared.reader(sale.program, Some(sale.site.code));
-        let verdict = answers::verdict(verdict, sale.lines(), &reader, &person.warnings);
+        let verdict = shared.verdict(verdict, &sale, &reader, &person.warnings);
         Ok(Response::new(CheckResponse {
             verdict: Some(verdict),
         }))
@@ -118,7 +118,7 @@ impl Ration for Services {
             position: recorded.position,
         };
         let reader = shared.reader(sale.program, Some(sale.site.code));
-        let verdict = answers::verdict(verdict, sale.lines(), &reader, &person.warnings);
+        let verdict = shared.verdict(verdict, &sale, &reader, &person.warnings);
         let mut response = RecordResponse {
             verdict: Some(verdict),
             request_id: request_id.to_string(),
@@ -270,6 +270,24 @@ impl Ration for Services {
 }
 
 impl Shared {
+    /// A verdict for a terminal, which also needs to know what holds in an outage.
+    fn verdict(
+        &self,
+        verdict: Answered<Verdict>,
+        sale: &SaleRequest,
+        reader: &answers::Reader,
+        warnings: &[v1::Warning],
+    ) -> v1::Verdict {
+        let map = self.shards.directory.view();
+        let program = map.as_ref().and_then(|map| map.program(&sale.program));
+        let allowances =
+            program.map(|it| answers::allowances(&verdict.answer, sale.claims.birth_year, it));
+        v1::Verdict {
+            allowances: allowances.unwrap_or_default(),
+            ..answers::verdict(verdict, sale.lines(), reader, warnings)
+        }
+    }
+
     /// The ID of a request about an earlier sale: as it was typed, or else as the terminal has sealed it for that sale.
     fn typed_or_sealed(
         &self,

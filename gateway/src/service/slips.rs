@@ -17,14 +17,15 @@ mod ahead;
 pub(super) mod record;
 mod suspensions;
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
 use futures_util::{
     StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
 use quorate_proto::v1::{
-    HandInSlipsRequest, Slip, UploadSlipsRequest, UploadSlipsResponse, slips_server::Slips,
+    HandInSlipsRequest, RecordSlipsResponse, Slip, UploadSlipsRequest, UploadSlipsResponse,
+    slips_server::Slips,
 };
 use tonic::{Request, Response, Status, Streaming};
 
@@ -57,9 +58,45 @@ impl Slips for Services {
         &self,
         request: Request<HandInSlipsRequest>,
     ) -> Result<Response<Self::HandInSlipsStream>, Status> {
-        let shared = &self.shared;
-        let session = shared.auth.session(request.metadata().as_ref())?;
-        let deadline = shared.admission.stream_deadline(&request)?;
+        let deadline = self.shared.admission.stream_deadline(&request)?;
+        self.record_listed(request, deadline).await
+    }
+
+    async fn record_slips(
+        &self,
+        request: Request<HandInSlipsRequest>,
+    ) -> Result<Response<RecordSlipsResponse>, Status> {
+        let env = self.shared.env();
+        let deadline = self
+            .shared
+            .admission
+            .deadline(&request, admission::TERMINAL)?;
+        let decided = self
+            .record_listed(request, Some(deadline))
+            .await?
+            .into_inner();
+        let mut decided =
+            pin!(decided.take_until(env.sleep(deadline.saturating_sub(env.monotonic()))));
+        let mut answers = Vec::new();
+        while let Some(answer) = decided.next().await {
+            match answer {
+                Ok(answer) => answers.push(answer),
+                Err(status) if answers.is_empty() => return Err(status),
+                // The caller must learn what was recorded. If the error lasts, its next call gets it.
+                Err(_) => break,
+            }
+        }
+        Ok(Response::new(RecordSlipsResponse { answers }))
+    }
+}
+
+impl Services {
+    async fn record_listed(
+        &self,
+        request: Request<HandInSlipsRequest>,
+        deadline: Option<Duration>,
+    ) -> Result<Response<Answers>, Status> {
+        let session = self.shared.auth.session(request.metadata().as_ref())?;
         let slips = request.into_inner().slips;
         if slips.len() > limits::SLIPS_HANDED_IN_MAX {
             let message = format!(
@@ -71,9 +108,7 @@ impl Slips for Services {
         let slips = stream::iter(slips).map(|slip| Ok(Some(slip)));
         self.record_all(session, deadline, slips.boxed()).await
     }
-}
 
-impl Services {
     /// Reads the next slip only when the one before is admitted, so an upload that waits holds a single message.
     async fn record_all(
         &self,

@@ -256,6 +256,7 @@ async fn an_operator_confirms_or_rejects_a_paper_sale() {
                 irregularity: Some(DenialReason::QuantityTooLarge),
                 irregularity_detail: None,
                 product: None,
+                undone_at_ms: None,
             }))
         });
         let correct = correct();

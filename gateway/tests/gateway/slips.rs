@@ -109,6 +109,7 @@ pub(crate) fn decided(result: SlipResult) -> Reply {
         irregularity: None,
         irregularity_detail: None,
         product: None,
+        undone_at_ms: None,
     }))
 }
 
@@ -191,6 +192,7 @@ async fn every_outcome_of_a_shard_is_passed_on() {
             irregularity: Some(DenialReason::NotYourDay),
             irregularity_detail: None,
             product: None,
+            undone_at_ms: None,
         })),
         other => decided(SlipResult::Rejected(rejections[other as usize - 3].0)),
     });
@@ -227,6 +229,7 @@ async fn the_answer_to_a_slip_does_not_say_what_the_person_has_left() {
             irregularity: None,
             irregularity_detail: None,
             product: None,
+            undone_at_ms: None,
         }))
     });
     let slips = (1..=5).map(|number| slip(&cluster, number)).collect();
@@ -507,4 +510,36 @@ async fn look_ups_for_a_list_have_a_budget_that_only_its_new_lines_give_back() {
     for expected in [Ok(()), refused] {
         assert_eq!(look_up(true).await, expected);
     }
+}
+
+#[tokio::test]
+async fn one_unary_call_answers_each_slip_and_says_which_sale_was_undone() {
+    let cluster = TestCluster::start().await;
+    script(&cluster, |sequence| {
+        let mut reply = decided(SlipResult::Duplicate);
+        if let Reply::Outcome(Outcome::Slip(outcome)) = &mut reply {
+            outcome.undone_at_ms = (sequence == 2).then_some(5_000);
+        }
+        reply
+    });
+    let slips = vec![Slip::default(), slip(&cluster, 1), slip(&cluster, 2)];
+    let mut terminal = cluster.slips().await;
+    let request = terminal.request(v1::HandInSlipsRequest { slips });
+    let mut answers = terminal
+        .client
+        .record_slips(request)
+        .await
+        .unwrap()
+        .into_inner()
+        .answers;
+    answers.sort_by_key(|it| it.sequence);
+    let answers: Vec<_> = answers
+        .iter()
+        .map(|it| (it.outcome(), it.undone_at.map(|at| at.seconds)))
+        .collect();
+    use v1::SlipOutcome::{Duplicate, Rejected};
+    assert_eq!(
+        answers,
+        [(Rejected, None), (Duplicate, None), (Duplicate, Some(5))]
+    );
 }

@@ -58,10 +58,6 @@ pub const EARLY_VOIDS_KEPT_MAX: usize = 8;
 /// site. Repeats come within minutes; it takes up to half a megabyte.
 pub const DENIED_VISITS_REMEMBERED: usize = 8192;
 
-/// The last sales of a holder, voided ones included, that an answer can list. A person rarely buys more often in a month. The
-/// request ids of voids and settlements are recognised among as many sales.
-pub const SALES_KEPT_MAX: usize = 128;
-
 /// About how large the sales and denials in a record may become, bytes; then they get rows of their own. The record is read and
 /// written with every sale. It has room for a weekly purchase during the default period of erasure.
 pub const RECORD_ENTRIES_BYTES_MAX: usize = 4096;

@@ -89,6 +89,7 @@ pub(super) enum Method {
     WaitForCapacity,
     UploadSlips,
     HandInSlips,
+    RecordSlips,
     Other,
 }
 
@@ -228,6 +229,7 @@ impl Method {
             "Ration/WaitForCapacity" => Self::WaitForCapacity,
             "Slips/UploadSlips" => Self::UploadSlips,
             "Slips/HandInSlips" => Self::HandInSlips,
+            "Slips/RecordSlips" => Self::RecordSlips,
             _ => Self::Other,
         }
     }

@@ -136,8 +136,7 @@ fn unary_method(path: &str) -> Result<&'static MethodDescriptor, Box<Refusal>> {
     match super::method(path) {
         Some(method) if is_unary(method) => Ok(method),
         Some(_) => {
-            let message =
-                "this call is a stream, and HTTPS with JSON has only unary calls: use gRPC";
+            let message = "this call is a stream, and HTTPS with JSON has only unary calls: use gRPC, or RecordSlips for slips";
             Err(refusal(StatusCode::NOT_IMPLEMENTED, PATH, message))
         }
         None => Err(refusal(StatusCode::NOT_FOUND, PATH, &advice(path))),

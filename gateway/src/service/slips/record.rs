@@ -13,6 +13,7 @@ use quorate_proto::{
     site::Device,
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
+    time::timestamp,
     v1::{self, UploadSlipsResponse},
 };
 use tonic::Status;
@@ -419,6 +420,7 @@ pub(in crate::service) fn recorded(
         },
         decimal_over_by: exactly(slip.over_by).unwrap_or_default(),
         decimal_remaining: exactly(remaining).unwrap_or_default(),
+        undone_at: slip.undone_at_ms.map(timestamp),
         position: Some(recorded.position),
         warnings: warnings.into_iter().map(i32::from).collect(),
         ..response

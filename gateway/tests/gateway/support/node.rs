@@ -190,6 +190,7 @@ fn outcome_of(command: &CommandBody) -> Outcome {
             irregularity: None,
             irregularity_detail: None,
             product: None,
+            undone_at_ms: None,
         }),
         CommandBody::VoidSale(_) => Outcome::Void(VoidOutcome {
             refused: None,

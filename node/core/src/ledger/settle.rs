@@ -122,6 +122,7 @@ pub(super) fn by_slip(
         irregularity: None,
         irregularity_detail: None,
         product: goods.product,
+        undone_at_ms: None,
     }))
 }
 

@@ -255,6 +255,7 @@ pub(super) fn duplicate(sale: &Sale, remaining: u32) -> SlipOutcome {
         irregularity: sale.irregularity,
         irregularity_detail: details.and_then(|it| it.irregularity_detail),
         product: sale.goods.product.filter(|_| details.is_some()),
+        undone_at_ms: sale.voided_at_ms(),
     }
 }
 
@@ -271,6 +272,7 @@ pub(super) const fn unrecorded(
         irregularity,
         irregularity_detail: None,
         product: None,
+        undone_at_ms: None,
     })
 }
 

@@ -233,6 +233,7 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             irregularity: Some(DenialReason::ProgramClosed),
             irregularity_detail: None,
             product: None,
+            undone_at_ms: None,
         }),
         Outcome::Slip(SlipOutcome {
             result: SlipResult::Rejected(SlipRejection::TooOld),
@@ -241,6 +242,7 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
             irregularity: None,
             irregularity_detail: None,
             product: None,
+            undone_at_ms: None,
         }),
         Outcome::Void(VoidOutcome {
             refused: Some(VoidRefusal::TooLate),

@@ -140,6 +140,15 @@ impl Route {
                 let slips = decode::<v1::HandInSlipsRequest>(&message)?.slips;
                 Ok(exchange.slips(stream::iter(slips).map(Ok).boxed()))
             }
+            Method::RecordSlips => {
+                let slips = decode::<v1::HandInSlipsRequest>(&message)?.slips;
+                let answers = exchange.slips(stream::iter(slips).map(Ok).boxed());
+                let answers = answers
+                    .and_then(async |it| decode::<v1::UploadSlipsResponse>(&it))
+                    .try_collect()
+                    .await?;
+                Ok(stream::iter([Ok(encode(&v1::RecordSlipsResponse { answers }))]).boxed())
+            }
             Method::Other => exchange.stream(self.path, messages).await,
             _ => {
                 let answer = exchange.unary(self.path, message).await?;

@@ -60,6 +60,13 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
             return Err(with_largest_sale(failure, program, &terminal, context.time_limit).await);
         }
     };
+    terminal::note_verdict(
+        terminal.new_request_id(),
+        &order,
+        &verdict,
+        &terminal,
+        context,
+    );
     let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
         match summary.as_ref().filter(|it| it.takes_lines()) {
@@ -105,7 +112,19 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
         Err(error) => return Err(with_largest_sale(error.into(), program, &terminal, limit).await),
     };
     let ticket = args.ticket.of(request_id, &order);
-    sold_online(&answer, &order, ticket, json!({}), &terminal, context).await
+    if let Some(denial) = answer.verdict.as_ref().filter(|it| !it.is_granted()) {
+        terminal::note_verdict(request_id, &order, denial, &terminal, context);
+    }
+    sold_online(
+        &answer,
+        &order,
+        summary,
+        ticket,
+        json!({}),
+        &terminal,
+        context,
+    )
+    .await
 }
 
 /// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.

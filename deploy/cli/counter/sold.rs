@@ -1,7 +1,7 @@
 //! Shows the answer to an online sale, for `quorate sell` and `quorate terminal sell`.
 
 use quorate_client::{Order, SaleRequest, Terminal};
-use quorate_proto::v1::{RecordResponse, Warning};
+use quorate_proto::v1::{ProgramSummary, RecordResponse, Warning};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -12,10 +12,12 @@ use serde_json::{Value, json};
 
 use crate::counter::{goods::Goods, ticket::Ticket};
 
-/// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON.
+/// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON. `known` is the program for an
+/// answer that the journal has repeated without a login.
 pub(super) async fn sold_online(
     answer: &RecordResponse,
     order: &Order,
+    known: Option<ProgramSummary>,
     ticket: Option<Ticket>,
     more: Value,
     terminal: &Terminal,
@@ -25,6 +27,7 @@ pub(super) async fn sold_online(
     let goods = goods_of(sale, terminal);
     let with_lines = terminal
         .known_program(sale.program)
+        .or(known)
         .filter(|it| it.takes_lines());
     let named = if with_lines.is_some() {
         goods.without_product()

@@ -17,6 +17,7 @@ mod upload;
 mod uploaded_lines;
 
 pub(crate) use list_journal::note_void as note_void_of_line;
+pub(crate) use open::note_verdict;
 pub(crate) use peek::{peek_at_slips, read_slips, review};
 pub(crate) use settle::{note_void as note_void_of_sale, run as settle};
 pub(crate) use slip_text::{WrittenIn, outcome as slip_outcome};

@@ -175,6 +175,9 @@ const OTHER_CLUSTER: &str =
 /// For a call that has reached no gateway. One that refuses a certificate, or whose certificate is refused, is running.
 fn connection_advice(message: &str) -> &'static str {
     match RefusedCertificate::named_in(message) {
+        None if message.contains("timed out") || message.contains("before the deadline") => {
+            "on a slow line, allow more time with --timeout; otherwise, is the cluster running, and is this the right context?"
+        }
         None => "is the cluster running, and is this the right context?",
         Some(RefusedCertificate::OursOutOfDate) => RENEWAL,
         Some(RefusedCertificate::OursRevoked) => "`quorate pki issue operator` makes one",

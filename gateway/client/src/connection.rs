@@ -156,6 +156,18 @@ impl Connection {
             .last_deferral()
     }
 
+    pub(crate) fn round_trip(&self) -> Option<Duration> {
+        self.shared.gateways.round_trip.get()
+    }
+
+    /// Waits until a gateway is connected, or connecting has failed.
+    pub(crate) async fn establish(&self, time_limit: Duration) {
+        let Shared { gateways, env, .. } = &*self.shared;
+        let _is_reported_by_the_call = env
+            .timeout(time_limit, gateways.route(self.role, time_limit))
+            .await;
+    }
+
     /// Waits until a request may be sent, or connecting has failed. Fails itself if that is too late for this deadline.
     pub(crate) async fn route(&self, deadline: Deadline) -> Result<Route, Failed> {
         let Shared { gateways, env, .. } = &*self.shared;
@@ -206,6 +218,10 @@ impl Connection {
             };
             let status = match answer {
                 Ok(Ok(answer)) => {
+                    self.shared
+                        .gateways
+                        .round_trip
+                        .note_call(left.saturating_sub(deadline.left(env)));
                     if has_only_first_refused {
                         self.shared.gateways.note_first_down();
                     }

@@ -21,6 +21,7 @@ use crate::{
     channel::{Link, not_connected},
     deadline::ATTEMPT_TIME_MIN,
     dial,
+    round_trip::RoundTrip,
 };
 
 /// The index of a gateway, and a link to it or the reason why there is none.
@@ -43,6 +44,7 @@ pub(crate) struct Gateways {
     links: Mutex<Vec<[Option<Arc<Link>>; 2]>>,
     /// While a terminal dials: where the outcome will be. Dropping the last receiver ends the dialling.
     dialling: Mutex<Option<watch::Receiver<Option<Route>>>>,
+    pub(crate) round_trip: Arc<RoundTrip>,
     tls: TlsClient,
     options: ChannelOptions,
     /// Drives the channels, whichever thread uses them first.
@@ -63,6 +65,7 @@ impl Gateways {
             was_first_down: AtomicBool::new(false),
             links: Mutex::new(vec![[None, None]; addresses.len()]),
             dialling: Mutex::default(),
+            round_trip: Arc::default(),
             tls: tls.clone(),
             options,
             runtime: Handle::current(),
@@ -216,7 +219,13 @@ impl Gateways {
             None => ready(true).boxed(),
         });
         let (address, tls) = (self.address(index).to_owned(), self.tls.clone());
+        let (round_trip, env, began_at) = (
+            self.round_trip.clone(),
+            self.env.clone(),
+            self.env.monotonic(),
+        );
         Link::for_terminal(address, tls, self.options, replace, self.env.clone())
+            .inspect_ok(move |_| round_trip.note_handshake(env.monotonic() - began_at))
             .map_ok(Arc::new)
             .boxed()
     }
@@ -239,10 +248,13 @@ impl Gateways {
                 let link = self.connect((index + steps) % self.count()).await.ok()?;
                 link.answers().await.then_some(link)
             };
+            // TCP, TLS and the health check take a round trip each.
+            let line = 3 * self.round_trip.get().unwrap_or_default();
             let time = self
                 .options
                 .connect_timeout
-                .saturating_add(self.options.keepalive_timeout);
+                .saturating_add(self.options.keepalive_timeout)
+                .saturating_add(line);
             let Ok(Some(link)) = self.env.timeout(time, answering).await else {
                 return false;
             };

@@ -33,8 +33,11 @@ use crate::{
 /// sales.
 const LIFETIME_USED: f64 = 0.75;
 
-/// The most by which renewing a session delays a call that could use the old one.
+/// The most by which renewing a session delays a call that could use the old one, beyond its two round trips.
 const RENEWAL_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// The time for a login that no customer waits for. It is the longest deadline that a gateway honours.
+const BACKGROUND_LOGIN_TIME: Duration = Duration::from_secs(30);
 
 /// Pause before the next attempt to renew a session.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(20);
@@ -89,7 +92,7 @@ pub(crate) struct SessionKeeper {
     history: RwLock<KnownHistory>,
     /// Monotonic time at which the history must be asked for again.
     history_due_at: RwLock<Duration>,
-    login: Mutex<()>,
+    login: Arc<Mutex<()>>,
 }
 
 impl TerminalIdentity {
@@ -116,7 +119,7 @@ impl SessionKeeper {
             card_keys: RwLock::default(),
             history: RwLock::default(),
             history_due_at: RwLock::default(),
-            login: Mutex::new(()),
+            login: Arc::default(),
         }
     }
 
@@ -165,7 +168,7 @@ impl SessionKeeper {
             return Ok(());
         }
         // As after a failed renewal, the terminal goes on with its session, and asks again later.
-        let soon = deadline.within(RENEWAL_TIME_MAX, connection.env());
+        let soon = deadline.within(renewal_time(connection), connection.env());
         let challenge = match self.challenge(connection, soon).await {
             Err(SessionError::Unavailable(outage)) => {
                 tracing::info!(%outage, "the cluster's history is asked for later");
@@ -200,6 +203,11 @@ impl SessionKeeper {
         self.used_until(|session| session.renew_at, env).is_some()
     }
 
+    /// Whether a session is open and has not ended.
+    pub(crate) fn is_valid(&self, env: &Env) -> bool {
+        self.used_until(|session| session.ends_at, env).is_some()
+    }
+
     /// The session to use now; logs in if there is none or it is about to end.
     pub(crate) async fn session(
         &self,
@@ -232,17 +240,60 @@ impl SessionKeeper {
         let _one_login_at_a_time = match (self.login.try_lock(), &valid) {
             (Ok(login), _) => login,
             (Err(_), Some(session)) => return Ok(session.clone()),
-            (Err(_), None) => self.login.lock().await,
+            (Err(_), None) => {
+                let login = env.timeout(deadline.left(env), self.login.lock()).await;
+                login.map_err(|_| Failed::late(0, false).into_session())?
+            }
         };
         // Another call may have logged in while this one waited.
         if let Some(session) = self.used_until(|session| session.renew_at, env) {
             return Ok(session);
         }
         let deadline = match valid {
-            Some(_) => deadline.within(RENEWAL_TIME_MAX, env),
+            Some(_) => deadline.within(renewal_time(connection), env),
             None => deadline,
         };
-        let session = match (self.log_in(for_slips, connection, deadline).await, valid) {
+        self.keep(
+            self.log_in(for_slips, connection, deadline).await,
+            valid,
+            env,
+        )
+    }
+
+    /// Starts a login that outlasts its caller, unless none is due or one is under way.
+    pub(crate) fn log_in_later(self: &Arc<Self>, connection: &Connection) {
+        let env = connection.env();
+        if self.is_fresh(env) {
+            return;
+        }
+        let Ok(one_login_at_a_time) = self.login.clone().try_lock_owned() else {
+            return;
+        };
+        let (keeper, connection) = (self.clone(), connection.clone());
+        drop(env.spawn("login", async move {
+            let env = connection.env();
+            let login = keeper
+                .log_in(
+                    false,
+                    &connection,
+                    Deadline::after(env, BACKGROUND_LOGIN_TIME),
+                )
+                .await;
+            if let Err(error) = keeper.keep(login, keeper.used_until(|it| it.ends_at, env), env) {
+                tracing::debug!(%error, "the next call logs in");
+            }
+            drop(one_login_at_a_time);
+        }));
+    }
+
+    /// Puts the result of a login to use. In an outage, a session that is still `valid` stays.
+    fn keep(
+        &self,
+        login: Result<Session, SessionError>,
+        valid: Option<Arc<Session>>,
+        env: &Env,
+    ) -> Result<Arc<Session>, SessionError> {
+        let session = match (login, valid) {
             (Ok(session), _) => session,
             (Err(SessionError::Unavailable(outage)), Some(valid)) => {
                 tracing::info!(%outage, "the session is not renewed yet");
@@ -376,6 +427,10 @@ fn accept(answer: v1::OpenSessionResponse, env: &Env) -> Result<Session, Malform
 pub(crate) fn sealing_key(key: Option<&v1::SealingKey>) -> Option<SealingKey> {
     let public = <[u8; 32]>::try_from(&*key?.public_key).ok()?;
     Some(SealingKey::from_public(public))
+}
+
+fn renewal_time(connection: &Connection) -> Duration {
+    RENEWAL_TIME_MAX + 2 * connection.round_trip().unwrap_or_default()
 }
 
 fn used_for(lifetime: Duration) -> Duration {

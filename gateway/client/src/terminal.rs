@@ -89,7 +89,7 @@ impl Terminal {
         &self.connection
     }
 
-    pub(crate) fn sessions(&self) -> &SessionKeeper {
+    pub(crate) fn sessions(&self) -> &Arc<SessionKeeper> {
         &self.sessions
     }
 

@@ -123,6 +123,11 @@ impl Turn {
         }
     }
 
+    /// Whether a gateway has asked this terminal to wait, or has left its last call unanswered a moment ago.
+    pub(crate) fn is_delayed(&self, env: &Env) -> bool {
+        !self.time_to_wait(env).is_zero() || env.monotonic() < *self.customers_until.read()
+    }
+
     fn time_to_wait(&self, env: &Env) -> Duration {
         let until = self.until().unwrap_or_default();
         until.saturating_sub(env.monotonic())

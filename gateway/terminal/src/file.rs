@@ -4,15 +4,19 @@
 //! in whole, in part or not at all; after `replace` the file holds either the old bytes or the new ones.
 
 use std::{
-    fs::{File, OpenOptions, TryLockError},
+    fs::{self, File, OpenOptions, TryLockError},
     io::{self, Read as _, Write as _},
-    os::unix::fs::OpenOptionsExt as _,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use quorate_link::durable;
 
-use crate::limits::JOURNAL_BYTES_MAX;
+use crate::limits::{JOURNAL_BYTES_MAX, JOURNAL_WAIT_MAX};
+
+/// How often a lock is tried while another program has it.
+const LOCK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A file that grows at its end.
 pub trait JournalFile: Send {
@@ -41,6 +45,15 @@ pub trait JournalFile: Send {
     /// # Errors
     /// The file holds the old bytes or the new ones.
     fn replace(&mut self, bytes: &[u8]) -> io::Result<()>;
+    /// Lets other programs use the file until [`JournalFile::reclaim`]. The default keeps it.
+    fn release(&mut self) {}
+    /// Takes the file back if it was released, and returns whether it has changed meanwhile.
+    ///
+    /// # Errors
+    /// It must not be written.
+    fn reclaim(&mut self) -> io::Result<bool> {
+        Ok(false)
+    }
 }
 
 /// Why a journal's file cannot be opened.
@@ -64,8 +77,10 @@ pub enum OpenError {
 pub struct DiskFile {
     path: PathBuf,
     file: File,
-    /// Held for the lifetime of this value. A file of its own, because `replace` changes the other one.
-    _lock: File,
+    /// A file of its own, because `replace` changes the other one.
+    lock: File,
+    /// While the lock is released: the inode and the length that the journal had. Every write of another program changes one of them.
+    released: Option<(u64, u64)>,
 }
 
 impl DiskFile {
@@ -74,6 +89,11 @@ impl DiskFile {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(path: &Path) -> Result<Self, OpenError> {
+        Self::open_within(path, Duration::ZERO)
+    }
+
+    /// The same, but waits for this time if another program has it open.
+    pub(crate) fn open_within(path: &Path, time_limit: Duration) -> Result<Self, OpenError> {
         let failed = |source| OpenError::Io {
             path: path.to_owned(),
             source,
@@ -83,7 +103,7 @@ impl DiskFile {
             .truncate(false)
             .open(path.with_added_extension("lock"));
         let lock = lock.map_err(failed)?;
-        match lock.try_lock() {
+        match lock_within(&lock, time_limit) {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(OpenError::InUse(path.to_owned())),
             Err(TryLockError::Error(source)) => return Err(failed(source)),
@@ -98,7 +118,8 @@ impl DiskFile {
         Ok(Self {
             path: path.to_owned(),
             file,
-            _lock: lock,
+            lock,
+            released: None,
         })
     }
 }
@@ -126,6 +147,27 @@ impl JournalFile for DiskFile {
         self.file = private().append(true).open(&self.path)?;
         Ok(())
     }
+
+    fn release(&mut self) {
+        if self.released.is_none()
+            && let Ok(now) = self.file.metadata()
+            && self.lock.unlock().is_ok()
+        {
+            self.released = Some((now.ino(), now.len()));
+        }
+    }
+
+    fn reclaim(&mut self) -> io::Result<bool> {
+        let Some(before) = self.released else {
+            return Ok(false);
+        };
+        lock_within(&self.lock, JOURNAL_WAIT_MAX)?;
+        self.released = None;
+        // The old file is still open, so its inode cannot have been given to a new one.
+        let now = fs::metadata(&self.path)?;
+        self.file = private().append(true).open(&self.path)?;
+        Ok((now.ino(), now.len()) != before)
+    }
 }
 
 /// The bytes of a journal, for [`Slips::from_journal`](crate::Slips::from_journal). Takes no lock.
@@ -143,6 +185,20 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the other program runs in real time, and simulations have files of their own"
+)]
+fn lock_within(lock: &File, time_limit: Duration) -> Result<(), TryLockError> {
+    for _ in 0..time_limit.as_millis() / LOCK_INTERVAL.as_millis() {
+        match lock.try_lock() {
+            Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_INTERVAL),
+            outcome => return outcome,
+        }
+    }
+    lock.try_lock()
+}
+
 fn private() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.read(true).write(true).mode(0o600);
@@ -152,7 +208,7 @@ fn private() -> OpenOptions {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use std::{fs, os::unix::fs::PermissionsExt as _};
+    use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
 

@@ -4,7 +4,7 @@
 
 use quorate_client::{Order, Rejection, SaleLine};
 use quorate_proto::{
-    ids::ProductId,
+    ids::{ProductId, ProgramId},
     limits::LINES_MAX,
     quantity::{Amount, Counted, Decimals},
     sale::contract::LinesError,
@@ -23,6 +23,16 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
+    /// Under a program in the older form, every product counts alike.
+    pub(crate) fn in_older_form(program: ProgramId, units: u32) -> Self {
+        Self {
+            product: program.into(),
+            steps: units,
+            decimals: Decimals::NONE,
+            step: Amount::ONE.into(),
+        }
+    }
+
     pub(crate) const fn counted(self) -> Counted {
         self.step.times(self.steps as u64)
     }

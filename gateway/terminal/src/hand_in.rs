@@ -51,12 +51,15 @@ pub async fn hand_in<O: Online>(
     env: &Env,
     answered: impl FnMut() + Send,
 ) -> HandInReport {
+    let round_trip = online
+        .round_trip()
+        .unwrap_or_else(|| journal.lock().slips().round_trip());
     let round = Round {
         online,
         journal,
         env,
         only: None,
-        patience: limits::HAND_IN_PATIENCE,
+        patience: limits::HAND_IN_PATIENCE + limits::ROUND_TRIPS_OF_A_SALE * round_trip,
     };
     round.run(answered).await
 }
@@ -66,8 +69,8 @@ pub(crate) struct Round<'a, O> {
     pub(crate) online: &'a O,
     pub(crate) journal: &'a SharedJournal,
     pub(crate) env: &'a Env,
-    /// The slip of this sale, and no other.
-    pub(crate) only: Option<RequestId>,
+    /// What waits of these sales, and of no other.
+    pub(crate) only: Option<&'a [RequestId]>,
     /// For each answer.
     pub(crate) patience: Duration,
 }
@@ -84,6 +87,7 @@ impl<O: Online> Round<'_, O> {
             }
         }
         let mut journal = self.journal.lock();
+        journal.note_round_trip(self.online.round_trip());
         if let Some(key) = self.online.sealing_key()
             && let Err(error) = journal.keep_key(key)
         {
@@ -113,7 +117,8 @@ impl<O: Online> Round<'_, O> {
         let open = journal.slips().open().map(SignedSlip::request_id);
         let open: Vec<_> = open.filter(|sale| self.includes(*sale)).collect();
         report.resent.extend(self.resending(&journal));
-        report.stopped_by = Some(self.note_failure(&mut journal, open, error));
+        journal.failed(open, &error.to_string());
+        report.stopped_by = Some(error);
         false
     }
 
@@ -159,22 +164,7 @@ impl<O: Online> Round<'_, O> {
     }
 
     fn includes(&self, sale: RequestId) -> bool {
-        self.only.is_none_or(|only| only == sale)
-    }
-
-    /// Notes why these slips have no answer.
-    fn note_failure(
-        &self,
-        journal: &mut Journal,
-        unanswered: impl IntoIterator<Item = RequestId>,
-        error: ReadError,
-    ) -> ReadError {
-        // One upload asks one gateway, so it can prolong an outage but not find one.
-        if journal.slips().outage_ms().is_some() {
-            journal.note_outage(Some(self.env.unix_ms()));
-        }
-        journal.failed(unanswered, &error.to_string());
-        error
+        self.only.is_none_or(|only| only.contains(&sale))
     }
 
     fn due_slips(&self) -> Vec<SignedSlip> {
@@ -225,7 +215,9 @@ impl<O: Online> Round<'_, O> {
             match uploaded {
                 Ok(()) => journal.note_outage(None),
                 Err(error) => {
-                    report.stopped_by = Some(self.note_failure(&mut journal, unanswered, error));
+                    // It does not prolong an outage: a gateway that takes no uploads may well serve customers.
+                    journal.failed(unanswered, &error.to_string());
+                    report.stopped_by = Some(error);
                     break;
                 }
             }
@@ -285,7 +277,7 @@ impl<O: Online> Round<'_, O> {
             };
             match answer {
                 Ok(answer) => {
-                    let (answer, only) = (Some(answer), Some(settlement.sale));
+                    let (answer, only) = (Some(answer), [settlement.sale]);
                     let answered = Settlement {
                         answer,
                         ..settlement
@@ -300,7 +292,10 @@ impl<O: Online> Round<'_, O> {
                     match stored {
                         // A slip has taken its place.
                         Ok(true) => {
-                            let round = Round { only, ..*self };
+                            let round = Round {
+                                only: Some(&only),
+                                ..*self
+                            };
                             round.upload(round.due_slips(), report, || {}).await;
                         }
                         Ok(false) => {}

@@ -6,24 +6,26 @@
 //! answered as a duplicate. Only a final outcome settles a slip; with any other it waits and is uploaded again. One record
 //! lets all settled slips wait again, and it precedes the new history, so no crash leaves a part of them out.
 
-use std::{
-    io, mem,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+mod shared;
+
+use std::{io, mem, time::Duration};
 
 use prost::Message as _;
-use quorate_client::{SaleLine, SignedSlip, TerminalIdentity};
+use quorate_client::{Order, SaleLine, SignedSlip, TerminalIdentity};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
-    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse, VoidResponse},
+    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse, Verdict, VoidResponse},
 };
 
 use crate::{
     clock::KnownClock,
     file::JournalFile,
     frame::{frame, scan},
-    limits::{COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT, RECORD_BYTES_MAX},
+    limits::{
+        COMPACT_ABOVE_BYTES, EXPIRY_DELAY_MS, PROGRAMS_KEPT, RECORD_BYTES_MAX, ROUND_TRIP_NOTED,
+    },
+    memory::Memory,
     own_sale::OwnSale,
     programs::KnownProgram,
     record::{FORMAT_OPEN_SALES, Record, Settled},
@@ -35,6 +37,7 @@ use crate::{
     undo::{Undo, UndoError, UndoState},
     visit::Visit,
 };
+pub use shared::SharedJournal;
 
 /// Why the journal could not be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -45,8 +48,10 @@ pub enum JournalError {
     /// It was not written; the file is as it was before.
     #[error("the slip could not be stored: {0}")]
     Write(io::Error),
-    /// An earlier write failed and could not be undone.
-    #[error("the journal's disk has failed: restart this program, if necessary with another disk")]
+    /// An earlier write failed and could not be undone, or another program has not given the file back.
+    #[error(
+        "the journal's disk has failed, or another program has taken it: restart this program, if necessary with another disk"
+    )]
     Broken,
 }
 
@@ -80,8 +85,21 @@ impl Journal {
     ///
     /// # Errors
     /// It cannot be read or truncated, or has a later format.
-    pub fn open(mut file: Box<dyn JournalFile>) -> Result<(Self, Recovery), JournalError> {
-        let bytes = file.read().map_err(JournalError::Read)?;
+    pub fn open(file: Box<dyn JournalFile>) -> Result<(Self, Recovery), JournalError> {
+        let mut journal = Self {
+            file,
+            slips: Slips::default(),
+            length: 0,
+            compact_above: COMPACT_ABOVE_BYTES,
+            broken: false,
+            generation: 0,
+        };
+        let recovery = journal.load()?;
+        Ok((journal, recovery))
+    }
+
+    fn load(&mut self) -> Result<Recovery, JournalError> {
+        let bytes = self.file.read().map_err(JournalError::Read)?;
         let scan = scan(&bytes);
         let mut recovery = Recovery {
             torn_bytes: bytes.len() - scan.end,
@@ -101,17 +119,12 @@ impl Journal {
             return Err(JournalError::Read(error));
         }
         if recovery.torn_bytes > 0 {
-            file.truncate(scan.end as u64).map_err(JournalError::Read)?;
+            self.file
+                .truncate(scan.end as u64)
+                .map_err(JournalError::Read)?;
         }
-        let journal = Self {
-            file,
-            slips,
-            length: scan.end as u64,
-            compact_above: COMPACT_ABOVE_BYTES,
-            broken: false,
-            generation: 0,
-        };
-        Ok((journal, recovery))
+        (self.slips, self.length) = (slips, scan.end as u64);
+        Ok(recovery)
     }
 
     /// Its slips.
@@ -293,7 +306,43 @@ impl Journal {
 
     /// The same for a visit.
     pub(crate) fn keep_visit(&mut self, id: RequestId, visit: Visit) -> Result<(), JournalError> {
+        // With its kind and its id.
+        if visit.encoded_len() + 17 > RECORD_BYTES_MAX {
+            return Err(JournalError::Write(io::Error::other(
+                "the answer is too large for the journal",
+            )));
+        }
         self.write(Record::Visit(id, visit), false)
+    }
+
+    /// Remembers a verdict about an order for the next outage, once. `sold` is what the ledger has recorded: nothing for a denial or a
+    /// check. A check needs a new `request_id`. [`PointOfSale`](crate::PointOfSale) does this for its own sales.
+    pub fn note_verdict(
+        &mut self,
+        request_id: RequestId,
+        order: &Order,
+        verdict: &Verdict,
+        sold: &[SaleLine],
+        by: &TerminalIdentity,
+    ) {
+        if self.slips.visit(request_id).is_some() {
+            return;
+        }
+        let memory = Memory::of(
+            &self.slips,
+            order.sale.program,
+            &order.sale.citizen,
+            None,
+            by,
+        );
+        let mut visits = Vec::from_iter(memory.answered(verdict, sold).map(|it| (request_id, it)));
+        visits.extend(memory.settled_elsewhere(verdict));
+        let kept = visits
+            .into_iter()
+            .try_for_each(|(id, visit)| self.keep_visit(id, visit));
+        if let Err(error) = kept.and_then(|()| self.sync()) {
+            tracing::warn!(%error, "in an outage, this visit may not be remembered");
+        }
     }
 
     /// Stores the void of an online sale durably, or what is left of it after its answer.
@@ -387,14 +436,34 @@ impl Journal {
         }
     }
 
-    /// Notes that the device with this public key is revoked, or that a gateway has accepted the device. It holds while the journal is
-    /// open, even if it cannot be stored.
+    /// Notes that the device with this public key is revoked, or that a gateway has accepted the device.
     pub(crate) fn note_revoked(&mut self, key: Option<[u8; 32]>) {
-        if self.slips.revoked_key() != key
-            && let Err(error) = self.write(Record::Revoked(key), true)
+        if self.slips.revoked_key() != key {
+            self.note_ban(Record::Revoked(key));
+        }
+    }
+
+    pub(crate) fn note_suspended(&mut self, is_suspended: bool) {
+        if self.slips.is_suspended() != is_suspended {
+            self.note_ban(Record::Suspended(is_suspended));
+        }
+    }
+
+    /// It holds while the journal is open, even if it cannot be stored.
+    fn note_ban(&mut self, record: Record) {
+        if let Err(error) = self.write(record.clone(), true) {
+            tracing::warn!(%error, "cannot store whether this terminal may sell");
+            self.slips.apply(record);
+        }
+    }
+
+    /// Notes how slow the line is, so that the next program allows enough time for its handshake.
+    pub(crate) fn note_round_trip(&mut self, measured: Option<Duration>) {
+        if let Some(time) =
+            measured.filter(|it| it.abs_diff(self.slips.round_trip()) >= ROUND_TRIP_NOTED)
+            && let Err(error) = self.write(Record::RoundTrip(time), false)
         {
-            tracing::warn!(%error, "cannot store whether the device is revoked");
-            self.slips.apply(Record::Revoked(key));
+            tracing::warn!(%error, "cannot store how slow the line is");
         }
     }
 
@@ -513,25 +582,4 @@ impl Journal {
 fn frames(records: &[Record]) -> Vec<u8> {
     let frames = records.iter().map(|record| frame(&record.to_body()));
     frames.collect::<Vec<_>>().concat()
-}
-
-/// A journal that selling and uploading share.
-#[derive(Clone)]
-pub struct SharedJournal {
-    journal: Arc<Mutex<Journal>>,
-}
-
-impl SharedJournal {
-    /// Shares a journal.
-    #[must_use]
-    pub fn new(journal: Journal) -> Self {
-        Self {
-            journal: Arc::new(Mutex::new(journal)),
-        }
-    }
-
-    /// Do not hold the lock across an `await`.
-    pub fn lock(&self) -> MutexGuard<'_, Journal> {
-        self.journal.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }

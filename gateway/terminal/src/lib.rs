@@ -38,6 +38,7 @@
 
 #![forbid(unsafe_code)]
 
+mod allowance;
 mod clock;
 #[doc(hidden)]
 pub mod decoders;

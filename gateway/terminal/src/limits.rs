@@ -6,11 +6,26 @@ use std::time::Duration;
 /// is waiting.
 pub const ONLINE_PATIENCE: Duration = Duration::from_secs(4);
 
-/// The same if the last attempt found no gateway: long enough to notice that one is back.
-pub const ONLINE_PATIENCE_IN_OUTAGE: Duration = Duration::from_millis(800);
+/// The same. A shorter wait after a failure would keep a terminal on a slow line from ever returning.
+pub const ONLINE_PATIENCE_IN_OUTAGE: Duration = ONLINE_PATIENCE;
 
-/// For this long after an attempt that found no gateway, sales go on paper at once. Then one customer waits for
-/// [`ONLINE_PATIENCE_IN_OUTAGE`]. A sale on paper is not checked, so the time is short.
+/// So many measured round trips are added to that: one to notice a dead connection, two to connect, two to log in, and one to sell.
+pub const ROUND_TRIPS_OF_A_SALE: u32 = 6;
+
+/// The longest wait that results. With [`OUTAGE_BELIEVED`], the ledger is asked again at most 30 s after a break.
+pub const SLOW_LINE_PATIENCE_MAX: Duration = Duration::from_secs(15);
+
+/// A journal notes the round trip when it has changed by this much. Not every sale is worth a write.
+pub const ROUND_TRIP_NOTED: Duration = Duration::from_millis(250);
+
+/// How long a program waits for another one that [shares](crate::SharedJournal::released_while_waiting) its journal. Reading a full journal and
+/// writing it again takes about a second.
+pub const JOURNAL_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// How long a refusal holds if its gateway does not say, milliseconds: as long as the stored rules last.
+pub const REFUSAL_HOLDS_MS: i64 = 14 * 86_400_000;
+
+/// For this long after an attempt that found no gateway, sales go on paper at once. A sale on paper is not checked, so the time is short.
 pub const OUTAGE_BELIEVED: Duration = Duration::from_secs(15);
 
 /// Slips in one stream. A stream that breaks causes at most this many repetitions.
@@ -44,8 +59,9 @@ pub const RULES_BYTES_MAX: usize = RECORD_BYTES_MAX - 64;
 /// Stored rules are read again after this long, milliseconds: an operator may have changed them.
 pub const RULES_FRESH_MS: i64 = 3_600_000;
 
-/// The most by which reading the rules, or asking for the cluster's history, delays the answer to an online sale.
-pub const RULES_PATIENCE: Duration = Duration::from_secs(1);
+/// The most by which reading the rules, or asking for the cluster's history, delays the answer to an online sale, beyond a round trip.
+/// The longest rules take this long at 40 kbit/s.
+pub const RULES_PATIENCE: Duration = Duration::from_millis(3_500);
 
 /// Programs that a journal remembers: as many as fit into a record, at 66 bytes each.
 pub const PROGRAMS_KEPT: usize = (RECORD_BYTES_MAX - 1) / 66;
@@ -63,10 +79,6 @@ pub const CLOCK_NOTED_INTERVAL_MS: i64 = 3_600_000;
 /// 1 January 2020, Unix milliseconds. A clock that shows less has lost its time.
 pub const CLOCK_MS_MIN: i64 = 1_577_836_800_000;
 
-const _: () = assert!(
-    ONLINE_PATIENCE_IN_OUTAGE.as_millis() < ONLINE_PATIENCE.as_millis(),
-    "the wait is shorter during an outage"
-);
 const _: () = assert!(
     ONLINE_PATIENCE.as_millis() < CLOCK_TOLERANCE_MS as u128,
     "a slow answer is no sign of a wrong clock"

@@ -11,7 +11,7 @@ use quorate_proto::{
     ids::{ProgramId, RequestId},
     v1::{
         GetRulesResponse, ListSalesResponse, ProgramSummary, RecordResponse, SettleRequest,
-        SettleResponse, UploadSlipsResponse, VoidRequest, VoidResponse,
+        SettleResponse, UploadSlipsResponse, Verdict, VoidRequest, VoidResponse,
     },
 };
 
@@ -47,7 +47,7 @@ pub trait Online: Send + Sync {
         time_limit: Duration,
     ) -> impl Future<Output = Result<VoidResponse, WriteError>> + Send {
         let _ = (request_id, request, time_limit);
-        std::future::ready(Err(not_implemented("void_slip")))
+        std::future::ready(Err(WriteError::Rejected(not_implemented("void_slip"))))
     }
 
     /// Decides and records an order that is not [plain](Order::is_plain). The default refuses.
@@ -58,7 +58,7 @@ pub trait Online: Send + Sync {
         time_limit: Duration,
     ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send {
         let _ = (request_id, order, time_limit);
-        std::future::ready(Err(not_implemented("record_order")))
+        std::future::ready(Err(WriteError::Rejected(not_implemented("record_order"))))
     }
 
     /// Settles a sale. `request` has the same `request_id`. The default refuses.
@@ -69,7 +69,7 @@ pub trait Online: Send + Sync {
         time_limit: Duration,
     ) -> impl Future<Output = Result<SettleResponse, WriteError>> + Send {
         let _ = (request_id, request, time_limit);
-        std::future::ready(Err(not_implemented("settle")))
+        std::future::ready(Err(WriteError::Rejected(not_implemented("settle"))))
     }
 
     /// The sales to one customer. The default knows none, so no open sale of another terminal is found.
@@ -120,14 +120,38 @@ pub trait Online: Send + Sync {
         let _ = time_limit;
         std::future::ready(Ok(()))
     }
+
+    /// Asks whether an order would be granted. The default refuses.
+    fn check_order(
+        &self,
+        order: &Order,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<Verdict, ReadError>> + Send {
+        let _ = (order, time_limit);
+        std::future::ready(Err(ReadError::Rejected(not_implemented("check_order"))))
+    }
+
+    /// Connects ahead of a call, and returns how long that has taken. The default leaves it to the call.
+    fn connect(&self, time_limit: Duration) -> impl Future<Output = Duration> + Send {
+        let _ = time_limit;
+        std::future::ready(Duration::ZERO)
+    }
+
+    /// The measured round trip of the line. The default knows none, so time limits stay as they are given.
+    fn round_trip(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Goes on logging in after a customer's time is over. The default leaves it to the next call.
+    fn log_in_later(&self) {}
 }
 
-fn not_implemented(method: &str) -> WriteError {
-    WriteError::Rejected(Rejection {
+fn not_implemented(method: &str) -> Rejection {
+    Rejection {
         reason: None,
         message: format!("this connection does not implement `Online::{method}`"),
         field: None,
-    })
+    }
 }
 
 impl Online for Terminal {
@@ -218,5 +242,23 @@ impl Online for Terminal {
 
     async fn watch_history(&self, time_limit: Duration) -> Result<(), ReadError> {
         Terminal::watch_history(self, time_limit).await
+    }
+
+    async fn check_order(&self, order: &Order, time_limit: Duration) -> Result<Verdict, ReadError> {
+        Terminal::check_order(self, order, time_limit).await
+    }
+
+    async fn connect(&self, time_limit: Duration) -> Duration {
+        let began_at = self.env().monotonic();
+        Terminal::connect(self, time_limit).await;
+        self.env().monotonic() - began_at
+    }
+
+    fn round_trip(&self) -> Option<Duration> {
+        Terminal::round_trip(self)
+    }
+
+    fn log_in_later(&self) {
+        Terminal::log_in_later(self);
     }
 }

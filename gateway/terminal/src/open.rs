@@ -1,6 +1,9 @@
 //! Opens a point of sale from a context file, and a journal from its path.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use quorate_client::{Context, ContextError, Terminal};
 
@@ -52,8 +55,16 @@ impl SharedJournal {
     /// # Errors
     /// See [`SetupError`].
     pub fn open(path: impl AsRef<Path>) -> Result<Self, SetupError> {
+        Self::open_within(path, Duration::ZERO)
+    }
+
+    /// The same, but blocks for up to `time_limit` while another program has it open.
+    ///
+    /// # Errors
+    /// See [`SetupError`].
+    pub fn open_within(path: impl AsRef<Path>, time_limit: Duration) -> Result<Self, SetupError> {
         let path = path.as_ref();
-        let opened = Journal::open(Box::new(DiskFile::open(path)?));
+        let opened = Journal::open(Box::new(DiskFile::open_within(path, time_limit)?));
         let (journal, found) = opened.map_err(|source| SetupError::Journal {
             path: path.to_owned(),
             source,

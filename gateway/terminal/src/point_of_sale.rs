@@ -4,8 +4,11 @@
 //!
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
-//! is never sold on paper, and a revoked device sells nothing until a gateway has answered one of its sales again.
+//! is never sold on paper, and a revoked device or a suspended site sells nothing until a gateway has accepted it again.
 
+mod ban;
+mod earlier;
+mod line;
 mod open_sales;
 mod settle;
 mod void;
@@ -20,17 +23,15 @@ use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     status::ErrorReason,
-    time::unix_ms,
-    v1::{GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, Verdict},
+    time::{timestamp, unix_ms},
+    v1::{DenialReason, GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, Verdict},
 };
 
 use crate::{
     clock::KnownClock,
-    hand_in::Round,
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
-    memory::Memory,
     offline::Offline,
     online::Online,
     own_sale::OwnSale,
@@ -129,17 +130,6 @@ impl<O: Online> PointOfSale<O> {
         crate::hand_in(&self.online, &self.journal, &self.env, || {}).await
     }
 
-    /// Whether the next sale goes on paper without a wait, because an attempt has just found no gateway.
-    #[must_use]
-    pub fn is_offline(&self) -> bool {
-        let found_ms = self.journal.lock().slips().outage_ms();
-        let believed_ms = limits::OUTAGE_BELIEVED.as_millis() as i64;
-        // A clock that was set back must not prolong it.
-        found_ms.is_some_and(|at_ms| {
-            (0..believed_ms).contains(&self.env.unix_ms().saturating_sub(at_ms))
-        })
-    }
-
     /// The cluster's default program, or, if no gateway answers within `patience`, the one that was the default when one last
     /// did. `None`: none is known.
     ///
@@ -150,12 +140,10 @@ impl<O: Online> PointOfSale<O> {
         patience: Duration,
     ) -> Result<Option<ProgramId>, ReadError> {
         if !self.is_offline() {
-            match self.keep_programs(self.patience_now(patience)).await {
+            match self.keep_programs(self.connect(patience).await).await {
                 Err(error @ ReadError::Session(SessionError::Rejected(_))) => return Err(error),
-                Err(ReadError::Session(SessionError::Unavailable(outage)))
-                    if outage.reason.is_none() =>
-                {
-                    self.journal.lock().note_outage(Some(self.env.unix_ms()));
+                Err(ReadError::Session(SessionError::Unavailable(outage))) => {
+                    self.note_unavailable(&outage)
                 }
                 _ => {}
             }
@@ -198,7 +186,10 @@ impl<O: Online> PointOfSale<O> {
     /// # Errors
     /// See [`ReadError`]: what was stored before stays.
     pub async fn prepare(&self, program: ProgramId, patience: Duration) -> Result<(), ReadError> {
-        let mut programs = self.keep_programs(patience).await?.into_iter();
+        let mut programs = self
+            .keep_programs(self.connect(patience).await)
+            .await?
+            .into_iter();
         if let Some(summary) = programs.find(|it| it.takes_lines() && it.id == program.as_str())
             && let Err(error) =
                 self.journal
@@ -207,10 +198,18 @@ impl<O: Online> PointOfSale<O> {
         {
             tracing::warn!(%error, "cannot store the program");
         }
-        let answer = match self.online.read_rules(program, patience).await {
+        let answer = match self
+            .online
+            .read_rules(program, self.on_this_line(patience))
+            .await
+        {
             // A gateway of an earlier release. The stored rules may have been changed since.
             Err(ReadError::Rejected(Rejection { reason: None, .. })) => GetRulesResponse::default(),
-            answer => answer?,
+            Err(ReadError::Rejected(rejection)) => {
+                self.note_rejection(&rejection);
+                return Err(ReadError::Rejected(rejection));
+            }
+            answer => answer.inspect(|_| self.journal.lock().note_suspended(false))?,
         };
         self.end_outage();
         let rules = KnownRules::new(answer, self.env.unix_ms());
@@ -232,23 +231,13 @@ impl<O: Online> PointOfSale<O> {
         patience: Duration,
     ) -> Result<UndoState, UndoError> {
         self.journal.lock().undo(sale, request_id)?;
-        if !self.is_offline() {
-            let round = Round {
-                online: &self.online,
-                journal: &self.journal,
-                env: &self.env,
-                only: Some(sale),
-                patience: self.patience_now(patience),
-            };
-            if let Some(error) = round.run(|| {}).await.stopped_by {
-                tracing::info!(%error, "the void waits for the next upload");
-            }
-        }
+        self.send_now(sale, patience).await;
         let state = self.journal.lock().slips().undo_state(sale);
         state.ok_or(UndoError::NoSlip)
     }
 
-    /// Sells. `patience` bounds the wait for a gateway. Without one, the next sales do not wait.
+    /// Sells. `patience` is the wait for a gateway. From [`limits::ONLINE_PATIENCE`] on, it grows with the round trip of a slow line.
+    /// Without a gateway, the next sales do not wait. The customer's waiting slips count first.
     ///
     /// # Errors
     /// See [`SellError`]: nothing was sold.
@@ -275,12 +264,29 @@ impl<O: Online> PointOfSale<O> {
     ) -> Result<Sold, SellError> {
         let sale = &order.sale;
         self.refuse_undone(request_id)?;
-        if self.is_offline() {
-            let cause = "no gateway answered a moment ago".to_owned();
-            let receipt = self.sell_order_on_paper(request_id, order, cause, false)?;
-            return Ok(Sold::OnPaper(receipt));
+        if self.was_sold_on_paper(request_id, order) {
+            return self.sell_from_journal(
+                request_id,
+                order,
+                "this request has a slip".to_owned(),
+                false,
+            );
         }
-        let patience = self.patience_now(patience);
+        if self.is_offline() {
+            return self.sell_from_journal(
+                request_id,
+                order,
+                "no gateway answered a moment ago".to_owned(),
+                false,
+            );
+        }
+        let patience = self.connect(patience).await;
+        if let Some(cause) = self
+            .count_waiting_slips(request_id, order, patience)
+            .await?
+        {
+            return self.sell_from_journal(request_id, order, cause, false);
+        }
         let is_asked = self.note_asked(request_id, order);
         let recorded = if order.is_plain() {
             self.online.record(request_id, sale, patience).await
@@ -291,6 +297,10 @@ impl<O: Online> PointOfSale<O> {
             Ok(recorded) => {
                 self.end_outage();
                 self.journal.lock().note_revoked(None);
+                let reason = recorded.verdict.as_ref().map(Verdict::reason);
+                self.journal
+                    .lock()
+                    .note_suspended(reason == Some(DenialReason::SiteSuspended));
                 self.compare_clocks(&recorded);
                 if recorded.is_granted() {
                     // The settlement may still wait in the journal.
@@ -317,20 +327,32 @@ impl<O: Online> PointOfSale<O> {
             }
             return Err(SellError::Refused(error));
         };
-        let receipt =
-            self.sell_order_on_paper(request_id, order, error.to_string(), maybe_recorded);
-        if is_asked && receipt.is_err() {
+        let sold = self.sell_from_journal(request_id, order, error.to_string(), maybe_recorded);
+        if is_asked && sold.is_err() {
             self.withdraw(request_id, order, maybe_recorded);
         }
-        let receipt = receipt?;
-        // If a gateway answered or may have, the next sale asks again, with a shorter wait.
-        let age_ms = match is_unreachable(&error) {
-            true => 0,
-            false => limits::OUTAGE_BELIEVED.as_millis() as i64,
-        };
-        let found_ms = self.env.unix_ms().saturating_sub(age_ms);
-        self.journal.lock().note_outage(Some(found_ms));
-        Ok(Sold::OnPaper(receipt))
+        if let WriteError::Unavailable(outage)
+        | WriteError::Session(SessionError::Unavailable(outage)) = &error
+        {
+            self.note_unavailable(outage);
+        }
+        sold
+    }
+
+    /// Repeats the ledger's answer to this request, or else writes a slip.
+    fn sell_from_journal(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        cause: String,
+        maybe_recorded: bool,
+    ) -> Result<Sold, SellError> {
+        match self.earlier_answer(request_id, order)? {
+            Some(answer) => Ok(Sold::Online(answer)),
+            None => self
+                .sell_order_on_paper(request_id, order, cause, maybe_recorded)
+                .map(Sold::OnPaper),
+        }
     }
 
     /// Writes a slip without asking a gateway. It is on disk when this returns:
@@ -395,7 +417,9 @@ impl<O: Online> PointOfSale<O> {
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
         let (sale, by) = (&order.sale, self.online.identity());
-        self.refuse_revoked()?;
+        if !self.was_sold_on_paper(request_id, order) {
+            self.refuse_banned()?;
+        }
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
         let mut journal = self.journal.lock();
@@ -417,17 +441,21 @@ impl<O: Online> PointOfSale<O> {
             by,
             at_ms: sold_at_ms,
         };
-        let lines = offline.lines().map_err(refused)?;
+        let written = slips.find(request_id).map(|it| it.slip.message());
+        let lines = match written {
+            Some(slip) => SaleLine::of_messages(&slip.lines),
+            None => offline.lines().map_err(refused)?,
+        };
         let paper = PaperSale {
             request_id,
-            sequence: slips.next_sequence(),
+            sequence: written.map_or(slips.next_sequence(), |it| it.sequence),
             sold_at_ms,
             answered_at_ms,
             sale: sale.clone(),
         };
         let key = self.sealing_key(slips)?;
         let slip = SignedSlip::write_lines(&paper, &lines, order.exception, by, &key, &self.env)?;
-        if slips.find(request_id).is_none() {
+        if written.is_none() {
             let visit = offline.memory().on_paper(&slip.lines(), sold_at_ms);
             let own = OwnSale {
                 is_on_paper: true,
@@ -461,41 +489,29 @@ impl<O: Online> PointOfSale<O> {
             .ok_or(SellError::NoKey)
     }
 
-    /// Stores a sale or a refusal for the next outage, once.
+    /// Stores a sale or a refusal for the next outage, unless the sale was undone or settled since.
     fn remember(&self, request_id: RequestId, order: &Order, recorded: &RecordResponse) {
         let is_closed = recorded.undone_at.is_some() || recorded.settled_at.is_some();
-        let mut journal = self.journal.lock();
-        let slips = journal.slips();
-        let is_new = !is_closed && slips.visit(request_id).is_none();
-        let Some(verdict) = recorded.verdict.as_ref().filter(|_| is_new) else {
+        let Some(mut verdict) = recorded.verdict.clone().filter(|_| !is_closed) else {
             return;
         };
-        let lines = if !recorded.is_granted() {
+        verdict
+            .decided_at
+            .get_or_insert_with(|| timestamp(self.env.unix_ms()));
+        let sold = if !recorded.is_granted() {
             Vec::new()
         } else if verdict.lines.is_empty() {
             order.all_lines()
         } else {
             SaleLine::of_answer(&verdict.lines)
         };
-        let at_ms = verdict.decided_at.as_ref().and_then(unix_ms);
-        let at_ms = at_ms.unwrap_or_else(|| self.env.unix_ms());
-        let (sale, by) = (&order.sale, self.online.identity());
-        let memory = Memory::of(slips, sale.program, &sale.citizen, None, by);
-        let visit = memory.answered(verdict, &lines, at_ms);
-        if let Err(error) = journal
-            .keep_visit(request_id, visit)
-            .and_then(|()| journal.sync())
-        {
-            tracing::warn!(%error, "in an outage, this visit may not be remembered");
-        }
-    }
-
-    /// Less, if the last attempt found no gateway.
-    fn patience_now(&self, patience: Duration) -> Duration {
-        match self.journal.lock().slips().outage_ms() {
-            Some(_) => patience.min(limits::ONLINE_PATIENCE_IN_OUTAGE),
-            None => patience,
-        }
+        self.journal.lock().note_verdict(
+            request_id,
+            order,
+            &verdict,
+            &sold,
+            self.online.identity(),
+        );
     }
 
     /// Goods that are handed over under the id of an undone slip would never count.
@@ -543,7 +559,7 @@ impl<O: Online> PointOfSale<O> {
             &self.online,
             &self.journal,
             &self.env,
-            limits::RULES_PATIENCE,
+            limits::RULES_PATIENCE + self.round_trip(),
         );
         if let Err(error) = watched.await {
             tracing::info!(%error, "the cluster's history is asked for later");
@@ -570,7 +586,10 @@ impl<O: Online> PointOfSale<O> {
         {
             return;
         }
-        if let Err(error) = self.prepare(program, limits::RULES_PATIENCE).await {
+        if let Err(error) = self
+            .prepare(program, limits::RULES_PATIENCE + self.round_trip())
+            .await
+        {
             tracing::info!(%error, "the rules are read after the next sale");
         }
     }
@@ -597,41 +616,6 @@ impl<O: Online> PointOfSale<O> {
         }
         self.journal.lock().note_clock(clock);
     }
-
-    fn note_rejection(&self, rejection: &Rejection) {
-        if rejection.reason == Some(ErrorReason::DeviceRevoked) {
-            let key = self.online.identity().key.public();
-            self.journal.lock().note_revoked(Some(key));
-        }
-    }
-
-    /// A revocation holds for one key, so a device that is registered with a new key can keep its journal.
-    fn refuse_revoked(&self) -> Result<(), SellError> {
-        if self.journal.lock().slips().revoked_key() != Some(self.online.identity().key.public()) {
-            return Ok(());
-        }
-        let rejection = Rejection {
-            reason: Some(ErrorReason::DeviceRevoked),
-            message: "this device is revoked; ask an operator to register it with a new key"
-                .to_owned(),
-            field: None,
-        };
-        Err(SellError::Refused(WriteError::Session(
-            SessionError::Rejected(rejection),
-        )))
-    }
-
-    /// A gateway answered. Its sealing key is stored for the next outage.
-    fn end_outage(&self) {
-        let mut journal = self.journal.lock();
-        journal.note_outage(None);
-        let Some(key) = self.online.sealing_key() else {
-            return;
-        };
-        if let Err(error) = journal.keep_key(key) {
-            tracing::warn!(%error, "cannot store the gateways' sealing key");
-        }
-    }
 }
 
 const fn refused(rejection: Rejection) -> SellError {
@@ -657,17 +641,6 @@ fn no_answer(error: &WriteError) -> Option<bool> {
         WriteError::Session(SessionError::Unavailable(_) | SessionError::Malformed(_))
         | WriteError::Unavailable(_) => Some(false),
         WriteError::OutcomeUnknown { .. } => Some(true),
-    }
-}
-
-/// Whether no gateway could be reached. One that is overloaded or has lost its shards did answer.
-const fn is_unreachable(error: &WriteError) -> bool {
-    match error {
-        WriteError::Unavailable(outage)
-        | WriteError::Session(SessionError::Unavailable(outage)) => outage.reason.is_none(),
-        WriteError::OutcomeUnknown { .. }
-        | WriteError::Rejected(_)
-        | WriteError::Session(SessionError::Rejected(_) | SessionError::Malformed(_)) => false,
     }
 }
 

@@ -38,6 +38,8 @@ pub enum ProblemKind {
     NotUndone(VoidRefusal),
     /// The ledger does not count what the settlement says.
     NotSettled(SettleRefusal),
+    /// The sale was undone elsewhere before its slip arrived, so the ledger does not count it.
+    UndoneElsewhere,
 }
 
 impl fmt::Display for Problem {
@@ -46,6 +48,7 @@ impl fmt::Display for Problem {
             ProblemKind::SlipRejected(why) => write!(f, "its slip is rejected: {why}"),
             ProblemKind::AwaitsConfirmation => f.write_str("ask an operator to confirm its slip"),
             ProblemKind::SlipLost => f.write_str("its slip may be lost: tell an operator"),
+            ProblemKind::UndoneElsewhere => f.write_str("it was undone elsewhere, and does not count; if the customer has kept the goods, sell them again"),
             // Its text has the advice.
             ProblemKind::NotUndone(why @ VoidRefusal::TooManyToday) => f.write_str(why.text()),
             ProblemKind::NotUndone(why) => write!(f, "{}; ask an operator to undo it", why.text()),
@@ -102,7 +105,7 @@ impl Slips {
         match answer.outcome() {
             SlipOutcome::Rejected => Some(ProblemKind::SlipRejected(answer.detail.clone())),
             SlipOutcome::AwaitsConfirmation => Some(ProblemKind::AwaitsConfirmation),
-            _ => None,
+            _ => answer.undone_at.map(|_| ProblemKind::UndoneElsewhere),
         }
     }
 }

@@ -6,10 +6,12 @@
 //! A journal without [`Record::Format`] has format 1, in which settled slips have no history. Format 2 only adds kinds, so the
 //! releases before it can still use the journal. Format 3 is for extended programs. Earlier releases must refuse it, because they
 //! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it. Format 4
-//! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits and a revocation raise no format: a
-//! release that drops them loses only advice.
+//! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits, a ban and the round trip raise no
+//! format: a release that drops them loses only advice.
 
 mod format1;
+
+use std::time::Duration;
 
 use prost::Message as _;
 use quorate_client::SignedSlip;
@@ -89,6 +91,10 @@ pub(crate) enum Record {
     Void(RequestId, StoredVoid),
     /// The public key of the device that a gateway has called revoked; `None`: one has accepted the device since.
     Revoked(Option<[u8; 32]>),
+    /// Whether a gateway has called the site suspended, and none has accepted it since.
+    Suspended(bool),
+    /// How slow the line is.
+    RoundTrip(Duration),
 }
 
 const SLIP: u8 = 1;
@@ -120,6 +126,9 @@ const FORGOTTEN: u8 = 20;
 /// The request id of the sale (16 bytes), then the message.
 const VOID: u8 = 21;
 const REVOKED: u8 = 22;
+const SUSPENDED: u8 = 23;
+/// Milliseconds (2 bytes, big-endian).
+const ROUND_TRIP: u8 = 24;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -194,6 +203,11 @@ impl Record {
             Self::Void(sale, void) => [&[VOID][..], &sale.get(), &void.encode_to_vec()].concat(),
             Self::Revoked(None) => vec![REVOKED],
             Self::Revoked(Some(key)) => [&[REVOKED][..], key].concat(),
+            Self::Suspended(is_suspended) => vec![SUSPENDED, (*is_suspended).into()],
+            Self::RoundTrip(time) => {
+                let ms = u16::try_from(time.as_millis()).unwrap_or(u16::MAX);
+                [&[ROUND_TRIP][..], &ms.to_be_bytes()].concat()
+            }
             Self::Forgotten(sale) => [&[FORGOTTEN][..], &sale.get()].concat(),
         }
     }
@@ -248,6 +262,10 @@ impl Record {
             VOID => of_sale(rest, Self::Void)?,
             REVOKED if rest.is_empty() => Self::Revoked(None),
             REVOKED => Self::Revoked(Some(rest.try_into().ok()?)),
+            SUSPENDED if let [flag @ (0 | 1)] = rest => Self::Suspended(*flag == 1),
+            ROUND_TRIP => Self::RoundTrip(Duration::from_millis(
+                u16::from_be_bytes(rest.try_into().ok()?).into(),
+            )),
             FORGOTTEN => Self::Forgotten(RequestId::from_bytes(rest.try_into().ok()?).ok()?),
             _ => return None,
         })

@@ -50,7 +50,7 @@ pub enum Objection {
     InvalidId(HolderError),
     /// The ID was typed, and the program requires a card.
     CardRequired,
-    /// The card's class has no ration of one of the products.
+    /// The holder has no ration of one of the products, or is on hold.
     NotEntitled,
     /// The customer has bought as often as the rule allows.
     AlreadyVisited,

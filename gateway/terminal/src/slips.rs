@@ -4,7 +4,10 @@
 //! kept for an outage: the gateways' key, programs and rules. Invariants: a slip is listed once, however often it was written, as it
 //! was written last; its first outcome stays, and a slip that is undone stays so, until the cluster may have lost them.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    time::Duration,
+};
 
 use quorate_client::{Order, SaleLine, SaleRequest, SignedSlip, TerminalIdentity};
 use quorate_link::SealingKey;
@@ -41,6 +44,8 @@ pub struct Slips {
     waiting: usize,
     outage_ms: Option<i64>,
     revoked_key: Option<[u8; 32]>,
+    is_suspended: bool,
+    round_trip: Duration,
     clock: Option<KnownClock>,
     /// By the request id of the sale.
     undos: HashMap<RequestId, Undo>,
@@ -366,6 +371,14 @@ impl Slips {
         self.revoked_key
     }
 
+    pub(crate) const fn is_suspended(&self) -> bool {
+        self.is_suspended
+    }
+
+    pub(crate) const fn round_trip(&self) -> Duration {
+        self.round_trip
+    }
+
     /// How wrong this machine's clock is; `None`: no gateway has answered yet.
     #[must_use]
     pub const fn clock(&self) -> Option<KnownClock> {
@@ -450,6 +463,8 @@ impl Slips {
             Record::Sequence(last) => self.last_sequence = self.last_sequence.max(last),
             Record::Outage(at_ms) => self.outage_ms = at_ms,
             Record::Revoked(key) => self.revoked_key = key,
+            Record::Suspended(is_suspended) => self.is_suspended = is_suspended,
+            Record::RoundTrip(time) => self.round_trip = time,
             Record::Clock(clock) => self.clock = Some(clock),
             Record::Undo(sale, undo) => {
                 if self.find(sale).is_some() && self.undo_state(sale) != Some(UndoState::Undone) {
@@ -474,7 +489,7 @@ impl Slips {
             Record::CardKeys(keys) => self.orders.card_keys = keys,
             Record::OwnSale(id, sale) => self.orders.keep_sale(id, sale),
             Record::Visit(id, visit) => {
-                self.orders.visits.insert(id, visit);
+                self.orders.visits.insert(id, visit.normalised());
             }
             Record::Void(sale, void) if void.request.is_none() => {
                 self.orders.voids.remove(&sale);
@@ -591,6 +606,8 @@ impl Slips {
         records.extend(self.key.clone().map(Record::Key));
         records.extend(self.outage_ms.map(|at_ms| Record::Outage(Some(at_ms))));
         records.extend(self.revoked_key.map(|key| Record::Revoked(Some(key))));
+        records.extend(self.is_suspended.then_some(Record::Suspended(true)));
+        records.extend((!self.round_trip.is_zero()).then_some(Record::RoundTrip(self.round_trip)));
         records.extend(self.clock.map(Record::Clock));
         if !self.programs.is_empty() {
             records.push(Record::Programs(self.programs.clone()));

@@ -5,11 +5,15 @@
 
 use quorate_client::SaleLine;
 use quorate_proto::{
-    time::unix_ms,
-    v1::{Limit, Line, RulePeriod},
+    time::{timestamp, unix_ms},
+    v1::{Decision, DenialReason, Line, LineBalance, RulePeriod, Verdict},
 };
 
-use crate::{limits::SETTLED_KEPT_MS, own_sale::OwnSale};
+use crate::{
+    allowance::{Allowance, without_scope},
+    limits::SETTLED_KEPT_MS,
+    own_sale::OwnSale,
+};
 
 const DAY_MS: i64 = 86_400_000;
 
@@ -41,28 +45,9 @@ pub(crate) struct Visit {
     /// The ledger has refused the card as blocked.
     #[prost(bool, tag = "9")]
     pub(crate) is_blocked: bool,
-}
-
-/// What the sales of other terminals have left of one limit. This terminal's own are not subtracted, because they may yet be settled
-/// or undone.
-#[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Allowance {
-    /// Without its period.
-    #[prost(message, optional, tag = "1")]
-    pub(crate) limit: Option<Limit>,
-    /// Unix milliseconds.
-    #[prost(int64, tag = "2")]
-    pub(crate) window_start_ms: i64,
-    /// In the program's unit, or visits.
-    #[prost(string, tag = "3")]
-    pub(crate) amount: String,
-    /// If nothing was left: the next instant at which a sale can be granted, Unix milliseconds. A rolling window gets another start
-    /// every day, but stays used up until then.
-    #[prost(int64, optional, tag = "4")]
-    pub(crate) used_up_until_ms: Option<i64>,
-    /// The customer's whole ration, which `amount` never exceeds. `None`: the answer did not name it.
-    #[prost(string, optional, tag = "5")]
-    pub(crate) allowed: Option<String>,
+    /// The ledger's answer, without its lists of limits and purchases. Release 1.0.0 stored none.
+    #[prost(message, optional, boxed, tag = "10")]
+    pub(crate) verdict: Option<Box<Verdict>>,
 }
 
 impl Visit {
@@ -76,6 +61,42 @@ impl Visit {
             lines: sale.lines.clone(),
             is_on_paper: sale.is_on_paper,
             ..Self::default()
+        }
+    }
+
+    /// As it is read from a journal. Release 1.0.0 stored limits with their classes.
+    pub(crate) fn normalised(mut self) -> Self {
+        for allowance in &mut self.allowances {
+            allowance.limit = allowance.limit.take().map(without_scope);
+        }
+        self
+    }
+
+    /// The answer to a repetition of this online sale. If none is stored, only the decision and the lines are known.
+    pub(crate) fn repeated_verdict(&self) -> Verdict {
+        if let Some(verdict) = &self.verdict {
+            return (**verdict).clone();
+        }
+        let (decision, reason) = if self.lines.is_empty() {
+            (Decision::Denied, DenialReason::OverLimit)
+        } else {
+            (Decision::Granted, DenialReason::Unspecified)
+        };
+        let lines = self
+            .lines
+            .iter()
+            .cloned()
+            .map(|Line { product, quantity }| LineBalance {
+                product,
+                quantity,
+                remaining: "0".to_owned(),
+            });
+        Verdict {
+            decision: decision.into(),
+            reason: reason.into(),
+            decided_at: Some(timestamp(self.at_ms)),
+            lines: lines.collect(),
+            ..Verdict::default()
         }
     }
 
@@ -118,7 +139,7 @@ pub(crate) fn window_end_ms(periods: &[RulePeriod], at_ms: i64) -> i64 {
 mod tests {
     use quorate_proto::{
         time::timestamp,
-        v1::{LimitOfPeriod, Period},
+        v1::{Limit, LimitOfPeriod, Period},
     };
 
     use super::*;

@@ -15,7 +15,8 @@ use quorate_shell::{
     },
 };
 use quorate_terminal::{
-    Entry, HandInReport, PointOfSale, Settlement, SharedJournal, UndoState, limits::PUMPING_MS,
+    Entry, HandInReport, PointOfSale, Settlement, SharedJournal, UndoState,
+    limits::{HAND_IN_PATIENCE, PUMPING_MS},
 };
 use serde_json::json;
 
@@ -74,7 +75,10 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
             ((report, Vec::new()), corrected)
         }
         None => (
-            own(args.again, &mut resent, &mut pumps, context).await?,
+            open::with_terminal(context, async |it| {
+                own(it, args.again, &mut resent, &mut pumps, context).await
+            })
+            .await?,
             Vec::new(),
         ),
     };
@@ -147,12 +151,12 @@ fn counting<'a>(
 
 /// Uploads the slips in this terminal's journal, and the lines of paper lists that the cluster may have lost.
 async fn own(
+    terminal: &PointOfSale<Terminal>,
     again: bool,
     resent: &mut Resent,
     pumps: &mut Pumps,
     context: &CliContext,
 ) -> Result<(HandInReport, Vec<Undone>), Failure> {
-    let terminal = open::point_of_sale(context)?;
     let lines = list_journal::open_existing(context);
     if again {
         for journal in lines.iter().chain([terminal.journal()]) {
@@ -182,7 +186,7 @@ async fn own(
         None => {}
     }
     if report.stopped_by.is_none()
-        && let Err(failure) = prepare(&terminal, context).await
+        && let Err(failure) = prepare(terminal, context).await
     {
         tracing::warn!(error = failure.what, "the stored rules were not renewed");
     }
@@ -223,7 +227,8 @@ async fn send(
 
 /// Stores the rules of the terminal's program for the next outage.
 async fn prepare(terminal: &PointOfSale<Terminal>, context: &CliContext) -> Result<(), Failure> {
-    let patience = open::patience(context);
+    // No customer waits, so this is also where a new terminal learns that its line is slow.
+    let patience = context.time_limit.max(HAND_IN_PATIENCE);
     let program = match goods::configured(None, context)? {
         Some(program) => Some(program),
         None => terminal.default_program(patience).await?,

@@ -2,31 +2,62 @@
 
 use std::time::Duration;
 
-use quorate_client::Terminal;
+use quorate_client::{Order, Terminal};
 use quorate_link::Env;
-use quorate_proto::ids::ProgramId;
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    v1::Verdict,
+};
 use quorate_shell::{context::CliContext, exit::Failure};
 use quorate_terminal::{PointOfSale, SetupError, SharedJournal, file::OpenError, limits};
 
 use crate::counter::goods;
 
+/// A program may keep the journal open all day, and must not slow down the commands that can do without it.
+const NOTE_WAIT_MAX: Duration = Duration::from_millis(200);
+
 /// The journal of the context's terminal. Logs what it had to skip.
 pub(super) fn journal(context: &CliContext) -> Result<SharedJournal, Failure> {
-    SharedJournal::open(context.file.journal()?).map_err(|error| match error {
-        SetupError::File(OpenError::InUse(_)) => {
-            Failure::usage(error.to_string()).next("use the program that has it open, or end it")
+    SharedJournal::open_within(context.file.journal()?, limits::JOURNAL_WAIT_MAX).map_err(|error| {
+        match error {
+            SetupError::File(OpenError::InUse(_)) => Failure::usage(error.to_string())
+                .next("use the program that has it open, or end it"),
+            SetupError::File(_) => Failure::usage(error.to_string()),
+            _ => Failure::unexpected(error.to_string()),
         }
-        SetupError::File(_) => Failure::usage(error.to_string()),
-        _ => Failure::unexpected(error.to_string()),
     })
 }
 
-/// The context's terminal with its journal.
-pub(super) fn point_of_sale(context: &CliContext) -> Result<PointOfSale<Terminal>, Failure> {
-    let terminal = context.terminal()?;
-    let first_key = context.file.sealing_key()?;
-    let journal = journal(context)?;
-    Ok(PointOfSale::new(terminal, journal, first_key, env(context)))
+/// Runs `work` with the context's terminal and its journal. While it waits for a gateway, other commands can use the journal.
+pub(super) async fn with_terminal<T>(
+    context: &CliContext,
+    work: impl AsyncFnOnce(&PointOfSale<Terminal>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    let (online, first_key) = (context.terminal()?, context.file.sealing_key()?);
+    let terminal = PointOfSale::new(online, journal(context)?, first_key, env(context));
+    terminal
+        .journal()
+        .released_while_waiting(work(&terminal))
+        .await
+}
+
+/// Remembers the answer to a check, or a denial, if this terminal has a journal for outages.
+pub(crate) fn note_verdict(
+    id: RequestId,
+    order: &Order,
+    verdict: &Verdict,
+    by: &Terminal,
+    context: &CliContext,
+) {
+    let Some(path) = context.file.journal().ok().filter(|it| it.exists()) else {
+        return;
+    };
+    match SharedJournal::open_within(path, NOTE_WAIT_MAX) {
+        Ok(journal) => journal
+            .lock()
+            .note_verdict(id, order, verdict, &[], by.identity()),
+        Err(error) => tracing::info!(%error, "this answer is not remembered for an outage"),
+    }
 }
 
 /// With the clock of the cluster, if the cluster has a clock of its own.
@@ -34,7 +65,7 @@ pub(super) fn env(context: &CliContext) -> Env {
     context.file.on_cluster_clock(&context.env)
 }
 
-/// How long a customer waits for a gateway.
+/// How long a customer waits for a gateway on a fast line.
 pub(super) fn patience(context: &CliContext) -> Duration {
     context.time_limit.min(limits::ONLINE_PATIENCE)
 }
@@ -44,17 +75,18 @@ pub(super) async fn default_program(
     is_on_paper: bool,
     context: &CliContext,
 ) -> Result<ProgramId, Failure> {
-    let terminal = point_of_sale(context)?;
     let default = if is_on_paper {
-        terminal
-            .journal()
+        journal(context)?
             .lock()
             .slips()
             .programs()
             .first()
             .map(|it| it.id)
     } else {
-        terminal.default_program(patience(context)).await?
+        with_terminal(context, async |it| {
+            Ok(it.default_program(patience(context)).await?)
+        })
+        .await?
     };
     default.ok_or_else(goods::no_default)
 }

@@ -2,8 +2,8 @@
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::SaleLine;
-use quorate_proto::{status::ErrorReason, time::timestamp};
+use quorate_client::{SaleLine, Terminal};
+use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -14,12 +14,12 @@ use quorate_shell::{
         show, time,
     },
 };
-use quorate_terminal::{PaperReceipt, Review, SellError, Sold};
+use quorate_terminal::{PaperReceipt, PointOfSale, Review, SellError, Sold};
 use serde_json::{Value, json};
 
 use super::{open, resend};
 use crate::counter::{
-    args::{NewRequest, SaleArgs},
+    args::{NewRequest, SaleArgs, TypedSale},
     goods::{self, Goods},
     sold::sold_online,
     ticket::TicketArg,
@@ -30,6 +30,12 @@ pub(crate) struct SellArgs {
     #[command(flatten)]
     sale: SaleArgs,
 
+    #[command(flatten)]
+    how: HowArgs,
+}
+
+#[derive(Args, Debug)]
+struct HowArgs {
     #[command(flatten)]
     ticket: TicketArg,
 
@@ -44,12 +50,24 @@ pub(crate) struct SellArgs {
 pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = match goods::configured(args.sale.program, context)? {
         Some(program) => program,
-        None => open::default_program(args.on_paper, context).await?,
+        None => open::default_program(args.how.on_paper, context).await?,
     };
     // The journal is not locked while the clerk types.
     let typed = args.sale.typed(program, context)?;
+    open::with_terminal(context, async |it| {
+        sell(it, &args.how, program, typed, context).await
+    })
+    .await
+}
+
+async fn sell(
+    terminal: &PointOfSale<Terminal>,
+    args: &HowArgs,
+    program: ProgramId,
+    typed: TypedSale,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
     let request_id = args.request.id(&context.env);
-    let terminal = open::point_of_sale(context)?;
     let stored = || terminal.journal().lock().slips().summary(program).cloned();
     let needs_summary = stored().is_none() && !typed.is_plain(context.env.unix_ms());
     if needs_summary
@@ -87,7 +105,7 @@ pub(super) async fn run(args: SellArgs, context: &CliContext) -> Result<Exit, Fa
         Sold::Online(answer) => {
             let more = json!({ "paper": false });
             let online = terminal.online();
-            let exit = sold_online(&answer, &order, ticket, more, online, context).await;
+            let exit = sold_online(&answer, &order, summary, ticket, more, online, context).await;
             resend::after_sale(online, terminal.journal(), was_resending, context).await;
             return exit;
         }

@@ -21,6 +21,7 @@ use serde_json::{Value, json};
 
 use super::{open, peek::peek_at_slips, sell, slip_text};
 use crate::counter::{
+    args::TypedId,
     goods::{self, Goods},
     settlement::{self, SettleArgs},
 };
@@ -41,7 +42,22 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     } else {
         Some(person.citizen.typed(context)?)
     };
-    let (terminal, patience) = (open::point_of_sale(context)?, open::patience(context));
+    open::with_terminal(context, async |it| {
+        settle(it, &args, &known, program, typed, context).await
+    })
+    .await
+}
+
+/// `known` is the journal as it was before the clerk typed.
+async fn settle(
+    terminal: &PointOfSale<Terminal>,
+    args: &SettleArgs,
+    known: &Slips,
+    program: ProgramId,
+    typed: Option<TypedId>,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
+    let patience = open::patience(context);
     if known.summary(program).is_none() {
         terminal.prepare(program, patience).await?;
     }
@@ -49,12 +65,14 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     let summary = settlement::require_lines(program, summary)?;
     let citizen = typed.map(|typed| typed.under(Some(&summary)));
     let sale = match (args.sale, &citizen) {
-        (Some(sale), Some(citizen)) if of_sale.is_none() && !terminal.is_offline() => {
-            take_over_if_open(sale, citizen, program, &terminal, context).await?;
+        (Some(sale), Some(citizen))
+            if known.program_of(sale).is_none() && !terminal.is_offline() =>
+        {
+            take_over_if_open(sale, citizen, program, terminal, context).await?;
             sale
         }
         (Some(sale), _) => sale,
-        (None, Some(citizen)) => open_sale_of(citizen, program, &terminal, context).await?,
+        (None, Some(citizen)) => open_sale_of(citizen, program, terminal, context).await?,
         (None, None) => unreachable!("without a sale, the ID is read"),
     };
     let request_id = args.request.id(&context.env);

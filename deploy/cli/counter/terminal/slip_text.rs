@@ -66,6 +66,10 @@ pub(crate) enum WrittenIn {
 pub(crate) fn outcome(answer: &UploadSlipsResponse, written_in: WrittenIn) -> String {
     let mut text = match answer.outcome() {
         SlipOutcome::Accepted => "accepted".to_owned(),
+        SlipOutcome::Duplicate if answer.undone_at.is_some() => {
+            "NOT COUNTED: this sale was undone; if the customer has kept the goods, sell them again"
+                .to_owned()
+        }
         SlipOutcome::Duplicate => "duplicate: counted once".to_owned(),
         SlipOutcome::OverQuotaRecorded => "OVER QUOTA, recorded".to_owned(),
         SlipOutcome::AwaitsConfirmation => {

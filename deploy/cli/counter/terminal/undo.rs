@@ -1,5 +1,6 @@
 //! `quorate void` for a slip of this terminal. It needs neither the ID nor a connection.
 
+use quorate_client::Terminal;
 use quorate_proto::{
     ids::RequestId,
     v1::{VoidRefusal, VoidResponse},
@@ -13,7 +14,7 @@ use quorate_shell::{
         show,
     },
 };
-use quorate_terminal::{Entry, SharedJournal, Slips, UndoError, UndoState};
+use quorate_terminal::{Entry, PointOfSale, SharedJournal, Slips, UndoError, UndoState};
 use serde_json::json;
 
 use super::{open, slip_text};
@@ -32,7 +33,18 @@ pub(crate) async fn run(
     request_id: RequestId,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    let terminal = open::point_of_sale(context)?;
+    open::with_terminal(context, async |it| {
+        undo(it, sale, request_id, context).await
+    })
+    .await
+}
+
+async fn undo(
+    terminal: &PointOfSale<Terminal>,
+    sale: RequestId,
+    request_id: RequestId,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
     let patience = open::patience(context);
     let state = terminal
         .undo(sale, request_id, patience)

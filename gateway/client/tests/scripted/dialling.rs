@@ -132,3 +132,26 @@ async fn a_late_answer_of_an_overloaded_gateway_is_no_reason_to_leave() {
     record(&testbed, &terminal, SHORT).await.1.unwrap_err();
     assert_eq!(connection.gateway(), addresses[0]);
 }
+
+#[tokio::test]
+async fn a_login_that_is_too_late_for_one_customer_goes_on_without_a_call() {
+    let testbed = Testbed::new();
+    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
+    let (listener, slow) = silent().await;
+    let terminal = testbed.terminal(&[slow]);
+    terminal.log_in(SHORT).await.unwrap_err();
+    terminal.log_in_later();
+    // It does not hold up the next customer for longer than their own time.
+    terminal.log_in(SHORT).await.unwrap_err();
+
+    relay(&testbed, listener.accept().await.unwrap().0, &address).await;
+    let logged_in = async {
+        while gateway.logins() == 0 {
+            testbed.env.sleep(SHORT / 10).await;
+        }
+    };
+    testbed.env.timeout(MINUTE, logged_in).await.unwrap();
+    record(&testbed, &terminal, MINUTE).await.1.unwrap();
+    assert_eq!(gateway.logins(), 1);
+    assert!(terminal.round_trip().is_some());
+}

@@ -43,7 +43,7 @@ impl<O: Online> PointOfSale<O> {
         if self.is_offline() && !own.is_empty() {
             return Ok(own);
         }
-        let patience = self.patience_now(patience);
+        let patience = self.connect(patience).await;
         let purchases = match self.online.list_sales(citizen, program, patience).await {
             Ok(listed) => listed.purchases,
             Err(error) if own.is_empty() => return Err(error),

@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use quorate_client::{NationalId, Rejection, SaleLine, WriteError};
+use quorate_client::{NationalId, Rejection, SaleLine, SessionError, WriteError};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     quantity::Amount,
@@ -202,26 +202,33 @@ impl<O: Online> PointOfSale<O> {
         if self.is_offline() {
             return Ok(None);
         }
-        let patience = self.patience_now(patience);
+        let patience = self.connect(patience).await;
         match self.online.settle(request_id, request, patience).await {
             Ok(answer) => {
                 self.end_outage();
                 Ok(Some(answer))
             }
             // The goods have been handed over, so a limit on look-ups is no reason to forget how many.
-            Err(error)
-                if no_answer(&error).is_some() || matches!(error, WriteError::Unavailable(_)) =>
-            {
-                if super::is_unreachable(&error) {
-                    self.journal.lock().note_outage(Some(self.env.unix_ms()));
-                }
+            Err(
+                WriteError::Unavailable(outage)
+                | WriteError::Session(SessionError::Unavailable(outage)),
+            ) => {
+                self.note_unavailable(&outage);
                 Ok(None)
             }
-            // Nor is a record that waits for an operator.
-            Err(WriteError::Rejected(Rejection {
-                reason: Some(ErrorReason::RecordSetAside),
-                ..
-            })) => Ok(None),
+            // Nor is a record or a site that waits for an operator.
+            Err(
+                WriteError::Rejected(rejection)
+                | WriteError::Session(SessionError::Rejected(rejection)),
+            ) if matches!(
+                rejection.reason,
+                Some(ErrorReason::RecordSetAside | ErrorReason::SiteSuspended)
+            ) =>
+            {
+                self.note_rejection(&rejection);
+                Ok(None)
+            }
+            Err(error) if no_answer(&error).is_some() => Ok(None),
             Err(error) => Err(SellError::Refused(error)),
         }
     }
@@ -308,8 +315,8 @@ impl<O: Online> PointOfSale<O> {
             online: &self.online,
             journal: &self.journal,
             env: &self.env,
-            only: Some(sale),
-            patience: self.patience_now(patience),
+            only: Some(&[sale]),
+            patience: self.connect(patience).await,
         };
         if let Some(error) = round.run(|| {}).await.stopped_by {
             tracing::info!(%error, "it waits for the next upload");

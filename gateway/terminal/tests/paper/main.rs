@@ -1,6 +1,7 @@
 //! Whatever fails, every sale on paper is recorded exactly once.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod line;
 mod pumps;
 mod resend;
 mod revoked;
@@ -212,7 +213,6 @@ fn a_counter_that_knows_it_is_offline_sells_on_paper_at_once() {
         )
     };
     let believed_ms = limits::OUTAGE_BELIEVED.as_millis() as i64;
-    let short = limits::ONLINE_PATIENCE_IN_OUTAGE;
     use NetworkConditions::{Down, Fine, LostThere};
     // The network, the time since the last sale, and how long a gateway was waited for.
     let sales = [
@@ -220,13 +220,13 @@ fn a_counter_that_knows_it_is_offline_sells_on_paper_at_once() {
         (Down, 1, None),
         (Down, believed_ms - 2, None),
         // It looks again from time to time.
-        (Down, 1, Some(short)),
+        (Down, 1, Some(PATIENCE)),
         (Fine, 1, None),
-        (Fine, believed_ms, Some(short)),
+        (Fine, believed_ms, Some(PATIENCE)),
         (Fine, 1, Some(PATIENCE)),
         // A gateway may have the sale, so the next one asks as well.
         (LostThere, 1, Some(PATIENCE)),
-        (LostThere, 1, Some(short)),
+        (LostThere, 1, Some(PATIENCE)),
     ];
     for ((network, passed_ms, expected), number) in sales.into_iter().zip(1..) {
         ledger.set(network);

@@ -87,6 +87,7 @@ pub(crate) struct Ledger {
     /// The outcome of new slips; a rejection other than `Unspecified` rejects them.
     pub(crate) rejection: Arc<Mutex<SlipRejection>>,
     pub(crate) patience: Arc<Mutex<Vec<Duration>>>,
+    pub(crate) round_trip: Option<Duration>,
     /// The time of its decisions, Unix milliseconds.
     pub(crate) now_ms: Option<i64>,
     /// Takes the place of a grant.
@@ -118,6 +119,7 @@ impl Ledger {
             key: Some(sealing_key()),
             rejection: Arc::new(Mutex::new(SlipRejection::Unspecified)),
             patience: Arc::default(),
+            round_trip: None,
             now_ms: None,
             denial: None,
             voided: Arc::default(),
@@ -185,6 +187,10 @@ impl Online for Ledger {
 
     fn sealing_key(&self) -> Option<SealingKey> {
         self.key.clone()
+    }
+
+    fn round_trip(&self) -> Option<Duration> {
+        self.round_trip
     }
 
     async fn record(
@@ -263,6 +269,12 @@ impl Online for Ledger {
                 outcome: outcome.into(),
                 rejection: rejection.into(),
                 detail: "in words".to_owned(),
+                undone_at: self
+                    .voided
+                    .lock()
+                    .unwrap()
+                    .get(&slip.request_id())
+                    .map(|_| timestamp(1)),
                 ..UploadSlipsResponse::default()
             };
             answered(slip.request_id(), answer);

@@ -180,3 +180,21 @@ fn a_journal_with_undone_slips_and_rules_opens_whole() {
     let objections = slips.review(&born_in_1990, NOON_MS).objections;
     assert_eq!(objections, [Objection::NotTheirDay]);
 }
+
+#[test]
+fn a_slip_whose_online_attempt_was_undone_elsewhere_is_a_problem() {
+    let (ledger, disk) = (Ledger::new(), Disk::default());
+    let shop = point_of_sale(&ledger, &disk);
+    ledger.set(NetworkConditions::LostBack);
+    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    ledger.voided.lock().unwrap().insert(request_id(1));
+    ledger.set(NetworkConditions::Fine);
+    assert_eq!(run(shop.hand_in()).waiting, 0);
+    let problems = || shop.journal().lock().slips().problems();
+    assert_eq!(
+        problems()[0].kind,
+        quorate_terminal::ProblemKind::UndoneElsewhere
+    );
+    run(shop.undo(request_id(1), request_id(2), PATIENCE)).unwrap();
+    assert_eq!(problems(), []);
+}

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::{admin::ReportSitesRequest, ids::SiteCode};
+use quorate_proto::{admin::ReportSitesRequest, ids::SiteCode, v1::StatementLine};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -17,6 +17,10 @@ pub(crate) struct SitesArgs {
     #[arg(long, value_name = "CODE")]
     site: Option<SiteCode>,
 
+    /// Only the rows in which at least this share was sold on paper, and so without a check
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(1..=100))]
+    on_paper: Option<u8>,
+
     #[command(flatten)]
     statement: StatementArgs,
 }
@@ -30,11 +34,47 @@ pub(super) async fn run(args: SitesArgs, context: &CliContext) -> Result<Exit, F
     let pages = operator
         .pages(request, AdminClient::report_sites, time_limit)
         .await?;
+    let is_listed = |line: &StatementLine| {
+        args.on_paper
+            .is_none_or(|least| paper_percent(line) >= Some(least.into()))
+    };
+    let nothing = args.on_paper.map_or(
+        args.statement.nothing(),
+        |_| "no site has sold as much on paper",
+    );
     print(
         pages,
-        |page| page.lines,
+        |page| page.lines.into_iter().filter(is_listed).collect(),
         args.statement.output(context),
-        args.statement.nothing(),
+        nothing,
     )
     .await
+}
+
+/// Of what was handed over. A pump's authorisation is in `sold` in full, while its slip has only what was pumped.
+fn paper_percent(line: &StatementLine) -> Option<f64> {
+    let [sold, on_paper, returned] =
+        [&line.sold, &line.sold_on_paper, &line.returned].map(|it| it.parse::<f64>().ok());
+    let on_paper = on_paper.filter(|it| *it > 0.0)?;
+    Some(on_paper / (sold? - returned?).max(on_paper) * 100.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_share_on_paper_is_of_what_was_handed_over() {
+        let percent = |[sold, sold_on_paper, returned]: [&str; 3]| {
+            paper_percent(&StatementLine {
+                sold: sold.into(),
+                sold_on_paper: sold_on_paper.into(),
+                returned: returned.into(),
+                ..StatementLine::default()
+            })
+        };
+        assert_eq!(percent(["52.5", "12.5", "27.5"]), Some(50.0));
+        assert_eq!(percent(["3", "3", "1"]), Some(100.0));
+        assert_eq!(percent(["0", "0", "0"]), None);
+    }
 }

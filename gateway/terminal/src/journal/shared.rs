@@ -1,0 +1,66 @@
+//! Shares a journal between the tasks of a program, and between programs.
+
+use std::{
+    future::poll_fn,
+    pin::pin,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
+
+use super::{Journal, JournalError};
+
+/// A journal that selling and uploading share.
+#[derive(Clone)]
+pub struct SharedJournal {
+    journal: Arc<Mutex<Journal>>,
+}
+
+impl SharedJournal {
+    /// Shares a journal.
+    #[must_use]
+    pub fn new(journal: Journal) -> Self {
+        Self {
+            journal: Arc::new(Mutex::new(journal)),
+        }
+    }
+
+    /// Do not hold the lock across an `await`.
+    pub fn lock(&self) -> MutexGuard<'_, Journal> {
+        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        if !journal.broken
+            && let Err(error) = journal.reclaim()
+        {
+            tracing::error!(%error, "nothing more is written to the journal");
+            journal.broken = true;
+        }
+        journal
+    }
+
+    /// Runs `work`, and lets other programs open the journal whenever that waits, for example for a gateway. The next
+    /// [`lock`](Self::lock) takes the file back, and reads what they have written. They must not keep it open for long.
+    pub async fn released_while_waiting<T>(&self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        let polled = poll_fn(|context| {
+            let progress = work.as_mut().poll(context);
+            if progress.is_pending() {
+                self.journal
+                    .lock()
+                    .unwrap_or_else(PoisonError::into_inner)
+                    .file
+                    .release();
+            }
+            progress
+        });
+        polled.await
+    }
+}
+
+impl Journal {
+    fn reclaim(&mut self) -> Result<(), JournalError> {
+        if self.file.reclaim().map_err(JournalError::Read)? {
+            let history = self.slips.history();
+            self.load()?;
+            self.generation += u64::from(self.slips.history() != history);
+        }
+        Ok(())
+    }
+}

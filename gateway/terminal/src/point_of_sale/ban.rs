@@ -1,0 +1,47 @@
+//! Keeps a revoked device and a suspended site from selling on paper.
+
+use quorate_client::{Rejection, SessionError, WriteError};
+use quorate_proto::status::ErrorReason;
+
+use super::{PointOfSale, SellError};
+use crate::online::Online;
+
+impl<O: Online> PointOfSale<O> {
+    pub(super) fn note_rejection(&self, rejection: &Rejection) {
+        let mut journal = self.journal.lock();
+        match rejection.reason {
+            Some(ErrorReason::DeviceRevoked) => {
+                journal.note_revoked(Some(self.online.identity().key.public()))
+            }
+            Some(ErrorReason::SiteSuspended) => journal.note_suspended(true),
+            _ => {}
+        }
+    }
+
+    /// A revocation holds for one key, so a device that is registered with a new key can keep its journal.
+    pub(super) fn refuse_banned(&self) -> Result<(), SellError> {
+        let journal = self.journal.lock();
+        let (reason, message) =
+            if journal.slips().revoked_key() == Some(self.online.identity().key.public()) {
+                (
+                    ErrorReason::DeviceRevoked,
+                    "this device is revoked; ask an operator to register it with a new key",
+                )
+            } else if journal.slips().is_suspended() {
+                (
+                    ErrorReason::SiteSuspended,
+                    "this site is suspended; it may not sell until a gateway accepts it again",
+                )
+            } else {
+                return Ok(());
+            };
+        let rejection = Rejection {
+            reason: Some(reason),
+            message: message.to_owned(),
+            field: None,
+        };
+        Err(SellError::Refused(WriteError::Session(
+            SessionError::Rejected(rejection),
+        )))
+    }
+}

@@ -1,0 +1,161 @@
+//! What the journal has of a customer before the ledger is asked: an answer to the same request, or slips that the ledger lacks.
+
+use std::time::Duration;
+
+use quorate_client::{Order, ReadError, Rejection, SaleLine, SessionError, new_request_id};
+use quorate_proto::{ids::RequestId, status::ErrorReason, v1::RecordResponse};
+
+use super::{PointOfSale, SellError, conflict, refused};
+use crate::{
+    hand_in::Round, history, memory::Memory, offline::Offline, online::Online, rules::Objection,
+    slips::Slips, visit::Visit,
+};
+
+impl<O: Online> PointOfSale<O> {
+    /// Whether this request was answered with a slip, and the ledger would not repeat that answer.
+    pub(super) fn was_sold_on_paper(&self, request_id: RequestId, order: &Order) -> bool {
+        let journal = self.journal.lock();
+        let slips = journal.slips();
+        let is_own = self
+            .same_visit(slips, request_id, order)
+            .is_some_and(|it| it.is_on_paper);
+        let slip = slips.find(request_id).filter(|_| is_own);
+        slip.is_some_and(|it| order.or_less || slips.waits(request_id) || !it.is_accepted())
+    }
+
+    /// The ledger's answer to this request, if it has given one.
+    pub(super) fn earlier_answer(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+    ) -> Result<Option<RecordResponse>, SellError> {
+        let journal = self.journal.lock();
+        let visit = self.same_visit(journal.slips(), request_id, order);
+        let Some(visit) = visit.filter(|it| !it.is_on_paper) else {
+            return Ok(None);
+        };
+        if !visit.granted.is_empty() {
+            return Err(conflict(
+                "the sale with this request id was settled or undone: hand over nothing more",
+            ));
+        }
+        let (sold, asked) = (SaleLine::of_messages(&visit.lines), order.all_lines());
+        let is_same = |(sold, asked): (&SaleLine, &SaleLine)| {
+            let fits = sold.quantity == asked.quantity
+                || (order.or_less && sold.quantity < asked.quantity);
+            fits && sold
+                .product
+                .zip(asked.product)
+                .is_none_or(|(one, other)| one == other)
+        };
+        let has_same_goods = sold.len() == asked.len() && sold.iter().zip(&asked).all(is_same);
+        if !sold.is_empty() && !has_same_goods {
+            return Err(conflict("this request id belongs to another sale"));
+        }
+        Ok(Some(RecordResponse {
+            verdict: Some(visit.repeated_verdict()),
+            request_id: request_id.to_string(),
+            repeated_answer: true,
+            ..RecordResponse::default()
+        }))
+    }
+
+    /// Lets the customer's waiting slips count before an online sale. `Some`: why the sale must go on paper instead.
+    pub(super) async fn count_waiting_slips(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time: Duration,
+    ) -> Result<Option<String>, SellError> {
+        // The last login may have shown that the cluster has lost slips.
+        history::note(&self.online, &self.journal);
+        let waiting = self.recall(order, |it| it.waiting());
+        let is_repeated = self.journal.lock().slips().visit(request_id).is_some();
+        if waiting.is_empty() || is_repeated {
+            return Ok(None);
+        }
+        let round = Round {
+            online: &self.online,
+            journal: &self.journal,
+            env: &self.env,
+            only: Some(&waiting),
+            patience: time / 2,
+        };
+        round.run(|| {}).await;
+        if !self.recall(order, |it| it.has_uncounted_slip()) {
+            return Ok(None);
+        }
+        // Its pump may still run, or the gateway takes no uploads now. So the ledger says what is left, and the terminal subtracts.
+        let offered = match self.online.check_order(order, time).await {
+            Ok(verdict) if !verdict.is_granted() => return Ok(None),
+            Ok(verdict) => {
+                let (id, by) = (new_request_id(&self.env), self.online.identity());
+                self.journal
+                    .lock()
+                    .note_verdict(id, order, &verdict, &[], by);
+                SaleLine::of_answer(&verdict.lines)
+            }
+            Err(
+                ReadError::Unavailable(outage)
+                | ReadError::Session(SessionError::Unavailable(outage)),
+            ) if outage.reason != Some(ErrorReason::TooManyLookups) => {
+                self.note_unavailable(&outage);
+                return Ok(Some(outage.to_string()));
+            }
+            Err(_) => Vec::new(),
+        };
+        self.subtract_slips(order, &offered)
+    }
+
+    /// Refuses an order that does not fit. Returns a cause if `or_less` fits, but with less than the ledger has `offered`.
+    fn subtract_slips(
+        &self,
+        order: &Order,
+        offered: &[SaleLine],
+    ) -> Result<Option<String>, SellError> {
+        const CAUSE: &str = "an earlier sale to this customer is not in the ledger yet";
+        let journal = self.journal.lock();
+        let offline = Offline {
+            slips: journal.slips(),
+            order,
+            request_id: None,
+            by: self.online.identity(),
+            at_ms: journal.slips().ledger_time_ms(self.env.unix_ms()),
+        };
+        let is_of_ration =
+            |it: &Objection| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_));
+        if let Some(objection) = offline.review().objections.into_iter().find(is_of_ration) {
+            return Err(refused(Rejection {
+                reason: Some(ErrorReason::InvalidQuantity),
+                message: format!("{CAUSE}: {objection}"),
+                field: Some("quantity".to_owned()),
+            }));
+        }
+        let is_lowered =
+            order.or_less && !offered.is_empty() && offline.lines().is_ok_and(|it| it != offered);
+        Ok(is_lowered.then(|| CAUSE.to_owned()))
+    }
+
+    fn recall<T>(&self, order: &Order, read: impl FnOnce(Memory<'_>) -> T) -> T {
+        let (journal, sale) = (self.journal.lock(), &order.sale);
+        read(Memory::of(
+            journal.slips(),
+            sale.program,
+            &sale.citizen,
+            None,
+            self.online.identity(),
+        ))
+    }
+
+    /// The ledger tells request ids apart for each customer, and so does this.
+    fn same_visit<'s>(
+        &self,
+        slips: &'s Slips,
+        request_id: RequestId,
+        order: &Order,
+    ) -> Option<&'s Visit> {
+        let visit = slips.visit(request_id)?;
+        (visit.tag == self.tag(&order.sale.citizen) && visit.program == order.sale.program.as_str())
+            .then_some(visit)
+    }
+}

@@ -46,6 +46,8 @@ pub struct Quality {
     pub bytes_per_second: Option<u64>,
     /// Of a thousand chunks, how many break their connection instead of arriving.
     pub breaks: u32,
+    /// As on a shop's line: all connections share the bandwidth, and opening one takes a round trip.
+    pub is_access_line: bool,
 }
 
 /// Counters over all links.
@@ -107,6 +109,10 @@ pub(crate) struct Shared {
     rules: RwLock<BTreeMap<(Endpoint, Endpoint), Quality>>,
     /// Where processes listen now, by the address that their proxy was opened for.
     moved: RwLock<BTreeMap<SocketAddr, SocketAddr>>,
+    /// Until when each access line is busy with what was sent before, by the monotonic clock.
+    busy_until: Mutex<BTreeMap<(Endpoint, Endpoint), Duration>>,
+    /// Incremented by [`Links::forget_all`].
+    forgotten: AtomicU64,
     /// Incremented when the rules change.
     changed: watch::Sender<u64>,
     /// Incremented to reset all open connections.
@@ -163,6 +169,8 @@ impl Links {
         Self {
             shared: Arc::new(Shared {
                 rules: RwLock::default(),
+                busy_until: Mutex::default(),
+                forgotten: AtomicU64::new(0),
                 moved: RwLock::default(),
                 changed: watch::Sender::new(0),
                 broken: watch::Sender::new(0),
@@ -238,6 +246,11 @@ impl Links {
         self.shared.broken.send_modify(|version| *version += 1);
     }
 
+    /// Drops whatever is sent on the open connections from now on, as a router that has restarted does. Neither end is told.
+    pub fn forget_all(&self) {
+        self.shared.forgotten.fetch_add(1, Ordering::Relaxed);
+    }
+
     /// The counters so far.
     #[must_use]
     pub fn counters(&self) -> LinkCounts {
@@ -266,6 +279,10 @@ async fn connect(shared: Arc<Shared>, ends: Ends, from: TcpStream, node_listens_
         // A connection needs both directions.
         shared.until_open(ends.from, ends.to).await;
         shared.until_open(ends.to, ends.from).await;
+        let quality = shared.quality(ends.from, ends.to);
+        if quality.is_access_line {
+            shared.env.sleep(2 * quality.delay).await;
+        }
         TcpStream::connect(moved.unwrap_or(node_listens_at)).await
     };
     let to = tokio::select! {

@@ -14,7 +14,7 @@ use quorate_client::{
     context::{ContextFile, TerminalEntry},
     key_file,
 };
-use serde_json::Value;
+use quorate_proto::{ids::ProductId, program::Program};
 
 use crate::{
     process::{Adapter, Process},
@@ -34,15 +34,50 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const TERMINAL: Endpoint = Endpoint::Other;
 const GATEWAY: Endpoint = Endpoint::Gateway(1);
 
+/// That of [`Link::Far`]. A slower one would make the scenarios long.
+const FAR: Line = Line::new(300, 256);
+
+/// A shop's line. Its bandwidth is for each direction.
+#[derive(Clone, Copy)]
+pub(crate) struct Line {
+    pub(crate) round_trip_ms: u64,
+    pub(crate) kbits: u64,
+}
+
+impl Line {
+    pub(crate) const fn new(round_trip_ms: u64, kbits: u64) -> Self {
+        Self {
+            round_trip_ms,
+            kbits,
+        }
+    }
+
+    fn quality(self) -> Quality {
+        Quality {
+            delay: Duration::from_millis(self.round_trip_ms / 2),
+            bytes_per_second: Some(self.kbits * 1000 / 8),
+            is_access_line: true,
+            ..Quality::default()
+        }
+    }
+}
+
 pub(crate) struct Counter {
     directory: PathBuf,
     identity: TerminalIdentity,
-    program: Value,
+    program: Program,
+    product: ProductId,
     adapter: Adapter,
     /// `None`: the terminal is lost.
     process: Option<Process>,
     links: Links,
     pub(crate) link: Link,
+    /// What [`Link::Up`] means. On such a line, the terminal has its default time limits.
+    line: Option<Line>,
+    /// The link works, and the terminal has looked for a gateway since it last did not.
+    pub(crate) has_recovered: bool,
+    pub(crate) knows_suspension: bool,
+    pub(crate) takes_request_ids: bool,
     /// Where the terminal reaches the listeners for terminals and for tills, and where those were at first.
     relays: [SocketAddr; 2],
     first_listeners: [SocketAddr; 2],
@@ -54,7 +89,7 @@ impl Counter {
         stage: &Stage,
         adapter: &Adapter,
         (site, number): (&str, u8),
-        program: &Value,
+        (program, product): (&Program, ProductId),
         directory: PathBuf,
     ) -> anyhow::Result<Self> {
         let identity = TerminalIdentity {
@@ -76,10 +111,15 @@ impl Counter {
             directory,
             identity,
             program: program.clone(),
+            product,
             adapter: adapter.clone(),
             process: None,
             links,
             link: Link::Up,
+            line: None,
+            has_recovered: true,
+            knows_suspension: false,
+            takes_request_ids: false,
             relays,
             first_listeners,
         };
@@ -88,6 +128,7 @@ impl Counter {
     }
 
     pub(crate) fn ask(&mut self, stage: &Stage, command: Command) -> anyhow::Result<Answer> {
+        self.has_recovered |= self.link.works() && matches!(command, Command::HandIn);
         let is_late = self.link == Link::Slow && !matches!(command, Command::Look);
         if is_late {
             self.set_answers(|it| it.cut = true);
@@ -128,24 +169,32 @@ impl Counter {
         Ok(answer)
     }
 
+    pub(crate) fn move_to(&mut self, line: Line) {
+        self.line = Some(line);
+        self.set_link(Link::Up);
+    }
+
     pub(crate) fn set_link(&mut self, link: Link) {
         // What a deaf link has held back is lost.
         if self.link == Link::Deaf || link == Link::Down {
             self.links.break_all();
         }
-        self.links.heal();
         self.link = link;
+        self.has_recovered &= link.works();
+        let mut quality = Quality::default();
         match link {
-            Link::Up | Link::Slow => {}
-            Link::Deaf => self.set_answers(|it| it.cut = true),
-            Link::Down => {
-                let breaks_always = Quality {
-                    breaks: 1000,
-                    ..Quality::default()
-                };
-                self.links.set_both(TERMINAL, GATEWAY, breaks_always);
+            Link::Up => quality = self.line.map_or(quality, Line::quality),
+            Link::Far => quality = FAR.quality(),
+            Link::Slow | Link::Deaf => {}
+            Link::Silent => {
+                self.links.forget_all();
+                quality.cut = true;
             }
+            Link::Down => quality.breaks = 1000,
         }
+        self.links.set(TERMINAL, GATEWAY, quality);
+        quality.cut |= link == Link::Deaf;
+        self.links.set(GATEWAY, TERMINAL, quality);
     }
 
     pub(crate) fn cut_power(&mut self, stage: &Stage) -> anyhow::Result<()> {
@@ -171,14 +220,18 @@ impl Counter {
         for (first, now) in self.first_listeners.into_iter().zip(stage.listeners()?) {
             self.links.redirect(first, now);
         }
-        let text = |value: &Value| value.as_str().map(str::to_owned).context("not a text");
-        let (program, scheme) = (text(&self.program["id"])?, &self.program["id_schemes"][0]);
+        let program = self.program.id().to_string();
         let file = ContextFile {
             gateways: vec![self.relays[0].to_string()],
             ca: "ca.pem".into(),
             program: program.clone(),
-            time_zone: text(&self.program["time_zone"])?,
-            id_scheme: text(scheme.get("name").unwrap_or(scheme))?,
+            time_zone: self.program.time_zone().to_owned(),
+            id_scheme: self
+                .program
+                .id_scheme_names()
+                .next()
+                .context("no scheme")?
+                .to_owned(),
             terminal: Some(TerminalEntry {
                 site: self.identity.site.to_string(),
                 device: self.identity.device.to_string(),
@@ -201,21 +254,23 @@ impl Counter {
             page: format!("http://localhost:{}", self.relays[1].port()),
             code,
             program,
-            product: text(&self.program["products"][0]["id"])?,
+            product: self.product.to_string(),
         };
-        self.ask(stage, open).map(drop)
+        self.takes_request_ids = self.ask(stage, open)?.takes_request_ids;
+        Ok(())
     }
 
     fn send(&mut self, stage: &Stage, command: Command) -> anyhow::Result<()> {
         let timeout = match self.link {
-            Link::Up | Link::Slow => CALL_TIME_MAX,
+            Link::Up | Link::Far | Link::Slow => CALL_TIME_MAX,
             // Long enough for the request to arrive.
             Link::Deaf => Duration::from_millis(800),
-            Link::Down => Duration::from_millis(300),
+            Link::Down | Link::Silent => Duration::from_millis(300),
         };
+        let timeout_ms = self.line.is_none().then_some(timeout.as_millis() as u64);
         self.process()?.send(&Request {
             clock_ahead_ms: stage.clock_ahead_ms,
-            timeout_ms: timeout.as_millis() as u64,
+            timeout_ms,
             command,
         })
     }

@@ -3,13 +3,14 @@
 //! Time, backups and restores concern the whole cluster. So the scenarios that have the same such events form a group. A group starts on
 //! a Monday, and its scenarios run side by side from one of these events to the next.
 
-use std::{path::PathBuf, thread};
+use std::{collections::BTreeSet, path::PathBuf, thread};
 
 use anyhow::bail;
 use parking_lot::Mutex;
 
 use crate::{
     process::Adapter,
+    programs,
     scenario::{Event, Scenario},
     shop::Shop,
     stage::Stage,
@@ -48,7 +49,9 @@ pub fn play(scenarios: &[Scenario], options: &Options) -> anyhow::Result<()> {
             None => groups.push(vec![scenario]),
         }
     }
-    let mut stage = Stage::start(&options.binary)?;
+    let ids: BTreeSet<_> = scenarios.iter().map(|it| it.program.as_str()).collect();
+    let programs: anyhow::Result<Vec<_>> = ids.into_iter().map(programs::named).collect();
+    let mut stage = Stage::start(&options.binary, &programs?)?;
     let mut failures = Vec::new();
     for group in &groups {
         // Without a shared event, no terminal has to stay switched on while others work.

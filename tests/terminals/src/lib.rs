@@ -3,14 +3,18 @@
 //!
 //! * [`scenario`]: the written scenarios; [`random`]: those of a seed.
 //! * [`play`]: the driver. It has one `stage`, the cluster with its clock, and a `shop` for each scenario, whose clerk works at one or
-//!   two `counter`s.
+//!   two `counter`s. The `oracle` knows what they may offer under the `programs`.
+//! * [`lines`]: the share of checked customers on slow lines.
 //! * [`rust_adapter`]: the adapter of the Rust terminal.
 
 #![forbid(unsafe_code)]
 
 mod counter;
 mod driver;
+pub mod lines;
+mod oracle;
 mod process;
+mod programs;
 mod protocol;
 pub mod random;
 pub mod rust_adapter;

@@ -7,12 +7,12 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Request {
     pub(crate) clock_ahead_ms: i64,
-    pub(crate) timeout_ms: u64,
+    pub(crate) timeout_ms: Option<u64>,
     #[serde(flatten)]
     pub(crate) command: Command,
 }
 
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
 pub(crate) enum Command {
     Open {
@@ -24,6 +24,7 @@ pub(crate) enum Command {
         product: String,
     },
     Order {
+        request: String,
         customer: String,
         quantity: String,
         or_less: bool,
@@ -59,6 +60,9 @@ pub(crate) struct Answer {
     pub(crate) sale: Option<String>,
     pub(crate) granted: Option<String>,
     pub(crate) on_paper: bool,
+    pub(crate) checked: bool,
+    pub(crate) barred: bool,
+    pub(crate) takes_request_ids: bool,
     pub(crate) open: Vec<String>,
     pub(crate) waiting: usize,
     pub(crate) problems: Vec<Problem>,

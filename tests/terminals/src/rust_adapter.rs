@@ -13,10 +13,21 @@ use std::{
 use anyhow::Context as _;
 use quorate_client::{Context, NationalId, Order, RecordedSale, SaleLine, Terminal};
 use quorate_link::{BoxFuture, Clock, Env};
-use quorate_proto::ids::{ProgramId, RequestId};
-use quorate_terminal::{HandedOver, PointOfSale, Settling, SharedJournal, Sold, UndoState};
+use quorate_proto::{
+    ids::{ProductId, ProgramId, RequestId},
+    quantity::Amount,
+};
+use quorate_terminal::{
+    HandedOver, PointOfSale, Settling, SharedJournal, Sold, UndoState, limits::ONLINE_PATIENCE,
+};
 
 use crate::protocol::{Answer, Command, Problem, Request};
+
+/// Less than the driver waits for an answer.
+const UPLOAD_TIME_MAX: Duration = Duration::from_secs(60);
+
+/// How the terminal says that it has checked a customer, and has subtracted a waiting slip from the answer.
+const SUBTRACTED: &str = "is not in the ledger yet";
 
 /// Answers the commands on stdin until it ends.
 ///
@@ -39,10 +50,13 @@ pub fn serve() -> anyhow::Result<()> {
         clock
             .ahead_ms
             .store(request.clock_ahead_ms, Ordering::Relaxed);
-        let timeout = Duration::from_millis(request.timeout_ms);
+        let timeout = request.timeout_ms.map(Duration::from_millis);
         let answer = runtime.block_on(async {
-            if let Command::Open { context, .. } = &request.command {
-                clerk = Some(Clerk::at(context, &env)?);
+            if let Command::Open {
+                context, product, ..
+            } = &request.command
+            {
+                clerk = Some(Clerk::at(context, product.parse()?, &env)?);
             }
             let clerk = clerk.as_ref().context("the terminal is not open")?;
             clerk.obey(request.command, timeout).await
@@ -60,13 +74,14 @@ pub fn serve() -> anyhow::Result<()> {
 struct Clerk {
     till: PointOfSale<Terminal>,
     program: ProgramId,
+    product: ProductId,
     scheme: String,
     journal: PathBuf,
     env: Env,
 }
 
 impl Clerk {
-    fn at(context: &Path, env: &Env) -> anyhow::Result<Self> {
+    fn at(context: &Path, product: ProductId, env: &Env) -> anyhow::Result<Self> {
         let context = Context::read(context)?;
         let terminal = context
             .builder()?
@@ -76,25 +91,39 @@ impl Clerk {
         Ok(Self {
             till: PointOfSale::new(terminal, SharedJournal::open(&journal)?, None, env.clone()),
             program: context.program()?,
+            product,
             scheme: context.value.id_scheme,
             journal,
             env: env.clone(),
         })
     }
 
-    async fn obey(&self, command: Command, timeout: Duration) -> anyhow::Result<Answer> {
+    async fn obey(&self, command: Command, given: Option<Duration>) -> anyhow::Result<Answer> {
+        let timeout = given.unwrap_or(ONLINE_PATIENCE);
         match command {
-            Command::Open { .. } => self.prepare(timeout).await,
+            Command::Open { .. } => {
+                self.prepare(timeout).await;
+                return Ok(Answer {
+                    takes_request_ids: true,
+                    ..Answer::default()
+                });
+            }
             Command::Order {
+                request,
                 customer,
                 quantity,
                 or_less,
             } => {
-                let mut order = Order::single(self.id(&customer), self.program, quantity.parse()?);
+                let mut order = order_of(
+                    self.id(&customer),
+                    self.program,
+                    self.product,
+                    quantity.parse()?,
+                );
                 if or_less {
                     (order.lines, order.or_less) = (order.all_lines(), true);
                 }
-                return self.order(&order, timeout).await;
+                return self.order(request.parse()?, &order, timeout).await;
             }
             Command::Settle { sale, quantity } => {
                 return self.settle(sale.parse()?, &quantity, timeout).await;
@@ -114,7 +143,11 @@ impl Clerk {
             Command::HandIn => {
                 self.prepare(timeout).await;
                 // An upload has a long timeout of its own. It may be cancelled at any point.
-                if let Ok(report) = self.env.timeout(timeout, self.till.hand_in()).await {
+                if let Ok(report) = self
+                    .env
+                    .timeout(given.unwrap_or(UPLOAD_TIME_MAX), self.till.hand_in())
+                    .await
+                {
                     eprintln!("{report:?}");
                 }
             }
@@ -138,13 +171,29 @@ impl Clerk {
         }
     }
 
-    async fn order(&self, order: &Order, timeout: Duration) -> anyhow::Result<Answer> {
-        let sale = self.request_id();
-        let on_paper = match self.till.sell_order(sale, order, timeout).await {
-            Err(error) => return Ok(refused(error)),
-            Ok(Sold::Online(answer)) if !answer.is_granted() => return Ok(refused("denied")),
-            Ok(Sold::Online(_)) => false,
-            Ok(Sold::OnPaper(_)) => true,
+    async fn order(
+        &self,
+        sale: RequestId,
+        order: &Order,
+        timeout: Duration,
+    ) -> anyhow::Result<Answer> {
+        let (on_paper, checked) = match self.till.sell_order(sale, order, timeout).await {
+            Err(error) => {
+                let why = error.to_string();
+                return Ok(Answer {
+                    checked: why.contains(SUBTRACTED),
+                    barred: why.contains("suspended"),
+                    ..refused(why)
+                });
+            }
+            Ok(Sold::Online(answer)) if !answer.is_granted() => {
+                return Ok(Answer {
+                    checked: true,
+                    ..refused("denied")
+                });
+            }
+            Ok(Sold::Online(_)) => (false, true),
+            Ok(Sold::OnPaper(receipt)) => (true, receipt.cause.contains(SUBTRACTED)),
         };
         let objections = self.till.review_order(order, Some(sale)).objections;
         if let Some(objection) = objections.first().filter(|_| on_paper) {
@@ -157,6 +206,7 @@ impl Clerk {
             sale: Some(sale.to_string()),
             granted: Some(line.quantity.to_string()),
             on_paper,
+            checked,
             ..Answer::default()
         })
     }
@@ -225,6 +275,22 @@ impl Clerk {
     fn request_id(&self) -> RequestId {
         self.till.online().new_request_id()
     }
+}
+
+/// An order of one product that a program of either form takes.
+pub(crate) fn order_of(
+    citizen: NationalId,
+    program: ProgramId,
+    product: ProductId,
+    quantity: Amount,
+) -> Order {
+    let mut order = Order::single(citizen, program, quantity);
+    order.sale.product = Some(product);
+    order
+        .lines
+        .iter_mut()
+        .for_each(|it| it.product = Some(product));
+    order
 }
 
 fn refused(why: impl ToString) -> Answer {

@@ -22,6 +22,8 @@ pub struct Scenario {
     pub name: String,
     pub(crate) rule: String,
     pub(crate) program: String,
+    /// `None`: the program's first.
+    pub(crate) product: Option<String>,
     pub(crate) customers: BTreeMap<String, Shown>,
     pub(crate) steps: Vec<Step>,
     /// `None` in a random scenario, where the ledger must have whatever was handed over.
@@ -37,6 +39,8 @@ pub struct Scenario {
 pub(crate) enum Shown {
     Card,
     Id,
+    /// By an ID that the register does not have.
+    Unregistered,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -55,6 +59,7 @@ pub(crate) enum Event {
     Settle { sale: String, quantity: String },
     Finish { sale: String, quantity: String },
     Undo { sale: String },
+    Repeat,
     HandIn,
     Save,
     HandInFile,
@@ -63,6 +68,11 @@ pub(crate) enum Event {
     PowerCut,
     Lose,
     BuyElsewhere { customer: String, quantity: String },
+    Hold { customer: String },
+    Release { customer: String },
+    Block { customer: String },
+    Suspend,
+    Resume,
     HoursPass { hours: u32 },
     Backup,
     Restore,
@@ -97,9 +107,17 @@ pub(crate) enum Expected {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Link {
     Up,
+    Far,
     Slow,
     Deaf,
+    Silent,
     Down,
+}
+
+impl Link {
+    pub(crate) const fn works(self) -> bool {
+        matches!(self, Self::Up | Self::Far | Self::Slow)
+    }
 }
 
 impl Event {

@@ -1,23 +1,38 @@
 //! One scenario under way: its site, its terminals, and a clerk who knows what was really handed over.
 
-use std::{collections::BTreeMap, path::PathBuf};
+mod offers;
+
+use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
-use quorate_proto::quantity::Amount;
+use quorate_client::new_request_id;
+use quorate_proto::{ids::ProductId, program::Program, quantity::Amount};
 
 use crate::{
     counter::Counter,
+    oracle::Snapshot,
     process::Adapter,
+    programs,
     protocol::{Answer, Command},
-    scenario::{self, Event, Expected, Link, Order, Scenario, Step},
+    scenario::{Event, Expected, Link, Order, Scenario, Step},
     stage::{Customer, Stage},
 };
 
 /// By how much a pump may stop too late, in millionths of a litre.
 const OVERRUN: u64 = 200_000;
 
+/// A gateway learns within this time that a site is suspended, or no longer is.
+const SUSPENSION_TAKES: Duration = Duration::from_secs(3);
+
 pub(crate) struct Shop<'a> {
     scenario: &'a Scenario,
+    program: Program,
+    product: ProductId,
+    site: String,
+    /// `None`: it never was.
+    is_suspended: Option<bool>,
+    /// By terminal and customer: the states of the ledger from one of which its last answer came.
+    answers: BTreeMap<(u8, String), Vec<Snapshot>>,
     customers: BTreeMap<&'a str, Customer>,
     counters: BTreeMap<u8, Counter>,
     sales: Vec<Sale>,
@@ -39,8 +54,12 @@ struct Sale {
     granted: u64,
     /// `None`: the pump still runs.
     handed_over: Option<u64>,
-    /// A terminal has taken its settlement.
-    is_settled: bool,
+    /// The terminal that has taken its settlement.
+    settled_at: Option<u8>,
+    /// By the cluster's clock.
+    at_ms: i64,
+    /// Its command, if a repetition must get the same answer.
+    repeatable: Option<Command>,
 }
 
 impl<'a> Shop<'a> {
@@ -49,24 +68,32 @@ impl<'a> Shop<'a> {
         stage: &Stage,
         adapter: &Adapter,
     ) -> anyhow::Result<Self> {
-        let programs = scenario::vectors().programs;
-        let program = programs.get(&scenario.program).context("no such program")?;
+        let program = programs::named(&scenario.program)?;
+        let product = scenario
+            .product
+            .as_deref()
+            .map_or(Ok(program.first_product()), str::parse)?;
         let (site, directory) = (
             stage.add_site()?,
             stage.directory.path().join(&scenario.name),
         );
         let mut customers = BTreeMap::new();
         for (name, shown) in &scenario.customers {
-            customers.insert(name.as_str(), stage.add_customer(program, *shown)?);
+            customers.insert(name.as_str(), stage.add_customer(&program, *shown)?);
         }
         let mut counters = BTreeMap::new();
         for at in 1..=scenario.steps.iter().map(|it| it.at).max().unwrap_or(1) {
             let disk = directory.join(format!("terminal-{at}"));
-            let counter = Counter::install(stage, adapter, (&site, at), program, disk)?;
+            let counter = Counter::install(stage, adapter, (&site, at), (&program, product), disk)?;
             counters.insert(at, counter);
         }
         Ok(Self {
             scenario,
+            program,
+            product,
+            site,
+            is_suspended: None,
+            answers: BTreeMap::new(),
             customers,
             counters,
             sales: Vec::new(),
@@ -93,6 +120,17 @@ impl<'a> Shop<'a> {
                 Some(index) => self.undo(stage, index),
                 None => Ok(()),
             },
+            Event::Repeat => self.repeat(stage),
+            Event::Hold { customer } => {
+                stage.administer(["register", "hold"], self.customer(customer)?)
+            }
+            Event::Release { customer } => {
+                stage.administer(["register", "release"], self.customer(customer)?)
+            }
+            Event::Block { customer } => {
+                stage.administer(["card", "block"], self.customer(customer)?)
+            }
+            Event::Suspend | Event::Resume => self.suspend(stage, step.event == Event::Suspend),
             Event::HandIn => self.demand(stage, at, Command::HandIn).map(drop),
             Event::Save => self.demand(stage, at, Command::Save { file }).map(drop),
             Event::HandInFile => self
@@ -103,7 +141,8 @@ impl<'a> Shop<'a> {
             Event::PowerCut => self.counter(at)?.cut_power(stage),
             Event::Lose => self.counter(at).map(Counter::lose),
             Event::BuyElsewhere { customer, quantity } => {
-                let is_granted = stage.sell(self.customer(customer)?, quantity.parse()?)?;
+                let is_granted =
+                    stage.sell(self.customer(customer)?, self.product, quantity.parse()?)?;
                 ensure!(is_granted || self.is_random(), "the other site has refused");
                 let bought = self.bought_elsewhere.entry(customer.clone()).or_default();
                 *bought += u64::from(is_granted) * millionths(quantity)?;
@@ -170,26 +209,39 @@ impl<'a> Shop<'a> {
         self.counters.into_values().for_each(Counter::switch_off);
     }
 
+    fn suspend(&mut self, stage: &Stage, is_suspended: bool) -> anyhow::Result<()> {
+        stage.suspend(&self.site, is_suspended)?;
+        stage.wait(SUSPENSION_TAKES);
+        self.is_suspended = Some(is_suspended);
+        self.counters
+            .values_mut()
+            .for_each(|it| it.knows_suspension = false);
+        Ok(())
+    }
+
     fn order(&mut self, stage: &Stage, at: u8, order: &Order) -> anyhow::Result<()> {
+        let before = self.snapshot(stage, &order.customer)?;
         let customer = self.customers.get(order.customer.as_str());
         let customer = customer.context("no such customer")?;
         let command = Command::Order {
+            request: new_request_id(stage.env()).to_string(),
             customer: customer.shown.clone(),
             quantity: order.quantity.clone(),
             or_less: order.or_less,
         };
         let counter = self.counters.get_mut(&at).context("no such terminal")?;
         let answer = if order.power_cut && counter.link == Link::Up {
-            let before = stage.purchases(customer)?.len();
-            let is_recorded = || Ok(stage.purchases(customer)?.len() > before);
-            counter.ask_until_power_cut(stage, command, is_recorded)?
+            let is_recorded = || Ok(stage.purchases(customer)?.len() > before.sales.len());
+            counter.ask_until_power_cut(stage, command.clone(), is_recorded)?
         } else {
-            Some(counter.ask(stage, command)?)
+            Some(counter.ask(stage, command.clone())?)
         };
         self.transcript.push(format!("    {answer:?}"));
         let is_unanswered = answer.is_none();
         let answer = answer.unwrap_or_default();
         let granted = answer.granted.as_deref().map(millionths).transpose()?;
+        self.note_answer(stage, (at, &order.customer), before, answer.checked)?;
+        self.judge_offer(stage, at, order, &answer)?;
         match &order.expect {
             Some(Expected::Refused) => ensure!(answer.refused.is_some(), "it must be refused"),
             Some(Expected::Granted {
@@ -210,7 +262,9 @@ impl<'a> Shop<'a> {
             is_on_paper: answer.on_paper,
             granted: granted.unwrap_or(0),
             handed_over: (!is_running).then_some(granted.unwrap_or(0)),
-            is_settled: false,
+            settled_at: None,
+            at_ms: stage.now_ms(),
+            repeatable: (granted.is_some() || answer.checked).then_some(command),
         });
         Ok(())
     }
@@ -241,8 +295,15 @@ impl<'a> Shop<'a> {
                 },
             )
         };
-        self.sales[index].is_settled = self.demand(stage, at, command)?;
-        Ok(())
+        let customer = sale.order.customer.clone();
+        // To find the sale, a terminal may check the customer.
+        let before = matches!(command, Command::Finish { .. })
+            .then(|| self.snapshot(stage, &customer))
+            .transpose()?;
+        self.sales[index].settled_at = self.demand(stage, at, command)?.then_some(at);
+        before.map_or(Ok(()), |it| {
+            self.note_answer(stage, (at, &customer), it, false)
+        })
     }
 
     fn undo(&mut self, stage: &Stage, index: usize) -> anyhow::Result<()> {
@@ -274,15 +335,17 @@ impl<'a> Shop<'a> {
 
     /// The links return, and the clerk settles what is listed as open.
     fn close_day(&mut self, stage: &Stage) -> anyhow::Result<()> {
+        let step = self.step();
         for sale in &mut self.sales {
-            sale.handed_over.get_or_insert(sale.granted / 2_000 * 1_000);
+            sale.handed_over
+                .get_or_insert(sale.granted / 2 / step * step);
         }
         for at in self.working() {
             self.counter(at)?.set_link(Link::Up);
             self.demand(stage, at, Command::HandIn)?;
             for sale in self.look(stage, at)?.open {
                 let known = self.sale_called(at, Some(&sale));
-                if !known.is_some_and(|it| it.is_settled) {
+                if known.is_none_or(|it| it.settled_at.is_none()) {
                     let quantity = text(known.and_then(|it| it.handed_over).unwrap_or(0));
                     self.demand(stage, at, Command::Settle { sale, quantity })?;
                 }
@@ -358,6 +421,15 @@ impl<'a> Shop<'a> {
 
     fn customer(&self, name: &str) -> anyhow::Result<&Customer> {
         self.customers.get(name).context("no such customer")
+    }
+
+    /// The least quantity of the product, in millionths of its unit.
+    fn step(&self) -> u64 {
+        self.program
+            .measure(Some(self.product))
+            .decimals
+            .amount(1)
+            .millionths()
     }
 
     const fn is_random(&self) -> bool {

@@ -3,7 +3,6 @@
 //! All its processes read one clock, which jumps. Nodes accept that as soon as they have heard that the others' clocks have jumped too.
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
@@ -14,7 +13,7 @@ use anyhow::{Context as _, ensure};
 use jiff::{Timestamp, civil::Weekday, tz::TimeZone};
 use quorate_chaos::shim::{self, Shim};
 use quorate_client::{
-    AdminClient, NationalId, Operator, Order, SaleLine, SaleRequest, Terminal, TerminalIdentity,
+    AdminClient, NationalId, Operator, SaleLine, SaleRequest, Terminal, TerminalIdentity,
 };
 use quorate_harness::{
     archive::Archive,
@@ -23,15 +22,24 @@ use quorate_harness::{
     scheme::give_card_keys,
 };
 use quorate_link::Env;
-use quorate_proto::{admin, quantity::Amount, v1::Purchase};
-use serde_json::Value;
+use quorate_proto::{
+    admin, ids::ProductId, program::Program, quantity::Amount, register::Entitlement,
+    time::unix_ms, v1::Purchase,
+};
+use quorate_workload::{Holder, Holders};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
-use crate::scenario::{self, Shown};
+use crate::{
+    oracle::{Snapshot, Taken},
+    rust_adapter::order_of,
+    scenario::Shown,
+};
 
 /// For one call. Generous, because the machine may be busy.
 pub(crate) const CALL_TIME_MAX: Duration = Duration::from_secs(20);
+/// For the audit log.
+const REASON: &str = "a scenario";
 const HOUR_MS: i64 = 3_600_000;
 /// Longer than a session lasts, so every terminal logs in again.
 const RESTORE_MS: i64 = 2 * HOUR_MS;
@@ -55,10 +63,12 @@ pub(crate) struct Customer {
     program: String,
     /// What the clerk types or scans.
     pub(crate) shown: String,
+    /// With what the register has.
+    pub(crate) holder: Holder,
 }
 
 impl Stage {
-    pub(crate) fn start(binary: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn start(binary: &Path, programs: &[Program]) -> anyhow::Result<Self> {
         let directory = tempfile::tempdir()?;
         let clock = Shim::new(&directory.path().join("clock"))?;
         let variables = clock.variables(&shim::build(directory.path())?);
@@ -72,15 +82,26 @@ impl Stage {
         let (cluster, operator) = runtime.block_on(async {
             let mut cluster = Cluster::start(options).await?;
             give_card_keys(&mut cluster).await?;
-            for (id, program) in scenario::vectors().programs {
-                let file = cluster.path(&format!("{id}.yaml"));
-                fs::write(&file, program.to_string())?;
-                let file = file.to_string_lossy();
-                let apply = ["admin", "program", "apply", "--now", &file];
-                cluster.cli().run(0, &apply)?;
-            }
-            cluster.await_whole().await?;
             let operator = cluster.operator()?;
+            for program in programs {
+                let put = admin::PutProgramRequest {
+                    program: Some(program.into()),
+                    ..Default::default()
+                };
+                operator
+                    .change(put, AdminClient::put_program, CALL_TIME_MAX)
+                    .await?;
+            }
+            let has_all = async |status: &admin::GetStatusResponse| {
+                status.programs.len() > programs.len()
+                    && status
+                        .programs
+                        .iter()
+                        .all(|it| it.shards_current == it.shards_total)
+            };
+            cluster
+                .await_status("every shard has the programs", has_all)
+                .await?;
             anyhow::Ok((cluster, operator))
         })?;
         let archive = Archive {
@@ -103,6 +124,16 @@ impl Stage {
         &self.cluster().env
     }
 
+    /// By the cluster's clock.
+    pub(crate) fn now_ms(&self) -> i64 {
+        self.env().unix_ms() + self.clock_ahead_ms
+    }
+
+    pub(crate) fn wait(&self, time: Duration) {
+        self.runtime
+            .block_on(async { self.env().sleep(time).await });
+    }
+
     /// The gateway's listeners for terminals and for tills.
     pub(crate) fn listeners(&self) -> anyhow::Result<[SocketAddr; 2]> {
         let tills = self.cluster().tills_address(1).context("no tills")?;
@@ -116,9 +147,9 @@ impl Stage {
         self.cluster().context()
     }
 
-    /// Moves the clock to the next Monday morning, in the time zones of all programs.
+    /// Moves the clock to the next Monday morning in Asia. In no program's time zone is midnight near.
     pub(crate) fn begin_week(&mut self) -> anyhow::Result<()> {
-        let now_ms = self.env().unix_ms() + self.clock_ahead_ms;
+        let now_ms = self.now_ms();
         let today = Timestamp::from_millisecond(now_ms)?.to_zoned(TimeZone::UTC);
         let monday = today
             .date()
@@ -181,15 +212,34 @@ impl Stage {
         Ok(issued["code"].as_str().context("no code")?.to_owned())
     }
 
-    pub(crate) fn add_customer(&self, program: &Value, shown: Shown) -> anyhow::Result<Customer> {
-        let number = self.number();
-        let id = match program["id_schemes"][0]["name"].as_str() {
-            Some(scheme) => NationalId::new(scheme, plate(number)),
-            None => citizens::national_id(number),
-        };
-        let program = program["id"].as_str().context("no program")?.to_owned();
+    pub(crate) fn add_customer(&self, program: &Program, shown: Shown) -> anyhow::Result<Customer> {
+        let mut holder = Holders::new(program.clone(), 0, self.now_ms()).get(self.number());
+        let (id, has_register) = (
+            NationalId::new(&holder.scheme, &holder.id),
+            !program.classes().is_empty(),
+        );
+        let program = program.id().to_string();
+        if shown == Shown::Unregistered || !has_register {
+            holder.entitlement = Entitlement::default();
+        } else {
+            let row = admin::SetRegisterRowRequest {
+                citizen: Some(id.to_message()),
+                program: program.clone(),
+                entitlement: Some(admin::Entitlement {
+                    class: holder.entitlement.class.to_string(),
+                    members: holder.entitlement.members.into(),
+                    ..Default::default()
+                }),
+                reason: REASON.to_owned(),
+            };
+            self.runtime.block_on(self.operator.change(
+                row,
+                AdminClient::set_register_row,
+                CALL_TIME_MAX,
+            ))?;
+        }
         let shown = match shown {
-            Shown::Id => id.to_message().number,
+            Shown::Id | Shown::Unregistered => holder.id.clone(),
             Shown::Card => {
                 let request = admin::IssueCardsRequest {
                     program: program.clone(),
@@ -208,12 +258,63 @@ impl Stage {
                 card.text
             }
         };
-        Ok(Customer { id, program, shown })
+        Ok(Customer {
+            id,
+            program,
+            shown,
+            holder,
+        })
+    }
+
+    /// Runs a command such as `register hold`.
+    pub(crate) fn administer(
+        &self,
+        [noun, verb]: [&str; 2],
+        customer: &Customer,
+    ) -> anyhow::Result<()> {
+        let Holder { scheme, id, .. } = &customer.holder;
+        let arguments = [
+            "admin",
+            noun,
+            verb,
+            id,
+            "--id-scheme",
+            scheme,
+            "--program",
+            &customer.program,
+            "--reason",
+            REASON,
+        ];
+        self.cluster().cli().run(0, &arguments).map(drop)
+    }
+
+    pub(crate) fn suspend(&self, site: &str, suspended: bool) -> anyhow::Result<()> {
+        let request = admin::SuspendSiteRequest {
+            site_code: site.to_owned(),
+            suspended,
+            closed: false,
+        };
+        self.runtime.block_on(self.operator.change(
+            request,
+            AdminClient::suspend_site,
+            CALL_TIME_MAX,
+        ))?;
+        Ok(())
     }
 
     /// Sells at another site. Returns whether the sale was granted.
-    pub(crate) fn sell(&self, customer: &Customer, quantity: Amount) -> anyhow::Result<bool> {
-        let order = Order::single(customer.id.clone(), customer.program.parse()?, quantity);
+    pub(crate) fn sell(
+        &self,
+        customer: &Customer,
+        product: ProductId,
+        quantity: Amount,
+    ) -> anyhow::Result<bool> {
+        let shown = if customer.has_card() {
+            NationalId::new("CARD", &customer.shown)
+        } else {
+            customer.id.clone()
+        };
+        let order = order_of(shown, customer.program.parse()?, product, quantity);
         self.runtime.block_on(async {
             let terminal: Terminal = self.cluster().terminal(0)?;
             let sold = terminal.record_order(terminal.new_request_id(), &order, CALL_TIME_MAX);
@@ -239,13 +340,41 @@ impl Stage {
 
     /// What the ledger counts for a customer, in millionths of the unit.
     pub(crate) fn counted(&self, customer: &Customer) -> anyhow::Result<u64> {
-        let mut purchases = self.purchases(customer)?;
-        purchases.retain(|it| it.voided_at.is_none() && !it.awaits_confirmation);
-        let quantity = |it: &Purchase| match SaleLine::of_messages(&it.lines).first() {
-            Some(line) => line.quantity.millionths(),
-            None => Amount::whole(it.quantity).millionths(),
+        Ok(self
+            .purchases(customer)?
+            .iter()
+            .map(|it| taken(it).millionths)
+            .sum())
+    }
+
+    /// What the ledger would answer from now, at this site.
+    pub(crate) fn snapshot(&self, customer: &Customer, site: &str) -> anyhow::Result<Snapshot> {
+        let request = admin::GetHolderRequest {
+            citizen: Some(customer.id.to_message()),
+            program: customer.program.clone(),
         };
-        Ok(purchases.iter().map(quantity).sum())
+        let row = self
+            .runtime
+            .block_on(
+                self.operator
+                    .call(request, AdminClient::get_holder, CALL_TIME_MAX),
+            )?
+            .row;
+        let purchases = self.purchases(customer)?;
+        Ok(Snapshot {
+            at_ms: self.now_ms(),
+            is_refused: row
+                .is_some_and(|it| it.is_held || (it.card_serial > 0 && customer.has_card())),
+            sales: purchases
+                .iter()
+                .map(|it| {
+                    (
+                        (it.site_code == site).then(|| it.request_id.clone()),
+                        taken(it),
+                    )
+                })
+                .collect(),
+        })
     }
 
     /// Keeps the cluster's files and the terminals' after the end, and says where they are.
@@ -285,8 +414,19 @@ impl Stage {
     }
 }
 
-/// An invented number plate. Numbers below 260,000 give different ones.
-fn plate(number: u64) -> String {
-    let letter = char::from(b'A' + (number / 10_000 % 26) as u8);
-    format!("ZZ{letter}{:04}", number % 10_000)
+impl Customer {
+    fn has_card(&self) -> bool {
+        self.shown != self.holder.id
+    }
+}
+
+/// What counts of a purchase.
+fn taken(purchase: &Purchase) -> Taken {
+    let line = SaleLine::of_messages(&purchase.lines).pop();
+    let quantity = line.map_or(Amount::whole(purchase.quantity), |it| it.quantity);
+    let counts = purchase.voided_at.is_none() && !purchase.awaits_confirmation;
+    Taken {
+        at_ms: purchase.sold_at.as_ref().and_then(unix_ms).unwrap_or(0),
+        millionths: quantity.millionths() * u64::from(counts),
+    }
 }

@@ -23,6 +23,7 @@ const CUT: Quality = Quality {
     jitter: Duration::ZERO,
     bytes_per_second: None,
     breaks: 0,
+    is_access_line: false,
 };
 
 fn others(testbed: &Testbed, node: u16) -> impl Iterator<Item = Endpoint> + use<> {

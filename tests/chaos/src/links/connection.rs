@@ -142,6 +142,8 @@ async fn flow(
             }
         }
     };
+    let forgotten = || shared.forgotten.load(Ordering::Relaxed);
+    let forgotten_before = forgotten();
     let writer = async {
         while let Some((at, chunk)) = due.recv().await {
             let early = at.saturating_sub(shared.env.monotonic());
@@ -149,6 +151,9 @@ async fn flow(
                 shared.env.sleep(early).await;
             }
             shared.until_open(ends.from, ends.to).await;
+            if forgotten() != forgotten_before {
+                continue;
+            }
             match fate(shared, ends) {
                 Fate::Arrives => {}
                 Fate::HalfCloses => {
@@ -164,11 +169,21 @@ async fn flow(
             let quality = shared.quality(ends.from, ends.to);
             if let Some(rate) = quality.bytes_per_second {
                 let takes = Duration::from_secs_f64(chunk.len() as f64 / rate as f64);
-                shared.env.sleep(takes).await;
+                shared
+                    .env
+                    .sleep(if quality.is_access_line {
+                        behind_others(shared, ends, takes)
+                    } else {
+                        takes
+                    })
+                    .await;
             }
             if write.write_all(&chunk).await.is_err() {
                 return End::Broken;
             }
+        }
+        if forgotten() != forgotten_before {
+            return End::Closed;
         }
         // The sender has closed its side: pass that on.
         match write.shutdown().await {
@@ -188,6 +203,17 @@ async fn flow(
         _ = cancelled.wait_for(|cancelled| *cancelled) => End::Broken,
     };
     (end, write)
+}
+
+/// Reserves an access line for this time. Returns how long it is until the end of that.
+fn behind_others(shared: &Shared, ends: Ends, time: Duration) -> Duration {
+    let (mut lines, now) = (
+        shared.busy_until.lock().expect("no holder panics"),
+        shared.env.monotonic(),
+    );
+    let until = lines.entry((ends.from, ends.to)).or_default();
+    *until = now.max(*until) + time;
+    *until - now
 }
 
 enum Fate {

@@ -231,7 +231,7 @@ test("an answer that comes after the sale is compared with it", () => {
   next.serve(household).on(counter.checked, { serial, answer: USED_UP });
   assert.deepEqual([objection(next).answer, next.state.customer.answer], [USED_UP, UNANSWERED]);
   const sales = [{ ...next.state.books.sales[0], ...next.work("amend")[0].fields }];
-  assert.deepEqual(objection(new Till({ sales }).on(late.objectionsRecalled)), { answer: USED_UP }, "after a reload");
+  assert.deepEqual(objection(new Till({ sales }).on(late.objectionsRecalled)).answer.verdict.reason, 1, "after a reload");
   const [kept] = next.state.books.sales;
   assert.equal(objection(next.on(machine.learned, { sales: [{ ...kept, undoId: "undo" }] })), null);
 });

@@ -346,7 +346,7 @@ test("a till opens a closed database again, and names a slip whose sale was undo
   await confirm(page);
   await page.locator(".answer.paper .sell").click();
   const [{ request_id: sale }] = quorate("history", customer(107)).purchases;
-  quorate("admin", "void", customer(107), "--sale", sale, "--reason=asked", "--case=1");
+  quorate("admin", "correct", customer(107), "--sale", sale, "--reason=asked", "--case=1");
   await restore(page);
   await page.locator(".note", { hasText: new RegExp(`undone elsewhere.*${sale.slice(0, 8)}`, "i") }).waitFor();
   await page.context().close();

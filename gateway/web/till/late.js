@@ -60,10 +60,20 @@ export function newObjections(before, after) {
   if (before.unchecked === after.unchecked) return [];
   return after.unchecked.flatMap(({ requestId, answer }) => {
     if (!requestId || !answer || !objectionTo(after, requestId) || objectionTo(before, requestId)) return [];
-    // The till keeps nothing about the customer's sales elsewhere.
-    const lateAnswer = "verdict" in answer ? { ...answer, verdict: { ...answer.verdict, purchases: [] } } : answer;
-    return [{ type: "amend", requestId, fields: { lateAnswer } }];
+    return [{ type: "amend", requestId, fields: { lateAnswer: shortened(answer) } }];
   });
+}
+
+/**
+ * What an objection needs of an answer. The till stores nothing about the customer's sales elsewhere.
+ * @param {Answer} answer
+ * @returns {Answer}
+ */
+function shortened(answer) {
+  if (!("verdict" in answer)) return answer;
+  const { decision, reason, detail, remaining, limit, ruleVersion } = answer.verdict;
+  const standings = answer.verdict.standings?.map(({ limit, allowed, remaining }) => ({ limit, allowed, remaining }));
+  return { ...answer, verdict: { decision, reason, detail, remaining, limit, ruleVersion, standings, purchases: [] } };
 }
 
 /**

@@ -97,6 +97,9 @@ const FILES: &[File] = &[
     file!("/qr.js", "vendor/qr.js"),
 ];
 
+/// The scripts of other projects. Their comments are licences, and must stay.
+const VENDORED: [&str; 2] = ["/libraries.js", "/qr.js"];
+
 /// It gets the digests of all other files at its end. When one changes, browsers install it again.
 const WORKER: File = file!("/worker.js", "till/worker.js");
 
@@ -165,6 +168,9 @@ impl Files {
         let mut by_path = BTreeMap::from([(CONTRACT.to_owned(), Content::new(&self.contract))]);
         for file in FILES {
             let own = program.and_then(|program| look::text(file.path, file.text, program));
+            let is_script = matches!(file.path.rsplit_once('.'), Some((_, "js")));
+            let is_ours = is_script && !VENDORED.contains(&file.path);
+            let own = own.or_else(|| is_ours.then(|| without_comments(file.text)));
             let text = own.as_deref().unwrap_or(file.text);
             by_path.insert(file.path.to_owned(), Content::new(text.as_bytes()));
         }
@@ -191,6 +197,25 @@ impl Content {
             compressed: OnceLock::new(),
         }
     }
+}
+
+/// A script without the comments that begin a line, which are a fifth of a till's download. Line numbers stay the same.
+///
+/// This does not parse the script, so no line inside a template literal may begin like a comment.
+fn without_comments(script: &str) -> String {
+    let mut code = String::new();
+    let mut is_in_comment = false;
+    for line in script.lines() {
+        if is_in_comment || line.trim_start().starts_with("/**") {
+            let rest = line.split_once("*/").map(|(_, rest)| rest);
+            is_in_comment = rest.is_none();
+            code.push_str(rest.unwrap_or_default());
+        } else if !line.trim_start().starts_with("//") {
+            code.push_str(line);
+        }
+        code.push('\n');
+    }
+    code
 }
 
 /// The descriptors of the terminals' messages, without their comments.
@@ -267,6 +292,12 @@ mod tests {
         ] {
             assert!(worker("Caisse").contains(&format!("\"{path}\"")), "{path}");
         }
+    }
+
+    #[test]
+    fn a_script_loses_its_comments_and_keeps_its_lines() {
+        let script = "// a\n/**\n * b\n */\n/** c */ go('//');\n";
+        assert_eq!(without_comments(script), "\n\n\n\n go('//');\n");
     }
 
     #[test]

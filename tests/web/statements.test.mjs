@@ -160,6 +160,7 @@ const sheet = async () => plain(await till.locator(".statement").textContent());
 test("a till shows and prints the statement of its own site, for a day and for a month", async () => {
   const { received, closing } = lineOf(OTHER_STATION);
   const figures = `Received${received} LAdjusted40 Lof which by counts40 LSold0 LReturned0 LClosing stock${closing} LHanded over0 L`;
+  await till.getByRole("button", { name: "Menu" }).click();
   await till.getByRole("button", { name: "Statement" }).click();
   assert.match(await sheet(), new RegExp(`Apr 7 2026.*can still change.*Petrol.*${figures}`));
   assert.deepEqual(await barriers(till), []);

@@ -56,7 +56,23 @@ const inTill = (read, argument) =>
     return (${read})(modules.store.till.value, modules, ${JSON.stringify(argument)});
   })()`);
 
-const waitUntil = (read, argument) => until(() => inTill(read, argument), `never: ${read}`, 50);
+/** Whether `read` becomes true in time. The page does the waiting, which takes much less processor time than asking it. */
+const becomes = (read, argument, withinMs) =>
+  inTill(
+    `async (_, modules, argument) => {
+      for (const deadline = performance.now() + ${withinMs}; !(${read})(modules.store.till.value, modules, argument); ) {
+        if (performance.now() >= deadline) return false;
+        await new Promise((resolve) => setTimeout(resolve, 25));
+      }
+      return true;
+    }`,
+    argument,
+  );
+
+async function waitUntil(read, argument) {
+  if (!(await becomes(read, argument, 60_000))) throw new Error(`never: ${read}`);
+}
+
 const press = (key) => page.keyboard.press(key);
 const screen = () => page.locator(".answer").innerText();
 
@@ -82,14 +98,14 @@ const goOn = () => page.evaluate(() => document.querySelector(".go-on")?.click()
  * there is an answer.
  */
 async function lastWord(timeoutMs) {
-  const kind = () => inTill(({ customer }) => customer?.answer.kind);
-  for (const deadline = performance.now() + Math.min(timeoutMs ?? 0, CALL_MS); ; await sleep(50)) {
-    const now = await kind();
-    // In a fault, the clerk goes on without an answer, which saves the rest of the till's wait.
-    if (now === "asking" && isInFault(timeoutMs) && performance.now() > deadline) await goOn();
-    const isWaiting = now === "unanswered" ? performance.now() < deadline : ["checking", "asking", "selling"].includes(now);
-    if (!isWaiting) return now !== "unanswered";
-  }
+  const isPast = ({ customer }, _, kinds) => !kinds.includes(customer?.answer.kind);
+  const underWay = ["checking", "asking", "selling"];
+  const isAnswered = (withinMs) => becomes(isPast, [...underWay, "unanswered"], withinMs);
+  if (await isAnswered(Math.min(timeoutMs ?? 0, CALL_MS))) return true;
+  // In a fault, the clerk goes on without an answer, which saves the rest of the till's wait.
+  if (isInFault(timeoutMs)) await waitUntil(isPast, ["checking"]).then(goOn);
+  await waitUntil(isPast, underWay);
+  return isAnswered(0);
 }
 
 /** Enters an ID, and waits for the till's last word. On a busy machine a login can time out, so the clerk tries again. */
@@ -172,8 +188,13 @@ const commands = {
     if (!code) return {};
     await page.evaluate(() => navigator.serviceWorker.ready.then(() => true));
     await waitUntil(({ books }, _, id) => books.isSuspended || books.rules[id] !== undefined, program);
-    const isChosen = ({ books }, { books: { onSale } }, id) => onSale(books).product.id === id;
-    while (!(await inTill(isChosen, product))) await press("F2");
+    const at = await inTill(
+      (state, { books }, id) => books.catalogue(state.books).findIndex((it) => it.product.id === id),
+      product,
+    );
+    if (at > 0) await page.locator(".goods select").selectOption(String(at));
+    // A power cut may follow at once, and the journal reads only after it has written.
+    await page.evaluate(async () => void (await (await import("/journal.js")).fact("choice")));
     return {};
   },
 

@@ -280,6 +280,7 @@ const LAYERS: &[Layer] = &[
             "quorate-link",
             "quorate-client",
             "quorate-terminal",
+            "quorate-policy",
             "quorate-workload",
             "quorate-harness",
             "quorate-chaos",

@@ -81,6 +81,8 @@ pub struct DiskFile {
     lock: File,
     /// While the lock is released: the inode and the length that the journal had. Every write of another program changes one of them.
     released: Option<(u64, u64)>,
+    /// Blocks between two attempts at the lock.
+    sleep: fn(Duration),
 }
 
 impl DiskFile {
@@ -89,11 +91,15 @@ impl DiskFile {
     /// # Errors
     /// See [`OpenError`].
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_within(path, Duration::ZERO)
+        Self::open_within(path, Duration::ZERO, drop)
     }
 
     /// The same, but waits for this time if another program has it open.
-    pub(crate) fn open_within(path: &Path, time_limit: Duration) -> Result<Self, OpenError> {
+    pub(crate) fn open_within(
+        path: &Path,
+        time_limit: Duration,
+        sleep: fn(Duration),
+    ) -> Result<Self, OpenError> {
         let failed = |source| OpenError::Io {
             path: path.to_owned(),
             source,
@@ -103,7 +109,7 @@ impl DiskFile {
             .truncate(false)
             .open(path.with_added_extension("lock"));
         let lock = lock.map_err(failed)?;
-        match lock_within(&lock, time_limit) {
+        match lock_within(&lock, time_limit, sleep) {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(OpenError::InUse(path.to_owned())),
             Err(TryLockError::Error(source)) => return Err(failed(source)),
@@ -120,6 +126,7 @@ impl DiskFile {
             file,
             lock,
             released: None,
+            sleep,
         })
     }
 }
@@ -161,7 +168,7 @@ impl JournalFile for DiskFile {
         let Some(before) = self.released else {
             return Ok(false);
         };
-        lock_within(&self.lock, JOURNAL_WAIT_MAX)?;
+        lock_within(&self.lock, JOURNAL_WAIT_MAX, self.sleep)?;
         self.released = None;
         // The old file is still open, so its inode cannot have been given to a new one.
         let now = fs::metadata(&self.path)?;
@@ -185,14 +192,10 @@ pub fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-#[expect(
-    clippy::disallowed_methods,
-    reason = "the other program runs in real time, and simulations have files of their own"
-)]
-fn lock_within(lock: &File, time_limit: Duration) -> Result<(), TryLockError> {
+fn lock_within(lock: &File, time_limit: Duration, sleep: fn(Duration)) -> Result<(), TryLockError> {
     for _ in 0..time_limit.as_millis() / LOCK_INTERVAL.as_millis() {
         match lock.try_lock() {
-            Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_INTERVAL),
+            Err(TryLockError::WouldBlock) => sleep(LOCK_INTERVAL),
             outcome => return outcome,
         }
     }

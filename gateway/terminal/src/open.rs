@@ -55,16 +55,21 @@ impl SharedJournal {
     /// # Errors
     /// See [`SetupError`].
     pub fn open(path: impl AsRef<Path>) -> Result<Self, SetupError> {
-        Self::open_within(path, Duration::ZERO)
+        Self::open_within(path, Duration::ZERO, drop)
     }
 
-    /// The same, but blocks for up to `time_limit` while another program has it open.
+    /// The same, but blocks for up to `time_limit` while another program has it open. `sleep` must block the thread for the given
+    /// time. It also serves to take the file back after [`SharedJournal::released_while_waiting`].
     ///
     /// # Errors
     /// See [`SetupError`].
-    pub fn open_within(path: impl AsRef<Path>, time_limit: Duration) -> Result<Self, SetupError> {
+    pub fn open_within(
+        path: impl AsRef<Path>,
+        time_limit: Duration,
+        sleep: fn(Duration),
+    ) -> Result<Self, SetupError> {
         let path = path.as_ref();
-        let opened = Journal::open(Box::new(DiskFile::open_within(path, time_limit)?));
+        let opened = Journal::open(Box::new(DiskFile::open_within(path, time_limit, sleep)?));
         let (journal, found) = opened.map_err(|source| SetupError::Journal {
             path: path.to_owned(),
             source,

@@ -147,7 +147,12 @@ fn of_rule(period: &RulePeriod, holder: &Holder, memory: &Memory<'_>) -> Vec<All
         let amount = limit.amount.parse().unwrap_or(Amount::whole(limit.sales));
         Some(Allowance {
             limit: Some(without_scope(limit)),
-            window_start_ms: unix_ms(&listed.window_start?)?,
+            // Without a start, no earlier sale is known to count.
+            window_start_ms: listed
+                .window_start
+                .as_ref()
+                .and_then(unix_ms)
+                .unwrap_or(i64::MAX),
             amount: amount.times(members).to_string(),
             ..Allowance::default()
         })

@@ -18,14 +18,14 @@ const NOTE_WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// The journal of the context's terminal. Logs what it had to skip.
 pub(super) fn journal(context: &CliContext) -> Result<SharedJournal, Failure> {
-    SharedJournal::open_within(context.file.journal()?, limits::JOURNAL_WAIT_MAX).map_err(|error| {
-        match error {
+    SharedJournal::open_within(context.file.journal()?, limits::JOURNAL_WAIT_MAX, sleep).map_err(
+        |error| match error {
             SetupError::File(OpenError::InUse(_)) => Failure::usage(error.to_string())
                 .next("use the program that has it open, or end it"),
             SetupError::File(_) => Failure::usage(error.to_string()),
             _ => Failure::unexpected(error.to_string()),
-        }
-    })
+        },
+    )
 }
 
 /// Runs `work` with the context's terminal and its journal. While it waits for a gateway, other commands can use the journal.
@@ -52,12 +52,20 @@ pub(crate) fn note_verdict(
     let Some(path) = context.file.journal().ok().filter(|it| it.exists()) else {
         return;
     };
-    match SharedJournal::open_within(path, NOTE_WAIT_MAX) {
+    match SharedJournal::open_within(path, NOTE_WAIT_MAX, sleep) {
         Ok(journal) => journal
             .lock()
             .note_verdict(id, order, verdict, &[], by.identity()),
         Err(error) => tracing::info!(%error, "this answer is not remembered for an outage"),
     }
+}
+
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the lock of a journal is taken outside of any future"
+)]
+fn sleep(time: Duration) {
+    std::thread::sleep(time);
 }
 
 /// With the clock of the cluster, if the cluster has a clock of its own.

@@ -69,6 +69,9 @@ impl<O: Online> PointOfSale<O> {
     ) -> Result<Option<String>, SellError> {
         // The last login may have shown that the cluster has lost slips.
         history::note(&self.online, &self.journal);
+        if self.journal.lock().slips().all_waiting() == 0 {
+            return Ok(None);
+        }
         let waiting = self.recall(order, |it| it.waiting());
         let is_repeated = self.journal.lock().slips().visit(request_id).is_some();
         if waiting.is_empty() || is_repeated {

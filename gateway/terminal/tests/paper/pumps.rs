@@ -251,7 +251,7 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     );
     assert!(
         message(authorise(&pump, 2, car(2), "petrol=1"))
-            .contains("nothing of this product is left")
+            .contains("not in the ledger yet: at most 0 is left")
     );
 
     ledger.set(NetworkConditions::Fine);

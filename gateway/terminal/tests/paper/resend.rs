@@ -51,8 +51,10 @@ fn lost_slips_come_back_and_are_marked() {
         let (ledger, disk, shop) = settled_under(first_history);
         let [kept, lost, undone] = sales();
         ledger.restore("second", &[lost, undone]);
-        // An online sale is enough to notice it.
-        run(shop.sell(request_id(9), &sale(), PATIENCE)).unwrap();
+        // An online sale is enough to notice it. One to the same customer would also send the slips.
+        let mut other = sale();
+        other.citizen = quorate_client::NationalId::new("KR-RRN", "850504-1991415");
+        run(shop.sell(request_id(9), &other, PATIENCE)).unwrap();
         assert_eq!(slips_on(&disk).waiting(), 3);
 
         let report = run(shop.hand_in());

@@ -144,6 +144,10 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 test-month: deps ## play a month of fuel with faults, and compare statements, the feed and the stations' books; 13 minutes
 	@QUORATE_MONTH_DAYS=30 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster month::
 
+.PHONY: test-terminals
+test-terminals: deps ## play hundreds of random scenarios at the three terminals, and measure them on slow lines; an hour
+	@QUORATE_TERMINALS=full RUST_TEST_THREADS=1 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster scenarios::
+
 .PHONY: test-locales
 test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
 	@python3 -B tests/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)

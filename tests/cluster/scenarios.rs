@@ -1,11 +1,11 @@
 //! Every terminal of this project lives through the same scenarios; see `tests/terminals/README.md`.
 
-use std::{env, ops::Range, process::Command};
+use std::{env, process::Command};
 
 use anyhow::ensure;
 use quorate_harness::need;
 use quorate_scenarios::{
-    Adapter, Options, play, random, rust_adapter,
+    Adapter, Options, lines, play, random, rust_adapter,
     scenario::{self, Scenario},
 };
 
@@ -16,19 +16,25 @@ const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
 /// Set for the copy of this test program that acts as the adapter.
 const IS_ADAPTER: &str = "QUORATE_TEST_IS_ADAPTER";
 
-/// Plays these scenarios and some random ones, on one cluster.
+/// Plays these scenarios and some random ones, on one cluster. `make test-terminals` has the larger number of those, and adds the slow lines.
+#[expect(clippy::disallowed_methods, reason = "the Makefile sets it")]
 fn examine(
     adapter: Adapter,
     mut scenarios: Vec<Scenario>,
-    seeds: Range<u64>,
+    [few_seeds, many_seeds]: [u64; 2],
     parallel: usize,
 ) -> anyhow::Result<()> {
+    let is_full = env::var_os("QUORATE_TERMINALS").is_some();
+    let seeds = 0..if is_full { many_seeds } else { few_seeds };
     scenarios.extend(seeds.map(random::scenario));
     let options = Options {
         binary: PROGRAM.into(),
         adapter,
         parallel,
     };
+    if is_full {
+        lines::measure(&options)?;
+    }
     play(&scenarios, &options)
 }
 
@@ -56,7 +62,7 @@ fn the_rust_terminal_lives_through_the_scenarios() -> anyhow::Result<()> {
     examine(
         Adapter { command, variables },
         scenario::written(),
-        0..12,
+        [10, 200],
         8,
     )
 }
@@ -76,7 +82,7 @@ fn the_python_package_lives_through_the_scenarios() -> anyhow::Result<()> {
     examine(
         Adapter { command, variables },
         written_for_slow_terminals(),
-        0..6,
+        [6, 200],
         6,
     )
 }
@@ -89,7 +95,7 @@ fn the_browser_till_lives_through_the_scenarios() -> anyhow::Result<()> {
     examine(
         Adapter { command, variables },
         written_for_slow_terminals(),
-        0..3,
+        [3, 30],
         3,
     )
 }

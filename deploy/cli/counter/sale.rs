@@ -60,13 +60,7 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
             return Err(with_largest_sale(failure, program, &terminal, context.time_limit).await);
         }
     };
-    terminal::note_verdict(
-        terminal.new_request_id(),
-        &order,
-        &verdict,
-        &terminal,
-        context,
-    );
+    terminal::note_verdict(None, &order, &verdict, &terminal, context);
     let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
         match summary.as_ref().filter(|it| it.takes_lines()) {
@@ -112,8 +106,12 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
         Err(error) => return Err(with_largest_sale(error.into(), program, &terminal, limit).await),
     };
     let ticket = args.ticket.of(request_id, &order);
-    if let Some(denial) = answer.verdict.as_ref().filter(|it| !it.is_granted()) {
-        terminal::note_verdict(request_id, &order, denial, &terminal, context);
+    if let Some(verdict) = answer
+        .verdict
+        .as_ref()
+        .filter(|_| answer.undone_at.or(answer.settled_at).is_none())
+    {
+        terminal::note_verdict(Some(request_id), &order, verdict, &terminal, context);
     }
     sold_online(
         &answer,

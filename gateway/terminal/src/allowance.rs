@@ -75,6 +75,28 @@ impl Allowance {
             self.amount = sum.min(allowed.unwrap_or(sum)).to_string();
         }
     }
+
+    /// Keeps it within what these sales of other terminals leave. A verdict does not say by how much the ration is exceeded, so an own
+    /// sale would otherwise give back what others have taken.
+    pub(crate) fn leave_to(&mut self, others: &[(Vec<Measured>, i64)]) {
+        let allowed = self
+            .allowed
+            .as_ref()
+            .and_then(|it| it.parse::<Amount>().ok());
+        if let (Some(limit), Some(allowed), Ok(amount)) =
+            (&self.limit, allowed, self.amount.parse())
+        {
+            let in_window = others
+                .iter()
+                .filter(|(_, at_ms)| *at_ms >= self.window_start_ms);
+            let taken = in_window.map(|(lines, _)| counted(limit, lines)).sum();
+            self.amount = Counted::from(allowed)
+                .minus(taken)
+                .to_amount()
+                .min(amount)
+                .to_string();
+        }
+    }
 }
 
 /// What a sale counts towards a limit. One in which nothing was handed over is no visit.

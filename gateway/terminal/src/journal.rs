@@ -325,21 +325,23 @@ impl Journal {
         sold: &[SaleLine],
         by: &TerminalIdentity,
     ) {
-        if self.slips.visit(request_id).is_some() {
+        let tag = by.key.holder_tag(&order.sale.citizen);
+        if self
+            .slips
+            .visit(request_id)
+            .is_some_and(|it| it.is_on_paper || it.tag.len() != tag.len() || it.tag == tag)
+        {
             return;
         }
-        let memory = Memory::of(
-            &self.slips,
-            order.sale.program,
-            &order.sale.citizen,
-            None,
-            by,
-        );
-        let mut visits = Vec::from_iter(memory.answered(verdict, sold).map(|it| (request_id, it)));
-        visits.extend(memory.settled_elsewhere(verdict));
-        let kept = visits
+        let (program, citizen) = (order.sale.program, &order.sale.citizen);
+        let changed =
+            Memory::of(&self.slips, program, citizen, None, by).changed_elsewhere(verdict);
+        let kept = changed
             .into_iter()
             .try_for_each(|(id, visit)| self.keep_visit(id, visit));
+        let answered =
+            Memory::of(&self.slips, program, citizen, None, by).answered(request_id, verdict, sold);
+        let kept = kept.and(answered.map_or(Ok(()), |visit| self.keep_visit(request_id, visit)));
         if let Err(error) = kept.and_then(|()| self.sync()) {
             tracing::warn!(%error, "in an outage, this visit may not be remembered");
         }

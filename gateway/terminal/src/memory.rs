@@ -3,6 +3,7 @@
 use quorate_client::{NationalId, SaleLine, TerminalIdentity};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
+    limits::SALES_KEPT_MAX,
     quantity::{Amount, Counted},
     time::unix_ms,
     v1::{DenialDetail, Line, Purchase, Verdict},
@@ -12,9 +13,12 @@ use crate::{
     allowance::{self, Allowance},
     goods::{self, Measured},
     own_sale::OpenSale,
-    slips::Slips,
+    slips::{Entry, Slips},
     visit::{Visit, window_end_ms},
 };
+
+/// A verdict lists the sales of 31 local days, which are more than this many milliseconds.
+const LISTED_MS: i64 = 29 * 86_400_000;
 
 /// What a terminal remembers of one customer under one program.
 pub(crate) struct Memory<'a> {
@@ -117,7 +121,12 @@ impl<'a> Memory<'a> {
     }
 
     /// A verdict of the ledger. `lines` are what it has recorded: none for a check or a denial.
-    pub(crate) fn answered(&self, verdict: &Verdict, lines: &[SaleLine]) -> Option<Visit> {
+    pub(crate) fn answered(
+        &self,
+        id: RequestId,
+        verdict: &Verdict,
+        lines: &[SaleLine],
+    ) -> Option<Visit> {
         let at_ms = unix_ms(verdict.decided_at.as_ref()?)?;
         let mut visit = self.visit(lines, at_ms);
         let period = self.slips.period_at(self.program, at_ms);
@@ -136,6 +145,24 @@ impl<'a> Memory<'a> {
                 .iter_mut()
                 .for_each(|it| it.add_back(&lines, sold_at_ms));
         }
+        let own: Vec<_> = self
+            .visits
+            .iter()
+            .map(|(id, _)| id)
+            .chain([&id])
+            .map(ToString::to_string)
+            .collect();
+        let others = verdict
+            .purchases
+            .iter()
+            .filter(|it| !it.awaits_confirmation && !own.contains(&it.request_id));
+        let others: Vec<_> = others
+            .filter_map(|it| Some((self.measured(&lines_of(it)), unix_ms(it.sold_at.as_ref()?)?)))
+            .collect();
+        visit
+            .allowances
+            .iter_mut()
+            .for_each(|it| it.leave_to(&others));
         // It must outlast the answer that it replaces.
         let ends = visit.allowances.iter().filter_map(|it| it.until_ms);
         visit.until_ms = ends
@@ -152,20 +179,26 @@ impl<'a> Memory<'a> {
         Some(visit)
     }
 
-    /// The visits that another terminal or an operator has settled, as a verdict lists them.
-    pub(crate) fn settled_elsewhere(&self, verdict: &Verdict) -> Vec<(RequestId, Visit)> {
-        let unsettled = self
+    /// The visits that another terminal or an operator has settled or undone, as a verdict shows them.
+    pub(crate) fn changed_elsewhere(&self, verdict: &Verdict) -> Vec<(RequestId, Visit)> {
+        let is_recorded = |id: RequestId| {
+            !self.slips.waits(id) && self.slips.find(id).is_none_or(Entry::is_accepted)
+        };
+        let recorded = self
             .visits
             .iter()
-            .filter(|(id, it)| it.granted.is_empty() && !self.slips.waits(*id));
-        let settled = unsettled.filter_map(|(id, visit)| {
-            let purchase = listed(verdict, *id).filter(|it| it.settled_at.is_some())?;
-            Some((
-                *id,
-                visit.lowered_to(&SaleLine::of_messages(&purchase.lines)),
-            ))
+            .filter(|(id, it)| !it.lines.is_empty() && is_recorded(*id));
+        let changed = recorded.filter_map(|(id, visit)| {
+            let kept = match listed(verdict, *id) {
+                Some(it) if it.settled_at.is_some() && visit.granted.is_empty() => {
+                    SaleLine::of_messages(&it.lines)
+                }
+                None if would_list(verdict, visit.at_ms) => Vec::new(),
+                _ => return None,
+            };
+            Some((*id, visit.lowered_to(&kept)))
         });
-        settled.collect()
+        changed.collect()
     }
 
     /// The visits to store when another terminal's sale becomes this one's: its own, and then the answers that have counted it among
@@ -253,4 +286,26 @@ impl<'a> Memory<'a> {
 fn listed(verdict: &Verdict, sale: RequestId) -> Option<&Purchase> {
     let id = sale.to_string();
     verdict.purchases.iter().find(|it| it.request_id == id)
+}
+
+/// Whether a verdict lists every sale of this time that counts.
+fn would_list(verdict: &Verdict, sold_at_ms: i64) -> bool {
+    let [Some(start_ms), Some(now_ms)] =
+        [&verdict.window_start, &verdict.decided_at].map(|it| unix_ms(it.as_ref()?))
+    else {
+        return false;
+    };
+    (start_ms.max(now_ms - LISTED_MS)..now_ms).contains(&sold_at_ms)
+        && verdict.purchases.len() < SALES_KEPT_MAX
+}
+
+/// The lines of a purchase under either form of a program.
+fn lines_of(purchase: &Purchase) -> Vec<Line> {
+    if purchase.lines.is_empty() {
+        return vec![Line {
+            product: purchase.product.clone(),
+            quantity: purchase.quantity.to_string(),
+        }];
+    }
+    purchase.lines.clone()
 }

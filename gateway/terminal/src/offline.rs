@@ -39,14 +39,19 @@ impl Offline<'_> {
         };
         let holder = self.holder(&order.sale.citizen, program)?;
         let mut lines = goods::ordered(order, program).map_err(goods::rejection)?;
+        let ration = self.ration(&holder);
         if order.or_less {
-            lines[0].steps = self.fitting(&self.ration(&holder), program, lines[0]);
+            lines[0].steps = self.fitting(&ration, program, lines[0]);
         }
         if lines[0].steps == 0 {
+            let why = if ration.is_entitled(lines[0].product) {
+                "nothing of this product is left of the ration; to sell all the same, name a fixed quantity"
+            } else {
+                "this holder has no ration of this product, or their card is blocked"
+            };
             return Err(Rejection {
                 reason: Some(ErrorReason::InvalidQuantity),
-                message: "no gateway answers, and nothing of this product is left of the ration; to sell all the same, name a fixed quantity"
-                    .to_owned(),
+                message: format!("no gateway answers, and {why}"),
                 field: Some("or_less".to_owned()),
             });
         }

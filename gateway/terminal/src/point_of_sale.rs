@@ -330,6 +330,10 @@ impl<O: Online> PointOfSale<O> {
         let sold = self.sell_from_journal(request_id, order, error.to_string(), maybe_recorded);
         if is_asked && sold.is_err() {
             self.withdraw(request_id, order, maybe_recorded);
+        } else if maybe_recorded && matches!(sold, Err(SellError::Refused(WriteError::Session(_))))
+        {
+            // The ban forbids a slip, but it may have been lifted before this request arrived.
+            self.abandon(&order.recorded_as(request_id));
         }
         if let WriteError::Unavailable(outage)
         | WriteError::Session(SessionError::Unavailable(outage)) = &error
@@ -422,6 +426,7 @@ impl<O: Online> PointOfSale<O> {
         }
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
+        self.make_way(request_id, order)?;
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
@@ -498,6 +503,9 @@ impl<O: Online> PointOfSale<O> {
         verdict
             .decided_at
             .get_or_insert_with(|| timestamp(self.env.unix_ms()));
+        if let Err(error) = self.make_way(request_id, order) {
+            tracing::warn!(%error, "in an outage, this visit is not remembered");
+        }
         let sold = if !recorded.is_granted() {
             Vec::new()
         } else if verdict.lines.is_empty() {

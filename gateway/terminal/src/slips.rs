@@ -21,6 +21,7 @@ use crate::{
     clock::KnownClock,
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
+    memory::Memory,
     offline::Offline,
     orders::Orders,
     own_sale::{OpenSale, OwnSale},
@@ -192,6 +193,12 @@ impl Slips {
             at_ms,
         }
         .review()
+    }
+
+    /// Whether the customer of this sale has goods on a slip that waits, and that the ledger may therefore not count.
+    #[must_use]
+    pub fn has_waiting_slip_of(&self, sale: &SaleRequest, by: &TerminalIdentity) -> bool {
+        Memory::of(self, sale.program, &sale.citizen, None, by).has_uncounted_slip()
     }
 
     /// A program that takes lines, as it was when a gateway last answered. `None` for any other.

@@ -63,7 +63,10 @@ pub fn play(scenarios: &[Scenario], options: &Options) -> anyhow::Result<()> {
         }) {
             match play_group(part, &mut stage, options) {
                 Ok(failed) => failures.extend(failed),
-                Err(error) => return Err(error.context(stage.keep())),
+                Err(error) => {
+                    failures.push(stage.keep());
+                    return Err(error.context(failures.join("\n\n")));
+                }
             }
         }
     }

@@ -59,6 +59,7 @@ pub(crate) enum Event {
     Settle { sale: String, quantity: String },
     Finish { sale: String, quantity: String },
     Undo { sale: String },
+    Correct { sale: String },
     Repeat,
     HandIn,
     Save,

@@ -120,15 +120,16 @@ impl<'a> Shop<'a> {
                 Some(index) => self.undo(stage, index),
                 None => Ok(()),
             },
+            Event::Correct { sale } => self.correct(stage, sale),
             Event::Repeat => self.repeat(stage),
             Event::Hold { customer } => {
-                stage.administer(["register", "hold"], self.customer(customer)?)
+                stage.administer(&["register", "hold"], self.customer(customer)?)
             }
             Event::Release { customer } => {
-                stage.administer(["register", "release"], self.customer(customer)?)
+                stage.administer(&["register", "release"], self.customer(customer)?)
             }
             Event::Block { customer } => {
-                stage.administer(["card", "block"], self.customer(customer)?)
+                stage.administer(&["card", "block"], self.customer(customer)?)
             }
             Event::Suspend | Event::Resume => self.suspend(stage, step.event == Event::Suspend),
             Event::HandIn => self.demand(stage, at, Command::HandIn).map(drop),
@@ -316,6 +317,18 @@ impl<'a> Shop<'a> {
             self.sales[index].handed_over = Some(0);
         }
         Ok(())
+    }
+
+    /// An operator undoes the sale, and no terminal is told.
+    fn correct(&mut self, stage: &Stage, name: &str) -> anyhow::Result<()> {
+        let index = self.granted(name)?.context("no such sale")?;
+        self.sales[index].handed_over = Some(0);
+        let sale = &self.sales[index];
+        let handle = sale.handle.as_deref().context("the sale has no name")?;
+        stage.administer(
+            &["correct", "--sale", handle, "--case", "C-1"],
+            self.customer(&sale.order.customer)?,
+        )
     }
 
     fn expect_open(&mut self, stage: &Stage, at: u8, expected: &[String]) -> anyhow::Result<()> {

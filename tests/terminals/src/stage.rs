@@ -179,6 +179,11 @@ impl Stage {
             let operator = successor.operator()?;
             anyhow::Ok((successor, operator))
         })?;
+        // An archive with backups of two clusters could not be restored without naming one.
+        self.archive = Archive {
+            variables: self.archive.variables.clone(),
+            ..Archive::new(&successor)?
+        };
         self.clusters.push(successor);
         self.operator = operator;
         Ok(())
@@ -267,16 +272,9 @@ impl Stage {
     }
 
     /// Runs a command such as `register hold`.
-    pub(crate) fn administer(
-        &self,
-        [noun, verb]: [&str; 2],
-        customer: &Customer,
-    ) -> anyhow::Result<()> {
+    pub(crate) fn administer(&self, command: &[&str], customer: &Customer) -> anyhow::Result<()> {
         let Holder { scheme, id, .. } = &customer.holder;
         let arguments = [
-            "admin",
-            noun,
-            verb,
             id,
             "--id-scheme",
             scheme,
@@ -285,7 +283,10 @@ impl Stage {
             "--reason",
             REASON,
         ];
-        self.cluster().cli().run(0, &arguments).map(drop)
+        self.cluster()
+            .cli()
+            .run(0, &[&["admin"], command, &arguments].concat())
+            .map(drop)
     }
 
     pub(crate) fn suspend(&self, site: &str, suspended: bool) -> anyhow::Result<()> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_client::{Order, Terminal};
+use quorate_client::{Order, SaleLine, Terminal};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{ProgramId, RequestId},
@@ -41,9 +41,9 @@ pub(super) async fn with_terminal<T>(
         .await
 }
 
-/// Remembers the answer to a check, or a denial, if this terminal has a journal for outages.
+/// Remembers the verdict of a command that needs no journal, if this terminal has one. `sale` is the request, if that was to record.
 pub(crate) fn note_verdict(
-    id: RequestId,
+    sale: Option<RequestId>,
     order: &Order,
     verdict: &Verdict,
     by: &Terminal,
@@ -52,11 +52,33 @@ pub(crate) fn note_verdict(
     let Some(path) = context.file.journal().ok().filter(|it| it.exists()) else {
         return;
     };
-    match SharedJournal::open_within(path, NOTE_WAIT_MAX, sleep) {
-        Ok(journal) => journal
-            .lock()
-            .note_verdict(id, order, verdict, &[], by.identity()),
-        Err(error) => tracing::info!(%error, "this answer is not remembered for an outage"),
+    let journal = match SharedJournal::open_within(path, NOTE_WAIT_MAX, sleep) {
+        Ok(journal) => journal,
+        Err(error) => return tracing::info!(%error, "this answer is not remembered for an outage"),
+    };
+    let mut journal = journal.lock();
+    // An open sale counts as another terminal's, until `terminal settle` takes it over with its ID.
+    let own = sale.filter(|id| !order.or_less && journal.slips().program_of(*id).is_none());
+    let sold = match own {
+        Some(_) if verdict.is_granted() && verdict.lines.is_empty() => order.all_lines(),
+        Some(_) if verdict.is_granted() => SaleLine::of_answer(&verdict.lines),
+        _ => Vec::new(),
+    };
+    journal.note_outage(None);
+    journal.note_verdict(
+        own.unwrap_or_else(|| by.new_request_id()),
+        order,
+        verdict,
+        &sold,
+        by.identity(),
+    );
+    if journal
+        .slips()
+        .has_waiting_slip_of(&order.sale, by.identity())
+    {
+        tracing::warn!(
+            "this answer may not count a slip of this customer that waits here; `quorate terminal sell` counts it first"
+        );
     }
 }
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::{SaleLine, Terminal};
+use quorate_client::{SaleLine, Terminal, WriteError};
 use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_shell::{
     context::CliContext,
@@ -14,7 +14,7 @@ use quorate_shell::{
         show, time,
     },
 };
-use quorate_terminal::{PaperReceipt, PointOfSale, Review, SellError, Sold};
+use quorate_terminal::{Objection, PaperReceipt, PointOfSale, Review, SellError, Sold};
 use serde_json::{Value, json};
 
 use super::{open, resend};
@@ -139,6 +139,11 @@ async fn sell(
                 format!("at most {left}; sales of other terminals are not known"),
             ));
         }
+        let has_amount =
+            |it: &Objection| matches!(it, Objection::OverAmount(_) | Objection::LargestSale(_));
+        if !program.unit.is_empty() && review.objections.iter().any(has_amount) {
+            details.insert(0, ("unit of limits", program.unit.clone()));
+        }
         if order.or_less {
             sold.insert_str(0, "up to ");
             details.push(counter::how_to_settle(
@@ -254,6 +259,11 @@ fn in_words(
 /// The exit code and the advice for a sale that was not made.
 pub(super) fn failure(error: SellError) -> Failure {
     match error {
+        SellError::Refused(WriteError::Rejected(why))
+            if why.field.as_deref() == Some("waiting_slip") =>
+        {
+            Failure::new(Exit::Denied, why.message)
+        }
         SellError::Refused(error) => error.into(),
         SellError::Shape(_) => Failure {
             reason: Some(ErrorReason::InvalidCitizenId),
@@ -290,9 +300,7 @@ mod tests {
         let zone = TimeZone::get("Asia/Seoul").unwrap();
         let painter = Output::new(Format::Json, true).painter();
         let mut review = Review::default();
-        review
-            .objections
-            .push(quorate_terminal::Objection::NotTheirDay);
+        review.objections.push(Objection::NotTheirDay);
         let text = in_words(&receipt, "2 units", &review, Vec::new(), &zone, painter);
         assert!(text.contains("THE GOODS: not this person's day"), "{text}");
         assert!(text.contains("quorate void --sale 01010101-"), "{text}");

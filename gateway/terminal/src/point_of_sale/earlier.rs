@@ -60,6 +60,23 @@ impl<O: Online> PointOfSale<O> {
         }))
     }
 
+    /// The journal has one visit for each request id. If another customer has used this one online, their visit gets a new id.
+    pub(super) fn make_way(&self, request_id: RequestId, order: &Order) -> Result<(), SellError> {
+        let (mut journal, tag) = (self.journal.lock(), self.tag(&order.sale.citizen));
+        // A card and a typed ID may be of one person. Their tags differ in length.
+        let other = journal
+            .slips()
+            .visit(request_id)
+            .filter(|it| it.tag.len() == tag.len() && it.tag != tag);
+        let Some(other) = other
+            .filter(|_| journal.slips().find(request_id).is_none())
+            .cloned()
+        else {
+            return Ok(());
+        };
+        Ok(journal.keep_visit(new_request_id(&self.env), other)?)
+    }
+
     /// Lets the customer's waiting slips count before an online sale. `Some`: why the sale must go on paper instead.
     pub(super) async fn count_waiting_slips(
         &self,
@@ -130,8 +147,8 @@ impl<O: Online> PointOfSale<O> {
         if let Some(objection) = offline.review().objections.into_iter().find(is_of_ration) {
             return Err(refused(Rejection {
                 reason: Some(ErrorReason::InvalidQuantity),
-                message: format!("{CAUSE}: {objection}"),
-                field: Some("quantity".to_owned()),
+                message: format!("{CAUSE}: {objection}; settle or hand in that sale first"),
+                field: Some("waiting_slip".to_owned()),
             }));
         }
         let is_lowered =

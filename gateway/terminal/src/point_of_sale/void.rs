@@ -32,7 +32,7 @@ impl<O: Online> PointOfSale<O> {
         if self.journal.lock().slips().find(id).is_some() {
             return Ok(self.undo(id, request_id, patience).await?);
         }
-        self.store_void(sale, request_id)?;
+        self.store_void(sale, request_id, false)?;
         self.send_now(id, patience).await;
         let mut journal = self.journal.lock();
         let void = journal.slips().stored_void(id);
@@ -44,7 +44,19 @@ impl<O: Online> PointOfSale<O> {
         Ok(state)
     }
 
-    fn store_void(&self, sale: &RecordedSale, request_id: RequestId) -> Result<(), SellError> {
+    /// Takes back a sale that the ledger may have recorded, and of which nothing is handed over.
+    pub(super) fn abandon(&self, sale: &RecordedSale) {
+        if let Err(error) = self.store_void(sale, quorate_client::new_request_id(&self.env), true) {
+            tracing::warn!(%error, sale = %sale.request_id, "this sale may be recorded: undo it");
+        }
+    }
+
+    fn store_void(
+        &self,
+        sale: &RecordedSale,
+        request_id: RequestId,
+        is_of_unanswered: bool,
+    ) -> Result<(), SellError> {
         let mut journal = self.journal.lock();
         let (slips, id) = (journal.slips(), sale.request_id);
         if slips.stored_void(id).is_some_and(StoredVoid::waits) {
@@ -68,6 +80,7 @@ impl<O: Online> PointOfSale<O> {
             request: Some(request),
             at_ms,
             refusal: None,
+            is_of_unanswered,
         };
         Ok(journal.keep_void(id, void)?)
     }

@@ -689,3 +689,21 @@ fn a_journal_of_format_4_opens_whole() {
         Settling::OnSlip
     );
 }
+
+#[test]
+fn a_request_id_that_another_customer_uses_again_does_not_erase_the_first_sale() {
+    for network in [NetworkConditions::Fine, NetworkConditions::Down] {
+        let (ledger, _, pump) = prepared();
+        for (digit, network) in [(2, NetworkConditions::Fine), (4, network)] {
+            ledger.set(network);
+            run(pump.sell_order(request_id(1), &order(car(digit), "petrol=6"), PATIENCE)).unwrap();
+        }
+        for digit in [2, 4] {
+            assert_eq!(
+                pump.review_order(&order(car(digit), "petrol=1"), None)
+                    .remaining,
+                lines("petrol=9")
+            );
+        }
+    }
+}

@@ -62,3 +62,18 @@ fn a_device_that_is_accepted_again_sells_again() {
     assert!(matches!(sold, Ok(Sold::Online(_))));
     assert!(sells_on_paper(&ledger, &disk));
 }
+
+#[test]
+fn an_unanswered_sale_that_may_not_go_on_paper_is_taken_back() {
+    for network in [NetworkConditions::LostThere, NetworkConditions::LostBack] {
+        let (ledger, disk) = revoked_terminal();
+        let shop = point_of_sale(&ledger, &disk);
+        run(shop.sell(request_id(2), &sale(), PATIENCE)).unwrap_err();
+        ledger.set(network);
+        run(shop.sell(request_id(3), &sale(), PATIENCE)).unwrap_err();
+        ledger.set(NetworkConditions::Fine);
+        assert_eq!(run(shop.hand_in()).waiting, 0);
+        assert!(!ledger.counts(request_id(3)));
+        assert_eq!(shop.journal().lock().slips().problems(), []);
+    }
+}

@@ -17,7 +17,7 @@ pub(crate) struct SitesArgs {
     #[arg(long, value_name = "CODE")]
     site: Option<SiteCode>,
 
-    /// Only the rows in which at least this share was sold on paper, and so without a check
+    /// Only the rows in which the sales on paper are at least this share of what was sold and not returned
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u8).range(1..=100))]
     on_paper: Option<u8>,
 

@@ -37,8 +37,8 @@ Json = dict[str, Any]
 GATEWAY_NAME = "gateway.quorate.internal"
 # The gateway's own 5 seconds, and the time of a slow line.
 TIMEOUT_SECONDS = 10
-# A body may have 64 KiB, and a slip has up to 1 KiB.
-SLIPS_PER_CALL = 50
+# A request must arrive within 5 seconds, also on a slow line, and a slip has up to 1 KiB.
+SLIPS_PER_CALL = 10
 # For this long, a cluster that has lost a slip can record it again.
 KEPT_SECONDS = 35 * 86_400
 
@@ -124,6 +124,8 @@ class Shop:
 
         rules = self.call("Ration/GetRules", {"program": self.settings["program"]})
         now = seconds(rules["read_at"])
+        # Only a device that may sell gets the rules.
+        self.keep("ban", None)
         self.keep("sealing_key", login["sealing_key"])
         self.keep("rules", rules["periods"])
         self.keep("clock", {"behind": now - time.time(), "answered_at": now})

@@ -28,13 +28,26 @@ def to_remember(verdict: Verdict, program: ProgramSummary, in_ledger: Sequence[V
     kept = Verdict(decided_at=verdict.decided_at, holder_class=verdict.holder_class, members=verdict.members)
     kept.detail = verdict.detail
     kept.allowances.extend(allowances_of(verdict))
-    for it in kept.allowances:
-        it.remaining = str(Fraction(it.remaining) + _used(program, it, in_ledger))
     own = {str(it.sale_id) for it in in_ledger}
-    for purchase in verdict.purchases:
-        if purchase.own_site and purchase.request_id not in own and (lines := counted_lines(purchase)):
+    others = [it for it in verdict.purchases if it.request_id not in own]
+    for it in kept.allowances:
+        # A verdict does not say by how much the ration is exceeded, so an own sale could give back what others have taken.
+        in_window = (counted_lines(other) for other in others if other.sold_at.seconds >= it.window_start.seconds)
+        most = Fraction(it.allowed) - sum(counted(program, it.limit, lines) for lines in in_window)
+        it.remaining = str(min(Fraction(it.remaining) + _used(program, it, in_ledger), most))
+    for purchase in others:
+        if purchase.own_site and (lines := counted_lines(purchase)):
             kept.purchases.add(request_id=purchase.request_id, sold_at=purchase.sold_at, lines=messages(lines))
     return kept
+
+
+def is_missing(visit: Visit, verdict: Verdict) -> bool:
+    """Whether a verdict lacks a sale that it would list if the ledger counted it."""
+    if not verdict.HasField("window_start") or len(verdict.purchases) >= limits.LISTED_PURCHASES_MAX:
+        return False
+    at = verdict.decided_at.ToMilliseconds() / 1000
+    is_in_window = max(verdict.window_start.seconds, at - limits.LISTED_SECONDS) <= visit.sold_at < at
+    return is_in_window and all(it.request_id != str(visit.sale_id) for it in verdict.purchases)
 
 
 def allowances_of(verdict: Verdict) -> Sequence[Standing]:

@@ -83,6 +83,9 @@ HISTORY_SECONDS = 120.0
 
 # How long a refusal holds if a gateway of release 1.0.0 has not said so: as long as the stored rules last.
 REFUSAL_SECONDS = 14 * 86_400
+# A verdict lists the purchases of its window at least this far back, and at most so many.
+LISTED_SECONDS = 29 * 86_400
+LISTED_PURCHASES_MAX = 128
 
 # The tag of a typed ID is short, so that it confirms no guess: one ID in 17 million has the same. Among a week's 7,000 customers,
 # one stranger in 2,400 is taken for one of them. A card cannot be guessed.

@@ -13,7 +13,7 @@ from functools import partial
 from uuid import UUID
 
 from quorate import _limits as limits
-from quorate._allowances import to_remember
+from quorate._allowances import is_missing, to_remember
 from quorate._availability import Availability
 from quorate._context import Context
 from quorate._errors import JournalError, RefusedError
@@ -252,6 +252,9 @@ class Selling:
         if is_repeated and known.answer.decided_at.ToMilliseconds() >= verdict.decided_at.ToMilliseconds():
             return
         in_ledger = [replace(it, lines=self._in_ledger(it, verdict)) for it in known.visits]
+        for undone_elsewhere in [it for it in in_ledger if it.lines and is_missing(it, verdict)]:
+            self._journal.visits.correct(undone_elsewhere.sale_id, ())
+            in_ledger.remove(undone_elsewhere)
         answer = to_remember(verdict, summary_of(self._memory.login, order.program) or ProgramSummary(), in_ledger)
         if answer.allowances:
             self._journal.visits.keep_answer(order.program, holder, answer, self._window_end(order.program, at))

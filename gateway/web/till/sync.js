@@ -33,7 +33,9 @@ let soldAt = -Infinity;
 let lastRead = "waiting";
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let refreshTimer;
-/** @type {Map<string, number>} When each program's rules were asked for, by `Date.now()`, which goes on while a phone sleeps. */
+/** The steady clock stops while a phone sleeps, and the wall clock can be set back. Rules are due by either. */
+const clocks = () => [performance.now(), Date.now()];
+/** @type {Map<string, number[]>} When each program's rules were asked for, by `clocks`. */
 const rulesAskedAt = new Map();
 /** The rules of the other programs are read one after the other, so that they leave the line to customers. */
 let otherRules = Promise.resolve();
@@ -57,7 +59,7 @@ export async function readJournal() {
  * @param {string} program
  */
 export async function readRules(program) {
-  rulesAskedAt.set(program, Date.now());
+  rulesAskedAt.set(program, clocks());
   try {
     const { periods } = await ask("Ration", "getRules", { program }, { timeoutMs: limitMs(LONG_CALL_MS) });
     await remember("rules", { ...till.value.books.rules, [program]: periods });
@@ -76,7 +78,8 @@ async function refreshRules() {
   /** @param {{ id: string }[]} programs */
   const readDue = async (programs) => {
     for (const { id } of programs) {
-      if (isAnswering(till.value) && Math.abs(Date.now() - (rulesAskedAt.get(id) ?? 0)) > RULES_MS) await readRules(id);
+      const isFresh = rulesAskedAt.get(id)?.every((askedAt, at) => clocks()[at] - askedAt < RULES_MS);
+      if (!isFresh && isAnswering(till.value)) await readRules(id);
     }
   };
   await readDue([onSale({ ...till.value.books, site }).program]);

@@ -135,10 +135,12 @@ async fn a_count_allows_for_slips_that_wait(
 ) -> anyhow::Result<()> {
     let [kept, undone, arrived, both] = [2, 3, 4, 5].map(citizens::number);
     // The answers to these two were lost, so each gets a slip as well.
-    let mut lost = Vec::new();
+    let journal = quorate_client::Context::read(cluster.path("counter.toml"))?.journal()?;
+    let (mut lost, without_answers) = (Vec::new(), fs::read(&journal)?);
     for id in [&arrived, &both] {
         lost.push(request_id(&run(cli, 0, &format!("sell {id} --qty 2"))?)?.to_owned());
     }
+    fs::write(journal, without_answers)?;
 
     cluster.gateways[0].kill();
     let sell = |id: &str, more: &str| run(cli, 0, &format!("terminal sell {id} {more}"));

@@ -76,6 +76,13 @@ test("a holder scans her card, and sees what is left and what was sold", async (
   assert.ok(!kept.includes(today.card) && !kept.includes(today.plate));
 });
 
+test("a pump's open authorisation is not shown as sold", async () => {
+  quorate("sell", today.card, "--product=petrol", "--qty=4", "--or-less");
+  await type(today.card);
+  await says(/Petrol 4\sL/);
+  assert.equal(await page.getByText(/Petrol 4\sL sold/).count(), 0);
+});
+
 test("on another day, the page says from when, in the holder's language", async () => {
   await type(tomorrow.card);
   await says("May buy from Sat, March 21");

@@ -4,7 +4,7 @@
 //!
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
-//! is never sold on paper, and a revoked device or a suspended site sells nothing until a gateway has accepted it again.
+//! is never sold on paper, and a revoked device or a suspended site does not fall back on paper until a gateway has accepted it again.
 
 mod ban;
 mod earlier;
@@ -351,12 +351,14 @@ impl<O: Online> PointOfSale<O> {
         cause: String,
         maybe_recorded: bool,
     ) -> Result<Sold, SellError> {
-        match self.earlier_answer(request_id, order)? {
-            Some(answer) => Ok(Sold::Online(answer)),
-            None => self
-                .sell_order_on_paper(request_id, order, cause, maybe_recorded)
-                .map(Sold::OnPaper),
+        if let Some(answer) = self.earlier_answer(request_id, order)? {
+            return Ok(Sold::Online(answer));
         }
+        if !self.was_sold_on_paper(request_id, order) {
+            self.refuse_suspended()?;
+        }
+        self.sell_order_on_paper(request_id, order, cause, maybe_recorded)
+            .map(Sold::OnPaper)
     }
 
     /// Writes a slip without asking a gateway. It is on disk when this returns:
@@ -421,9 +423,7 @@ impl<O: Online> PointOfSale<O> {
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
         let (sale, by) = (&order.sale, self.online.identity());
-        if !self.was_sold_on_paper(request_id, order) {
-            self.refuse_banned()?;
-        }
+        self.refuse_revoked()?;
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
         self.make_way(request_id, order)?;

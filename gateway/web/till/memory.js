@@ -15,8 +15,9 @@ const CARD_NOT_VALID = 2;
 const WITHOUT_RULE_MS = 35 * 86_400_000;
 /** How long a refusal holds if the gateway does not say. */
 const REFUSAL_MS = 14 * 86_400_000;
-/** A verdict lists the sales of its window for at least this time back. */
+/** A verdict lists the sales of its window for at least this time back, and at most so many. */
 const LISTED_MS = 29 * 86_400_000;
+const LISTED_MAX = 128;
 
 /** @type {Memory} */
 export const NOTHING = { sales: [] };
@@ -68,8 +69,20 @@ export function withVerdict(memory, verdict, isUnsent) {
     return (voidedAt || settledAt) && !isUnsent(sale) ? asCounted(verdict, sale, false) : [sale];
   });
   const counted = sales.flatMap((sale) => asCounted(verdict, sale, isUnsent(sale)));
-  return { sales, told: { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted } };
+  /** @param {Remembered} sale */
+  const isUndone = (sale) => !isUnsent(sale) && sale.soldAtMs < msOf(decidedAt) && !isAmong([...counted, ...purchases], sale);
+  const undone = purchases.length < LISTED_MAX ? sales.filter(isUndone).map((it) => it.requestId) : [];
+  const mayBeExceeded = allowances.some((it) => Number(it.remaining) === 0);
+  const others = purchases
+    .filter((it) => mayBeExceeded && !it.voidedAt && !it.awaitsConfirmation && !isAmong(sales, it))
+    .map(({ requestId, soldAt, product, quantity, lines }) => {
+      return { requestId, soldAtMs: msOf(soldAt), product, quantity, ...(lines?.length && withLines(lines)) };
+    });
+  return { sales, told: { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted, undone, others } };
 }
+
+/** @type {(sales: { requestId: string }[], sale: { requestId: string }) => boolean} */
+export const isAmong = (sales, { requestId }) => sales.some((it) => it.requestId === requestId);
 
 /**
  * A sale of this till as a verdict has counted it. Empty: it has not.

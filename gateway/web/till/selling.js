@@ -157,6 +157,7 @@ export async function check({ serial, question }) {
 function memorise(customerTag, verdict, sales) {
   /** @param {{ requestId: string }} sale */
   const isUnsent = ({ requestId }) =>
+    till.value.books.resending.some((it) => it.requestId === requestId) ||
     [...sales, ...till.value.books.sales].some((it) => it.requestId === requestId && (isWaiting(it) || it.isUnsure));
   return journal.changeMemory(customerTag, (memory) => withVerdict(memory, verdict, isUnsent)).catch(() => {});
 }

@@ -4,7 +4,7 @@
 
 import { isSold, isTheirs, isWaiting, linesOf, onSale, takesLines, todayMs } from "./books.js";
 import { hasWrongTime, msOf } from "./clock.js";
-import { allowancesAt, asCounted, plainLimit, standingsOf } from "./memory.js";
+import { allowancesAt, asCounted, isAmong, plainLimit, standingsOf } from "./memory.js";
 import { scaled, stepsIn } from "./quantity.js";
 import { limitOf, ruleNow } from "./rule.js";
 
@@ -37,8 +37,9 @@ export function sharesOf(state, customer) {
   if ("verdict" in customer.answer) return sharesByVerdict(state, customer, customer.answer.verdict);
   const { sales: earlier = [], told } = customer.memory ?? {};
   // The list of sales is newer than the memory.
-  const unlisted = earlier.filter((it) => !state.books.sales.some((sale) => sale.requestId === it.requestId));
-  const own = [...listedSales(state, customer), ...unlisted];
+  const unlisted = earlier.filter((it) => !isAmong(state.books.sales, it));
+  const own = [...listedSales(state, customer), ...unlisted].filter((it) => !told?.undone?.includes(it.requestId));
+  const others = (told?.others ?? []).filter((it) => !isAmong(told?.counted ?? [], it));
   const ofRule = limitsOf(state, customer).map(({ limit, windowStart }) => {
     const members = (limit.perMember && holderOf(customer)?.members) || 1;
     const allowed = exact(limit.amount || String(limit.sales)) * BigInt(members);
@@ -48,7 +49,9 @@ export function sharesOf(state, customer) {
     const before = exact(allowance.remaining) + total(state, since(state, told?.counted ?? [], fromMs), limit);
     const today = ofRule.find((it) => isAlike(it.limit, limit));
     const allowed = allowance.allowed ? exact(allowance.allowed) : (today?.allowed ?? (before || ONE));
-    const share = lessSales(state, { limit, fromMs, allowed, granted: allowed - less(allowed, before) }, own);
+    // A verdict does not say by how much the ration is exceeded, so an own sale could give back what others have taken.
+    const most = less(allowed, total(state, since(state, others, fromMs), limit));
+    const share = lessSales(state, { limit, fromMs, allowed, granted: most - less(most, before) }, own);
     // Screens and receipts name the period, which only the rule has.
     return { ...share, toldAtMs: told?.atMs, ...(today && { limit: today.limit, fromMs: today.fromMs }) };
   });

@@ -63,7 +63,7 @@
  * `Purchase`, `Standing`, `Verdict`, `SiteSale` and `ProductStock` of the contract.
  * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
  * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[], orLess?: boolean, settledAt?: Timestamp,
- *   awaitsConfirmation?: boolean, proxyGround?: string, exception?: string }} Purchase
+ *   product: string, awaitsConfirmation?: boolean, proxyGround?: string, exception?: string }} Purchase
  * @typedef {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp,
  *   tightest?: boolean }} Standing
  * @typedef {object} Verdict
@@ -163,6 +163,8 @@
  * @property {boolean} isBlocked The card was not valid.
  * @property {Allowance[]} standings Its allowances.
  * @property {Remembered[]} counted The sales of this till as the answer has counted them.
+ * @property {string[]} [undone] The request ids of those that the ledger had recorded, and no longer counted.
+ * @property {Remembered[]} [others] The sales of other tills, if they and this till's may have exceeded the ration.
  *
  * @typedef {{ limit?: Limit, allowed?: string, remaining: string, fromMs?: number, untilMs: number }} Allowance Release 1.0.0 has
  *   stored neither `allowed` nor `fromMs`, and no limit in the older form.

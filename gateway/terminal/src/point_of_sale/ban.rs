@@ -19,29 +19,33 @@ impl<O: Online> PointOfSale<O> {
     }
 
     /// A revocation holds for one key, so a device that is registered with a new key can keep its journal.
-    pub(super) fn refuse_banned(&self) -> Result<(), SellError> {
-        let journal = self.journal.lock();
-        let (reason, message) =
-            if journal.slips().revoked_key() == Some(self.online.identity().key.public()) {
-                (
-                    ErrorReason::DeviceRevoked,
-                    "this device is revoked; ask an operator to register it with a new key",
-                )
-            } else if journal.slips().is_suspended() {
-                (
-                    ErrorReason::SiteSuspended,
-                    "this site is suspended; it may not sell until a gateway accepts it again",
-                )
-            } else {
-                return Ok(());
-            };
-        let rejection = Rejection {
-            reason: Some(reason),
-            message: message.to_owned(),
-            field: None,
-        };
-        Err(SellError::Refused(WriteError::Session(
-            SessionError::Rejected(rejection),
-        )))
+    pub(super) fn refuse_revoked(&self) -> Result<(), SellError> {
+        if self.journal.lock().slips().revoked_key() != Some(self.online.identity().key.public()) {
+            return Ok(());
+        }
+        Err(banned(
+            ErrorReason::DeviceRevoked,
+            "this device is revoked; ask an operator to register it with a new key",
+        ))
     }
+
+    /// Only for the terminal's own choice of paper. A slip that the clerk asks for is written, and the ledger flags it.
+    pub(super) fn refuse_suspended(&self) -> Result<(), SellError> {
+        if !self.journal.lock().slips().is_suspended() {
+            return Ok(());
+        }
+        Err(banned(
+            ErrorReason::SiteSuspended,
+            "this site is suspended; it may not sell until a gateway accepts it again",
+        ))
+    }
+}
+
+fn banned(reason: ErrorReason, message: &str) -> SellError {
+    let rejection = Rejection {
+        reason: Some(reason),
+        message: message.to_owned(),
+        field: None,
+    };
+    SellError::Refused(WriteError::Session(SessionError::Rejected(rejection)))
 }

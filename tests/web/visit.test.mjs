@@ -298,6 +298,29 @@ test("a resumed visit is no new grant, keeps the exception, and shows a refusal 
   assert.equal(till.state.task, null, "another till has finished it");
 });
 
+test("the receipt of a customer who was refused since their grant has no balance", () => {
+  const amended = (denial) => {
+    const till = new Till().serve(FIRST).press("F12").grant().serve(FIRST, { kind: "checking" });
+    till.answer({ kind: "no", verdict: verdict([], denial) });
+    return till
+      .type("9")
+      .press("F12")
+      .work("amend")
+      .map((it) => it.fields);
+  };
+  assert.deepEqual([amended({ reason: 1 }), amended({ reason: 1, detail: 1 })], [[], [{ balance: undefined }]]);
+});
+
+test("the menu stays open through a repeated check and over its form, and nothing is sold behind it", () => {
+  const open = (answer) => new Till().serve(FIRST, answer).on(machine.menuToggled);
+  const unanswered = { kind: "unanswered" };
+  assert.ok(open(unanswered).answer(unanswered).state.isMenuOpen);
+  assert.ok(open(unanswered).press("F6").answer().state.isMenuOpen);
+  const till = open(ALL).press("F12");
+  assert.deepEqual([till.state.isMenuOpen, till.work("sell").length], [false, 0]);
+  assert.equal(till.press("F12").work("sell").length, 1);
+});
+
 test("another till of the site finishes an open visit from the ID", () => {
   const finished = (more) => {
     const lines = [{ product: "rice", quantity: "35" }];

@@ -144,9 +144,18 @@ export function update(state, machineMs, event, detail) {
 }
 
 /** @type {(before: State, after: State) => boolean} */
-const hasNewsAtCounter = (before, after) =>
-  (after.task !== before.task && counter.isScreen(after.task)) ||
-  /** @type {const} */ (["entry", "customer", "notes", "misread"]).some((name) => after[name] !== before[name]);
+function hasNewsAtCounter(before, after) {
+  // A form that has the keys must stay in view, or a quantity that is meant for a sale would be entered there.
+  if (isInForm(after)) return after.entry !== before.entry;
+  return (
+    (after.task !== before.task && counter.isScreen(after.task)) ||
+    after.customer?.answer.kind !== before.customer?.answer.kind ||
+    /** @type {const} */ (["entry", "notes", "misread"]).some((name) => after[name] !== before[name])
+  );
+}
+
+/** @param {State} state */
+const isInForm = ({ task, isInTask }) => isInTask && task !== null && !counter.isScreen(task);
 
 /** @param {State} state */
 export const menuToggled = ({ isMenuOpen }) => ({ isMenuOpen: !isMenuOpen });
@@ -167,7 +176,11 @@ export function isCommand(state, key) {
  * @param {State} state
  * @param {string} key
  */
-export const pressed = (state, key) => keys[key](state);
+export function pressed(state, key) {
+  // The clerk must see what the key confirms.
+  const isCovered = state.isMenuOpen && !isInForm(state) && key.endsWith(CONFIRM_KEY);
+  return isCovered ? menuToggled(state) : keys[key](state);
+}
 
 /**
  * Enter ends a number. After a quantity it turns to the next product; the Enter of a scanner finds none there.

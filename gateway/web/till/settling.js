@@ -1,7 +1,7 @@
 // The events of the form in which the clerk enters what was handed over after a grant, or what a customer keeps of a sale.
 
 import { isAuthorised, isSettleable, linesOf, productOf, settlementOf } from "./books.js";
-import { freed } from "./counter.js";
+import { freed, refusalOfResumed } from "./counter.js";
 import { readQuantity, stepsIn, textOf } from "./quantity.js";
 
 /** @import { Line, Sale, State, Step } from "./types.js" */
@@ -82,6 +82,8 @@ export function settleConfirmed(state, { overrules }) {
   const adopted = sale.isAdopted && customer && task.isOfCustomer && { adopted: { sale, citizen: customer.id } };
   /** @type {Step["effects"]} */
   const work = isUnchanged ? [] : [{ type: "settle", requestId, lines, isRaised, ...adopted }];
+  // The receipt must not promise what was left before the refusal.
+  if (refusalOfResumed(state)) work.unshift({ type: "amend", requestId, fields: { balance: undefined } });
   return { ...(task.isOfCustomer && freed(state)), task: null, isInTask: false, effects: [{ type: "focusCounter" }, ...work] };
 }
 

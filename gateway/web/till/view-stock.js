@@ -53,7 +53,9 @@ function form(state, task) {
   /** @param {HTMLFormElement | null} element */
   const focus = (element) => {
     const first = element?.querySelector("input") ?? element;
-    if (till.value.isInTask && !element?.contains(document.activeElement)) first?.focus();
+    if (!till.value.isInTask || element?.contains(document.activeElement)) return;
+    first?.focus();
+    element?.scrollIntoView({ block: "nearest" });
   };
   /** @param {{ target: HTMLInputElement }} event */
   const type = ({ target }) => dispatch(drafted, target.value);

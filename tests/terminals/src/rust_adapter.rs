@@ -142,6 +142,12 @@ impl Clerk {
             }
             Command::HandIn => {
                 self.prepare(timeout).await;
+                if timeout >= ONLINE_PATIENCE {
+                    // A handshake that a fault has held up delays uploads, as one at a busy gateway does.
+                    self.env
+                        .sleep(self.till.online().upload_delay().min(UPLOAD_TIME_MAX))
+                        .await;
+                }
                 // An upload has a long timeout of its own. It may be cancelled at any point.
                 if let Ok(report) = self
                     .env

@@ -11,7 +11,12 @@ impl<O: Online> PointOfSale<O> {
     /// Whether the next sale goes on paper without a wait, because an attempt has just found no gateway.
     #[must_use]
     pub fn is_offline(&self) -> bool {
-        let found_ms = self.journal.lock().slips().outage_ms();
+        let journal = self.journal.lock();
+        // A suspended site has no paper to fall back on, so it always asks.
+        let found_ms = journal
+            .slips()
+            .outage_ms()
+            .filter(|_| !journal.slips().is_suspended());
         let believed_ms = limits::OUTAGE_BELIEVED.as_millis() as i64;
         // A clock that was set back must not prolong it.
         found_ms.is_some_and(|at_ms| {

@@ -29,6 +29,11 @@ const CORRECTIONS: &[(&str, &str)] = &[
         SETTLED_SALE,
         r#".output.verdict.lines[0].quantity was "15", and is "0""#,
     ),
+    // The terminal forgot that `quorate sell` had just used up this ration.
+    (
+        "terminal sell 5001201000009 --qty 1 --request-id 5e1ea5ed-0000-4000-8000-000000001401 --on-paper",
+        r#".output.objections was [], and is ["OVER_LIMIT"]"#,
+    ),
     // Retiring the pepper on that day erased sales before their time.
     ("admin pepper status", ".output.previous_needed_until was "),
     // A slip that awaits confirmation lacked the name of its site.

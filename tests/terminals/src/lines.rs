@@ -146,7 +146,7 @@ impl<'a> Day<'a> {
     /// Returns whether the ledger has checked the customer, and how long they have waited.
     fn serve(&mut self) -> anyhow::Result<(bool, Duration)> {
         let (customer, env) = (
-            self.stage.add_customer(self.program, Shown::Id)?,
+            self.stage.add_customer(self.program, Shown::Id, None)?,
             self.stage.env(),
         );
         let order = Command::Order {

@@ -31,6 +31,8 @@ pub(crate) struct Snapshot {
     pub(crate) is_refused: bool,
     /// The sales that counted. Those of the scenario's site have their request id.
     pub(crate) sales: Vec<(Option<String>, Taken)>,
+    /// The request ids of slips that are larger than a sale may be. They count only once an operator has confirmed them.
+    pub(crate) unconfirmed: Vec<String>,
 }
 
 /// An order of one customer at one terminal.

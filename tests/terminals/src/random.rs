@@ -15,6 +15,9 @@ use crate::{
 const DRAWS: usize = 30;
 const CUSTOMERS: usize = 6;
 
+/// Written scenarios take lower numbers.
+const FIRST_HOLDER: u64 = 10_000;
+
 /// The hours that pass during a scenario. There are few patterns, because scenarios share the cluster's clock. An hour ends the time
 /// for which a slip is held, and a day that for settlements and voids.
 const HOURS: [&[u32]; 3] = [&[], &[2, 26], &[26, 168]];
@@ -76,6 +79,7 @@ pub fn scenario(seed: u64) -> Scenario {
         customers: (0..CUSTOMERS)
             .map(|it| (customer(it), kinds[it % kinds.len()]))
             .collect(),
+        first_holder: Some(FIRST_HOLDER + seed * CUSTOMERS as u64),
         steps: draw.steps,
         ledger: None,
         or_problem: Vec::new(),

@@ -25,6 +25,9 @@ pub struct Scenario {
     /// `None`: the program's first.
     pub(crate) product: Option<String>,
     pub(crate) customers: BTreeMap<String, Shown>,
+    /// The number of its first customer, so that a seed always has the same people.
+    #[serde(skip)]
+    pub(crate) first_holder: Option<u64>,
     pub(crate) steps: Vec<Step>,
     /// `None` in a random scenario, where the ledger must have whatever was handed over.
     pub(crate) ledger: Option<BTreeMap<String, String>>,

@@ -78,8 +78,9 @@ impl<'a> Shop<'a> {
             stage.directory.path().join(&scenario.name),
         );
         let mut customers = BTreeMap::new();
-        for (name, shown) in &scenario.customers {
-            customers.insert(name.as_str(), stage.add_customer(&program, *shown)?);
+        for ((name, shown), index) in scenario.customers.iter().zip(0..) {
+            let number = scenario.first_holder.map(|first| first + index);
+            customers.insert(name.as_str(), stage.add_customer(&program, *shown, number)?);
         }
         let mut counters = BTreeMap::new();
         for at in 1..=scenario.steps.iter().map(|it| it.at).max().unwrap_or(1) {

@@ -217,8 +217,15 @@ impl Stage {
         Ok(issued["code"].as_str().context("no code")?.to_owned())
     }
 
-    pub(crate) fn add_customer(&self, program: &Program, shown: Shown) -> anyhow::Result<Customer> {
-        let mut holder = Holders::new(program.clone(), 0, self.now_ms()).get(self.number());
+    /// `number` decides their ID, class and household. `None`: the next free one.
+    pub(crate) fn add_customer(
+        &self,
+        program: &Program,
+        shown: Shown,
+        number: Option<u64>,
+    ) -> anyhow::Result<Customer> {
+        let mut holder = Holders::new(program.clone(), 0, self.now_ms())
+            .get(number.unwrap_or_else(|| self.number()));
         let (id, has_register) = (
             NationalId::new(&holder.scheme, &holder.id),
             !program.classes().is_empty(),
@@ -366,6 +373,11 @@ impl Stage {
             at_ms: self.now_ms(),
             is_refused: row
                 .is_some_and(|it| it.is_held || (it.card_serial > 0 && customer.has_card())),
+            unconfirmed: purchases
+                .iter()
+                .filter(|it| it.awaits_confirmation)
+                .map(|it| it.request_id.clone())
+                .collect(),
             sales: purchases
                 .iter()
                 .map(|it| {

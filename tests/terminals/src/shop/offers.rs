@@ -70,6 +70,17 @@ impl Shop<'_> {
         } else {
             millionths(&order.quantity)?
         };
+        let states = self.answers.get(&(at, order.customer.clone()));
+        let unconfirmed: Vec<_> = states
+            .into_iter()
+            .flatten()
+            .flat_map(|it| &it.unconfirmed)
+            .collect();
+        let own = own.iter().filter(|it| {
+            it.handle
+                .as_ref()
+                .is_none_or(|id| !unconfirmed.contains(&id))
+        });
         let offer = Offer {
             program: &self.program,
             product: self.product,
@@ -78,7 +89,7 @@ impl Shop<'_> {
                 at_ms: stage.now_ms(),
                 millionths: answer.granted.as_deref().map_or(Ok(asked), millionths)?,
             },
-            own: own.iter().map(|it| it.known_at(at)).collect(),
+            own: own.map(|it| it.known_at(at)).collect(),
         };
         if answer.granted.is_none() {
             let must_serve = link == Link::Down && theirs.is_empty() && is_suspended.is_none();
@@ -102,7 +113,6 @@ impl Shop<'_> {
         );
         // A sale of the site that no clerk knows may be a lost attempt, which its terminal takes back.
         let is_own = |id: &str| others.iter().all(|it| it.handle.as_deref() != Some(id));
-        let states = self.answers.get(&(at, order.customer.clone()));
         ensure!(
             states.is_none_or(|states| states.iter().any(|it| offer.fits_answer(it, is_own))),
             "this is more than the ledger's last answer left, less the terminal's sales since: {:?}, {states:?}",

@@ -148,6 +148,7 @@ const CUT: Quality = Quality {
     jitter: Duration::ZERO,
     bytes_per_second: None,
     breaks: 0,
+    is_access_line: false,
 };
 
 /// The zone with two nodes.

@@ -355,7 +355,7 @@
  *   | { type: "count", product: string, units: number }
  *   | { type: "keepChoice", choice: Goods }
  *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean, adopted?: { sale: Sale, citizen: Citizen } }
- *   | { type: "amend", requestId: string, fields: Pick<Sale, "pump" | "lateAnswer"> }
+ *   | { type: "amend", requestId: string, fields: Pick<Sale, "pump" | "lateAnswer" | "balance"> }
  *   | { type: "cue", cue: "good" | "doubt" | "bad" | "done" }
  *   | { type: "print" }
  *   | { type: "roundNow" }

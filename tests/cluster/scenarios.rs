@@ -62,7 +62,7 @@ fn the_rust_terminal_lives_through_the_scenarios() -> anyhow::Result<()> {
     examine(
         Adapter { command, variables },
         scenario::written(),
-        [10, 200],
+        [12, 200],
         8,
     )
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 /// is waiting.
 pub const ONLINE_PATIENCE: Duration = Duration::from_secs(4);
 
-/// The same. A shorter wait after a failure would keep a terminal on a slow line from ever returning.
+/// The wait after a failure, which is no shorter. A shorter one would keep a terminal on a slow line from ever returning.
 pub const ONLINE_PATIENCE_IN_OUTAGE: Duration = ONLINE_PATIENCE;
 
-/// So many measured round trips are added to that: one to notice a dead connection, two to connect, two to log in, and one to sell.
+/// So many measured round trips are added to the wait: one to notice a dead connection, two to connect, two to log in, and one to sell.
 pub const ROUND_TRIPS_OF_A_SALE: u32 = 6;
 
 /// The longest wait that results. With [`OUTAGE_BELIEVED`], the ledger is asked again at most 30 s after a break.
@@ -18,8 +18,8 @@ pub const SLOW_LINE_PATIENCE_MAX: Duration = Duration::from_secs(15);
 /// A journal notes the round trip when it has changed by this much. Not every sale is worth a write.
 pub const ROUND_TRIP_NOTED: Duration = Duration::from_millis(250);
 
-/// How long a program waits for another one that [shares](crate::SharedJournal::released_while_waiting) its journal. Reading a full journal and
-/// writing it again takes about a second.
+/// How long a program waits for another one that [shares](crate::SharedJournal::released_while_waiting) its journal. The other one may have to read
+/// a full journal and write it again.
 pub const JOURNAL_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// How long a refusal holds if its gateway does not say, milliseconds: as long as the stored rules last.

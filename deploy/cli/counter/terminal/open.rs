@@ -84,7 +84,7 @@ pub(crate) fn note_verdict(
 
 #[expect(
     clippy::disallowed_methods,
-    reason = "the lock of a journal is taken outside of any future"
+    reason = "the journal's lock is taken by a synchronous call"
 )]
 fn sleep(time: Duration) {
     std::thread::sleep(time);

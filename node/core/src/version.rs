@@ -34,7 +34,7 @@ use crate::{
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::SIXTH,
+    last: ClusterVersion::SEVENTH,
 };
 
 /// What a log entry contains.

@@ -100,6 +100,10 @@ impl ClusterVersion {
     /// Fixes the day of each sale, and counts all sales in one form. Slips are judged by what held when they were sold, sites
     /// recognise sales by their ids, and a record that contradicts itself is set aside.
     pub const SIXTH: Self = Self(6);
+
+    /// Keeps the books of each program, with unsettled sales and corrections. A corrected clock takes no ration away, and operators
+    /// can have daily budgets.
+    pub const SEVENTH: Self = Self(7);
 }
 
 impl PepperEpoch {

@@ -127,6 +127,12 @@ impl ShardFacts {
         self.version >= ClusterVersion::SIXTH
     }
 
+    /// Whether entries are applied by cluster version 7 or a later one.
+    #[must_use]
+    pub fn is_seventh(&self) -> bool {
+        self.version >= ClusterVersion::SEVENTH
+    }
+
     /// Whether a sweep is under way.
     #[must_use]
     pub fn is_sweeping(&self) -> bool {

@@ -1,5 +1,7 @@
 //! Statements, as `quorate admin report sites` and `quorate stock statement` ask for them and print them.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use quorate_proto::{
@@ -29,7 +31,7 @@ pub(crate) struct StatementArgs {
     #[arg(long)]
     by_day: bool,
 
-    /// Only the products of this program [default: those of all]
+    /// Only the sales of this program, which may be a removed one [default: those of all together]
     #[arg(long, value_name = "ID")]
     program: Option<ProgramId>,
 
@@ -63,6 +65,34 @@ impl StatementArgs {
     }
 }
 
+/// What a reader must know before paying by a statement. The table has no columns for it, and a script may ignore them.
+#[derive(Default)]
+pub(crate) struct Warnings(BTreeSet<String>);
+
+impl Warnings {
+    pub(crate) fn note(&mut self, line: &StatementLine) {
+        let has = |figure: &str| !matches!(figure, "" | "0");
+        let StatementLine {
+            product,
+            unit,
+            recheck_from,
+            ..
+        } = line;
+        let warnings = [
+            (!recheck_from.is_empty()).then(|| format!("after a restore, a repair or a corrected clock, the statements from {recheck_from} on may have changed or lack sales: read them again, and compare them with what was paid")),
+            (has(&line.corrected) || has(&line.lost)).then(|| format!("a restore or a repair has left differences in {product}: see the columns corrected and lost of --format csv")),
+            has(&line.unattributed).then(|| format!("the books do not know the program of some sales of {product}, so each program with that product reports them: see the column unattributed of --format csv")),
+            has(&line.other_programs).then(|| format!("other programs sell {product} from the same stock: closing includes their sales, which are in the column other_programs of --format csv")),
+            (line.program.is_empty() && has(&line.sold) && unit.contains(" or ")).then(|| format!("programs sell {product} in {unit}, and these figures add them up: use --program")),
+        ];
+        self.0.extend(warnings.into_iter().flatten());
+    }
+
+    pub(crate) fn print(&self) {
+        self.0.iter().for_each(|it| tracing::warn!("{it}"));
+    }
+}
+
 /// Its first day.
 fn parse_month(text: &str) -> Result<Date, &'static str> {
     let first = quorate_proto::time::parse_date(&format!("{text}-01"));
@@ -84,12 +114,16 @@ impl Row for StatementLine {
         number("late", 8),
         number("returned", 8),
         number("closing", 10),
-        text("state", 0),
+        text("state", 15),
+        number("unsettled", 9),
+        text("unit", 4),
+        text("program", 0),
     ];
 
     fn csv_header() -> String {
         "site_code,site_name,site_type,region,product,first_date,last_date,opening,received,adjusted,variance,\
-         sold,sold_on_paper,sold_irregular,sold_late,returned,returned_late,closing,is_closed,is_partial"
+         sold,sold_on_paper,sold_irregular,sold_late,returned,returned_late,closing,is_closed,is_partial,\
+         program,unit,unsettled,unsettled_closing,irregular_cleared,corrected,lost,other_programs,unattributed,recheck_from"
             .to_owned()
     }
 
@@ -111,6 +145,9 @@ impl Row for StatementLine {
             &self.returned,
             &self.closing,
             &format!("{state}{partial}"),
+            &self.unsettled,
+            &self.unit,
+            &self.program,
         ];
         cells.map(String::clone).into()
     }
@@ -137,6 +174,16 @@ impl Row for StatementLine {
             &self.closing,
             &self.is_closed.to_string(),
             &self.is_partial.to_string(),
+            &self.program,
+            &self.unit,
+            &self.unsettled,
+            &self.unsettled_closing,
+            &self.irregular_cleared,
+            &self.corrected,
+            &self.lost,
+            &self.other_programs,
+            &self.unattributed,
+            &self.recheck_from,
         ];
         cells.map(String::clone).into()
     }

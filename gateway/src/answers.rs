@@ -202,6 +202,7 @@ mod tests {
             details: None,
             day: None,
             flags: None,
+            misdated: None,
         }
     }
 

@@ -56,6 +56,8 @@ pub(crate) enum Access {
 pub(crate) enum Purpose {
     /// Upload slips.
     Slips,
+    /// Read the site's statement, which a closed shop needs for its last payment.
+    Statement,
     /// Anything else.
     Other,
 }
@@ -64,7 +66,7 @@ impl Access {
     /// Refuses what the device may not do.
     pub(crate) fn check(self, purpose: Purpose) -> Result<(), Status> {
         match (self, purpose) {
-            (Self::Full, _) | (Self::SlipsOnly, Purpose::Slips) => Ok(()),
+            (Self::Full, _) | (Self::SlipsOnly, Purpose::Slips | Purpose::Statement) => Ok(()),
             (Self::SlipsOnly, Purpose::Other) => Err(errors::plain(
                 ErrorReason::SiteSuspended,
                 "an operator has suspended this site; only slips can be uploaded",

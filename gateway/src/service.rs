@@ -101,16 +101,25 @@ impl Shared {
     }
 
     async fn terminal_call<T: Sync>(&self, request: &Request<T>) -> Result<TerminalCall, Status> {
+        self.terminal_call_for(request, Purpose::Other).await
+    }
+
+    /// The same for a call that a suspended site may be allowed to make.
+    async fn terminal_call_for<T: Sync>(
+        &self,
+        request: &Request<T>,
+        purpose: Purpose,
+    ) -> Result<TerminalCall, Status> {
         let call = TerminalCall {
             deadline: self.admission.deadline(request, admission::TERMINAL)?,
             session: self.auth.session(request.metadata().as_ref())?,
         };
-        self.check_access(&call.session, Purpose::Other, call.deadline)
+        self.check_access(&call.session, purpose, call.deadline)
             .await?;
         Ok(call)
     }
 
-    /// Refuses a revoked device, and a suspended site except for slips. Calls that take long check it again.
+    /// Refuses a revoked device, and a suspended site except for slips and its statement. Calls that take long check it again.
     async fn check_access(
         &self,
         session: &Session,

@@ -8,6 +8,7 @@ use crate::{
     cluster::{ClusterView, SessionLimit},
     counts::ShardTotals,
     deferred::Deferred,
+    desk::DeskGuards,
     encoding::added_list,
     ids::ProgramId,
     pepper::Peppers,
@@ -91,7 +92,7 @@ pub enum RestoreStep {
 /// What a backup holds of the system shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct ClusterSettings {
-    /// Removed ones included, without the rules of their time zones: the new cluster takes those of its build.
+    /// Removed ones included. The others lack the rules of their time zones: the new cluster takes those of its build.
     #[n(0)]
     pub programs: Vec<Program>,
     /// See [`ClusterView::session_limits`].
@@ -109,6 +110,9 @@ pub struct ClusterSettings {
     /// See [`ClusterView::chosen_default`]. Without it, the first of `programs` becomes the default.
     #[n(5)]
     pub chosen_default: Option<ProgramId>,
+    /// See [`ClusterView::desk_guards`].
+    #[n(6)]
+    pub desk_guards: Option<DeskGuards>,
 }
 
 impl ClusterSettings {
@@ -128,6 +132,7 @@ impl From<&ClusterView> for ClusterSettings {
             peppers: view.peppers,
             deferred: view.deferred.clone(),
             chosen_default: view.chosen_default,
+            desk_guards: view.desk_guards,
         }
     }
 }

@@ -3,10 +3,11 @@
 use minicbor::{Decode, Encode};
 
 use crate::{
-    ids::{ProductId, SiteCode, SiteKey},
+    encoding::added,
+    ids::{ProductId, ProgramId, RequestId, SiteCode, SiteKey},
     query::PageRequest,
     site::SiteProfile,
-    stock::StockRecord,
+    stock::{StockOffset, StockRecord},
     time::LocalDay,
 };
 
@@ -22,6 +23,23 @@ pub struct Books {
     /// Parts of the totals.
     #[n(2)]
     pub parts: Parts,
+    /// The program of the last booking. `None`: it is not known, as before cluster version 7.
+    #[n(3)]
+    pub program: Option<ProgramId>,
+    /// Set once a difference from the holders' records was accepted, from cluster version 7 on.
+    #[n(4)]
+    pub acceptance: Option<Acceptance>,
+}
+
+/// What the books keep of the differences that operators have accepted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Acceptance {
+    /// What the holders' records have and the site had missed. Statements add it to the totals of the stock.
+    #[n(0)]
+    pub missed: StockOffset,
+    /// The number of the last repair of the site's shard before the last acceptance; 0: there was none.
+    #[n(1)]
+    pub repair: u64,
 }
 
 /// The parts of [`Movements`] that a statement points out, in steps.
@@ -42,6 +60,18 @@ pub struct Parts {
     /// Of `returned`: from sales of an earlier day.
     #[n(4)]
     pub returned_late: i64,
+    /// Authorised at pumps, less the authorisations that were settled or undone. This and the following begin with cluster version 7.
+    #[cbor(n(5), with = "added", has_nil)]
+    pub unsettled: i64,
+    /// What has ceased to be irregular, through a settlement or a void.
+    #[cbor(n(6), with = "added", has_nil)]
+    pub irregular_cleared: i64,
+    /// Of what was handed over: booked because of a restore or a repair.
+    #[cbor(n(7), with = "added", has_nil)]
+    pub corrected: i64,
+    /// Booked earlier as handed over, and now missing in the holders' records.
+    #[cbor(n(8), with = "added", has_nil)]
+    pub lost: i64,
 }
 
 /// What has moved into and out of one stock, in steps: in a period, or since the site was created.
@@ -90,6 +120,9 @@ pub struct StatementScope {
     /// One line for each day on which anything moved, instead of one for the period.
     #[n(3)]
     pub by_day: bool,
+    /// Leaves out what is known to be sold under other programs. From cluster version 7 on.
+    #[n(4)]
+    pub program: Option<ProgramId>,
 }
 
 /// The statement of one product at one site.
@@ -130,38 +163,106 @@ pub struct BookedPeriod {
     /// Whether it begins before daily totals were kept. What moved before then is part of `opening`.
     #[n(5)]
     pub is_partial: bool,
+    /// To which programs its sales belong.
+    #[cbor(n(6), with = "added", has_nil)]
+    pub attribution: Attribution,
+    /// Steps that are authorised and not settled at its end.
+    #[cbor(n(7), with = "added", has_nil)]
+    pub unsettled_closing: i64,
+    /// Set if it is affected by a restore, a repair or a corrected clock: the first day whose bookings may have changed.
+    #[n(8)]
+    pub recheck_from: Option<LocalDay>,
+}
+
+/// How the steps that were handed over in a period divide among programs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
+pub struct Attribution {
+    /// The program of all sales and returns in [`BookedPeriod::moved`]; `None`: there are several or none, or it is not known.
+    #[n(0)]
+    pub program: Option<ProgramId>,
+    /// The part of [`BookedPeriod::moved`] whose program is known.
+    #[n(1)]
+    pub known: i64,
+    /// What was left out of it for [`StatementScope::program`].
+    #[n(2)]
+    pub others: i64,
+}
+
+/// An authorisation at a pump that was neither settled nor undone.
+#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+pub struct UnsettledSale {
+    /// `None`: the site was never imported.
+    #[n(0)]
+    pub site: Option<SiteProfile>,
+    /// Identifies the sale.
+    #[n(1)]
+    pub request_id: RequestId,
+    /// What was authorised.
+    #[n(2)]
+    pub authorisation: Authorisation,
+}
+
+/// What a pump may hand over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct Authorisation {
+    /// The program of the sale.
+    #[n(0)]
+    pub program: ProgramId,
+    /// Its only product.
+    #[n(1)]
+    pub product: ProductId,
+    /// The steps that were granted.
+    #[n(2)]
+    pub quantity: u32,
+    /// Unix milliseconds.
+    #[n(3)]
+    pub sold_at_ms: i64,
 }
 
 impl Movements {
     /// The totals of a stock since its site was created.
     #[must_use]
     pub fn of(stock: &StockRecord) -> Self {
+        let missed = stock
+            .books
+            .and_then(|it| it.acceptance)
+            .unwrap_or_default()
+            .missed;
         Self {
             received: stock.received.cast_signed(),
-            adjusted: stock.adjusted,
-            sold: stock.sold.cast_signed(),
-            returned: stock.voided.cast_signed(),
+            // Booking what a site has missed leaves its stock as it is, because a count of the shelf may have covered it.
+            adjusted: stock
+                .adjusted
+                .saturating_add(missed.sold.saturating_sub(missed.voided)),
+            sold: stock.sold.cast_signed().saturating_add(missed.sold),
+            returned: stock.voided.cast_signed().saturating_add(missed.voided),
             parts: stock.books.map(|books| books.parts).unwrap_or_default(),
         }
     }
 
     /// What these totals have beyond earlier ones.
     #[must_use]
-    pub const fn since(&self, earlier: &Self) -> Self {
-        let (parts, before) = (&self.parts, &earlier.parts);
-        Self {
-            received: self.received.saturating_sub(earlier.received),
-            adjusted: self.adjusted.saturating_sub(earlier.adjusted),
-            sold: self.sold.saturating_sub(earlier.sold),
-            returned: self.returned.saturating_sub(earlier.returned),
-            parts: Parts {
-                variance: parts.variance.saturating_sub(before.variance),
-                sold_on_paper: parts.sold_on_paper.saturating_sub(before.sold_on_paper),
-                sold_irregular: parts.sold_irregular.saturating_sub(before.sold_irregular),
-                sold_late: parts.sold_late.saturating_sub(before.sold_late),
-                returned_late: parts.returned_late.saturating_sub(before.returned_late),
-            },
-        }
+    pub fn since(&self, earlier: &Self) -> Self {
+        self.combined(earlier, i64::saturating_sub)
+    }
+
+    /// The sum of both.
+    #[must_use]
+    pub fn plus(&self, more: &Self) -> Self {
+        self.combined(more, i64::saturating_add)
+    }
+
+    /// Without what the site has entered itself, which belongs to no program.
+    #[must_use]
+    pub const fn of_sales(mut self) -> Self {
+        (self.received, self.adjusted, self.parts.variance) = (0, 0, 0);
+        self
+    }
+
+    /// What was sold, less what was returned.
+    #[must_use]
+    pub const fn handed_over(&self) -> i64 {
+        self.sold.saturating_sub(self.returned)
     }
 
     /// By how much they have raised the stock.
@@ -170,12 +271,35 @@ impl Movements {
         let into = self.received.saturating_add(self.returned);
         into.saturating_add(self.adjusted).saturating_sub(self.sold)
     }
+
+    fn combined(&self, other: &Self, combine: impl Fn(i64, i64) -> i64) -> Self {
+        let (parts, others) = (&self.parts, &other.parts);
+        Self {
+            received: combine(self.received, other.received),
+            adjusted: combine(self.adjusted, other.adjusted),
+            sold: combine(self.sold, other.sold),
+            returned: combine(self.returned, other.returned),
+            parts: Parts {
+                variance: combine(parts.variance, others.variance),
+                sold_on_paper: combine(parts.sold_on_paper, others.sold_on_paper),
+                sold_irregular: combine(parts.sold_irregular, others.sold_irregular),
+                sold_late: combine(parts.sold_late, others.sold_late),
+                returned_late: combine(parts.returned_late, others.returned_late),
+                unsettled: combine(parts.unsettled, others.unsettled),
+                irregular_cleared: combine(parts.irregular_cleared, others.irregular_cleared),
+                corrected: combine(parts.corrected, others.corrected),
+                lost: combine(parts.lost, others.lost),
+            },
+        }
+    }
 }
 
 impl BookedPeriod {
     /// Steps on hand at its end, or now if it is not closed.
     #[must_use]
     pub const fn closing(&self) -> i64 {
-        self.opening.saturating_add(self.moved.balance())
+        self.opening
+            .saturating_add(self.moved.balance())
+            .saturating_sub(self.attribution.others)
     }
 }

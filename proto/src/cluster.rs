@@ -12,6 +12,7 @@ use crate::{
     backup::BackupId,
     command::Split,
     deferred::Deferred,
+    desk::DeskGuards,
     encoding::added_list,
     ids::{
         ClusterVersion, Epoch, FoundingId, HistoryId, NodeId, ProgramId, ReplicaId, ShardId,
@@ -109,6 +110,9 @@ pub struct ClusterView {
     /// See [`Self::expects_archive`]. Never `Some(false)`.
     #[n(25)]
     pub archive_expected: Option<bool>,
+    /// The limits of the help desk; `None`: there are none.
+    #[n(26)]
+    pub desk_guards: Option<DeskGuards>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.

@@ -10,6 +10,7 @@ use crate::{
     audit::OperatorAction,
     backup::{Restore, RestoreStep, StoredRow},
     counts::DeniedChecks,
+    desk::CountDeskWork,
     encoding::{DecodeError, field},
     fleet::{IssueCodes, WithdrawCodes},
     grant::GiveGrant,
@@ -261,6 +262,9 @@ pub enum CommandBody {
         #[n(0)]
         is_on: bool,
     },
+    /// Counts the work of an operator at the help desk.
+    #[n(48)]
+    CountDeskWork(#[n(0)] CountDeskWork),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.

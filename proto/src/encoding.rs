@@ -113,6 +113,34 @@ pub mod added_list {
     }
 }
 
+/// For `#[cbor(with = "added", has_nil)]`: a field that earlier releases lack. At the end of a value, its default is left out.
+pub(crate) mod added {
+    use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
+
+    pub(crate) fn encode<Ctx, T: Encode<Ctx>, W: Write>(
+        value: &T,
+        e: &mut Encoder<W>,
+        ctx: &mut Ctx,
+    ) -> Result<(), minicbor::encode::Error<W::Error>> {
+        value.encode(e, ctx)
+    }
+
+    pub(crate) fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
+        d: &mut Decoder<'b>,
+        ctx: &mut Ctx,
+    ) -> Result<T, minicbor::decode::Error> {
+        T::decode(d, ctx)
+    }
+
+    pub(crate) fn is_nil<T: Default + PartialEq>(value: &T) -> bool {
+        *value == T::default()
+    }
+
+    pub(crate) fn nil<T: Default>() -> Option<T> {
+        Some(T::default())
+    }
+}
+
 // Encoding writes few bytes at a time, so inlining these writers makes it much faster.
 
 /// A writer that appends to a vector. That of `minicbor` cannot be inlined.

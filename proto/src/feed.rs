@@ -33,13 +33,13 @@ pub struct FeedSwitch {
 /// What a feed reports.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub enum FeedEntry {
-    /// A sale, a settlement or a void.
+    /// A sale, a settlement, a void or, from cluster version 7 on, a change of a sale's flags.
     #[n(0)]
     Sale {
         /// One for each line of the sale, as its site gets them.
         #[n(0)]
         lines: Vec<OutboxRow>,
-        /// What the holder's row said at that time.
+        /// What the holder's row said when the sale was made; before cluster version 7, when this was recorded.
         #[n(1)]
         reference: Option<FeedReference>,
     },
@@ -87,10 +87,13 @@ pub struct FeedPage {
     /// `None`: the feed was never on.
     #[n(4)]
     pub switch: Option<FeedSwitch>,
+    /// The time of the shard, Unix milliseconds. Earlier releases do not send it.
+    #[n(5)]
+    pub now_ms: Option<i64>,
 }
 
 /// How far a reader has come. Shards are never merged, and one that it does not name is read from its beginning.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct FeedCursor {
     /// Of the cluster whose positions these are.
     #[n(0)]
@@ -98,7 +101,8 @@ pub struct FeedCursor {
     /// The number of repairs that the reader was told of.
     #[n(1)]
     pub repairs: u64,
-    /// The last position that was read of each shard.
+    /// The last position that was read of each shard. The system shard has no feed, and its entry is [`Self::complete_ms`]:
+    /// gateways of earlier releases pass that on, and would refuse a new field.
     #[n(2)]
     pub positions: BTreeMap<ShardId, u64>,
 }
@@ -142,6 +146,31 @@ pub fn event_id(values: &impl Encode<()>) -> String {
 }
 
 impl FeedCursor {
+    /// The reader has every event from before this instant, or was told of a gap. Unlike positions, it stays valid after a
+    /// restore. Unix milliseconds.
+    #[must_use]
+    pub fn complete_ms(&self) -> Option<i64> {
+        self.positions
+            .get(&ShardId::SYSTEM)
+            .map(|it| it.cast_signed())
+    }
+
+    /// Sets [`Self::complete_ms`]. It is rounded down to a day, so that the cursor of an idle feed rarely changes.
+    pub fn set_complete(&mut self, at_ms: i64) {
+        let rounded_ms = at_ms - at_ms % crate::limits::DAY_MS;
+        self.positions
+            .insert(ShardId::SYSTEM, rounded_ms.cast_unsigned());
+    }
+
+    /// If events before the next page of a shard were erased unread, the time of the latest one. Unix milliseconds.
+    #[must_use]
+    pub fn gap_before(&self, shard: ShardId, page: &FeedPage) -> Option<i64> {
+        // Without a position, the reader may have read them in the cluster from which this one was restored.
+        let has_position = self.positions.contains_key(&shard);
+        page.erased_through_ms
+            .filter(|erased_ms| has_position || Some(*erased_ms) >= self.complete_ms())
+    }
+
     /// Reads what [`Display`](fmt::Display) has written. `None`: it is damaged, or no cursor.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {

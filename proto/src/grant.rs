@@ -106,6 +106,9 @@ pub enum GrantRefusal {
     /// The record has [`limits::GRANTS_KEPT_MAX`] grants.
     #[n(3)]
     TooMany,
+    /// It would lapse before the rotation next lets the holder buy. From cluster version 7 on.
+    #[n(4)]
+    WouldLapse,
 }
 
 impl GiveGrant {
@@ -190,6 +193,7 @@ impl From<GrantRefusal> for admin::GrantRefusal {
             GrantRefusal::NotEntitled => Self::NotEntitled,
             GrantRefusal::TooLarge => Self::TooLarge,
             GrantRefusal::TooMany => Self::TooMany,
+            GrantRefusal::WouldLapse => Self::WouldLapse,
         }
     }
 }

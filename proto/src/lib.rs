@@ -32,6 +32,8 @@ pub mod cluster;
 pub mod command;
 pub mod counts;
 pub mod deferred;
+#[doc(hidden)]
+pub mod desk;
 pub mod encoding;
 #[doc(hidden)]
 pub mod feed;

@@ -3,6 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::{
+    desk::DeskOutcome,
     encoding::added_list,
     fleet::IssuedCodes,
     grant::GrantOutcome,
@@ -86,6 +87,9 @@ pub enum Outcome {
     /// Of a grant.
     #[n(20)]
     Grant(#[n(0)] GrantOutcome),
+    /// Of counting the work of an operator.
+    #[n(21)]
+    Desk(#[n(0)] DeskOutcome),
 }
 
 /// The result of a sale.
@@ -253,6 +257,7 @@ pub enum RevocationOutcome {
 
 /// The result of a change of a site's stock or notice, or of its suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[expect(clippy::large_enum_variant, reason = "it is released as `Copy`")]
 pub enum StockOutcome {
     /// There is no such site; nothing was written.
     #[n(0)]
@@ -411,6 +416,7 @@ variants!(Outcome {
     Copy(CopyOutcome),
     Settle(SettleOutcome),
     Grant(GrantOutcome),
+    Desk(DeskOutcome),
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
     Codes(Option<IssuedCodes>),

@@ -188,6 +188,10 @@ impl Program {
     /// The program as an operator has written it. It stays as it is if this build does not know its time zone.
     #[must_use]
     pub fn without_zone_rules(&self) -> Self {
+        // A removed program would not get them again.
+        if self.is_removed() {
+            return self.clone();
+        }
         let written = Self::new(ProgramDraft {
             zone_rules: None,
             ..self.to_draft()

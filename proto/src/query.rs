@@ -6,9 +6,10 @@ use crate::{
     audit::AuditEntry,
     backup::StoredRow,
     balance::{BalanceAnswer, HolderQuery},
-    books::{StatementQuery, StockStatement},
+    books::{StatementQuery, StockStatement, UnsettledSale},
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
+    desk::DeskDay,
     encoding::{added_list, field},
     feed::FeedPage,
     fleet::{KeyHolder, SiteCodes, SiteFleet},
@@ -25,6 +26,7 @@ use crate::{
     set_aside::{RecordName, SetAsideRecord},
     site::{Device, SiteProfile, SiteState},
     stock::ListedSale,
+    time::LocalDay,
 };
 
 /// One question.
@@ -245,6 +247,29 @@ pub enum Query {
         #[cbor(n(1), decode_with = "field::page_rows")]
         events_max: u32,
     },
+    /// Which authorisations at this shard's sites are not settled? From cluster version 7 on. → [`Answer::Unsettled`]
+    #[n(28)]
+    Unsettled {
+        /// `None`: all sites.
+        #[n(0)]
+        site: Option<SiteCode>,
+        /// Which part. A page can be empty without being the last.
+        #[n(1)]
+        page: PageRequest,
+    },
+    /// What has each operator done at the help desk? From cluster version 7 on. → [`Answer::DeskDays`]
+    #[n(29)]
+    DeskDays {
+        /// The first day.
+        #[n(0)]
+        first: LocalDay,
+        /// The last day, inclusive.
+        #[n(1)]
+        last: LocalDay,
+        /// Which part.
+        #[n(2)]
+        page: PageRequest,
+    },
 }
 
 /// A span of time, Unix milliseconds.
@@ -364,6 +389,12 @@ pub enum Answer {
     /// The next events.
     #[n(25)]
     Feed(#[n(0)] FeedPage),
+    /// By site, and then by request id.
+    #[n(27)]
+    Unsettled(#[n(0)] Page<UnsettledSale>),
+    /// By day, and then by operator.
+    #[n(28)]
+    DeskDays(#[n(0)] Page<DeskDay>),
 }
 
 /// A site and one of its devices.
@@ -437,6 +468,8 @@ variants!(Answer {
     Imports(Imports),
     Statements(Page<StockStatement>),
     Feed(FeedPage),
+    Unsettled(Page<UnsettledSale>),
+    DeskDays(Page<DeskDay>),
 });
 
 impl TryFrom<Answer> for () {

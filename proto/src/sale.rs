@@ -233,6 +233,10 @@ pub struct Sale {
     /// Set if it has ever exceeded the ration, or is irregular. `None` before cluster version 6.
     #[n(19)]
     pub flags: Option<Box<Flags>>,
+    /// Set if a wrong clock had dated it ahead: `sold_at_ms` and `day` before their correction. Its site, the feed and the daily
+    /// counts keep it under those. From cluster version 7 on.
+    #[n(20)]
+    pub misdated: Option<Box<(i64, LocalDay)>>,
 }
 
 /// What had happened to a sale when it was copied. Sums over all records count this with the original only.
@@ -252,6 +256,20 @@ impl Sale {
     #[must_use]
     pub fn dated_ms(&self) -> i64 {
         self.postdated_ms.unwrap_or(self.sold_at_ms)
+    }
+
+    /// The time under which its site and the feed know it, Unix milliseconds.
+    #[must_use]
+    pub fn reported_ms(&self) -> i64 {
+        self.misdated.as_ref().map_or(self.sold_at_ms, |it| it.0)
+    }
+
+    /// Whether it is an authorisation at a pump that was neither settled nor undone.
+    #[must_use]
+    pub fn is_unsettled(&self) -> bool {
+        let details = self.details.as_ref();
+        details.is_some_and(|it| it.asked.is_some() && it.settlement.is_none())
+            && self.void().is_none()
     }
 
     /// Units of the first line, as it was granted.

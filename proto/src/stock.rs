@@ -6,7 +6,7 @@ use crate::{
     books::Books,
     closed_enum::closed_enum,
     counts::SoldUnits,
-    encoding::field,
+    encoding::{added, field},
     ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode, SiteKey},
     limits,
     program::Program,
@@ -245,6 +245,9 @@ pub struct OutboxRow {
     /// The sale as its site lists it.
     #[n(5)]
     pub sale: SiteSale,
+    /// Whether the sale is an authorisation that awaits its settlement. False before cluster version 7.
+    #[cbor(n(6), with = "added", has_nil)]
+    pub is_unsettled: bool,
 }
 
 impl OutboxRow {
@@ -328,6 +331,9 @@ pub struct LineFlag {
     /// Says more than `irregularity`.
     #[n(3)]
     pub detail: Option<DenialDetail>,
+    /// See [`Flags::tag`](crate::sale::Flags::tag).
+    #[n(4)]
+    pub tag: Option<u32>,
 }
 
 impl SiteSale {
@@ -338,6 +344,7 @@ impl SiteSale {
             recorded_at_ms: sale.recorded_at_ms,
             irregularity: sale.irregularity,
             detail: sale.details.as_ref().and_then(|it| it.irregularity_detail),
+            tag: flags.tag,
         });
         let over_by = |index: u8| match &sale.flags {
             Some(flags) => flags.excess.lines.get(usize::from(index)).copied(),
@@ -354,6 +361,16 @@ impl SiteSale {
             granted: sale.settlement().map(|_| line.granted),
             flag,
         })
+    }
+
+    /// The steps that would have been denied online, whether or not the sale was undone.
+    #[must_use]
+    pub fn irregular(&self) -> u32 {
+        match self.fault() {
+            None => 0,
+            Some((DenialReason::OverLimit, None)) => self.over_by.min(self.quantity),
+            Some(_) => self.quantity,
+        }
     }
 
     /// Why this line would have been denied online; `None`: nothing is wrong with it.

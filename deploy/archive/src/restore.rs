@@ -20,12 +20,12 @@ use quorate_core::{
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
-        GetStatusRequest, GetStatusResponse, Health, RestoreBackupRequest, RestoreStart, ShardPart,
-        VerifyResponse, restore_backup_request::Step,
+        GetStatusRequest, GetStatusResponse, GetUpgradeRequest, Health, RestoreBackupRequest,
+        RestoreStart, ShardPart, VerifyResponse, restore_backup_request::Step,
     },
     backup::{self, BackupId, RestoreStep, StoredRow},
     encoding,
-    ids::ShardId,
+    ids::{ClusterVersion, ShardId},
     pepper::Peppers,
     ring::RingRange,
 };
@@ -208,7 +208,12 @@ async fn fill(
 
     let manifest = &recovery.base().manifest;
     let bar = progress::counter("rows restored", manifest.rows(), context.output);
-    let mut redistribution = Redistribution::new(shards);
+    let upgrade = context
+        .admin(GetUpgradeRequest {}, AdminClient::get_upgrade)
+        .await?
+        .upgrade;
+    let version = ClusterVersion::new(upgrade.unwrap_or_default().cluster_version);
+    let mut redistribution = Redistribution::new(shards, version);
     let (mut placed, mut reapplied) = (Vec::new(), Reapplied::default());
     let mut add = async |shard: ShardId, key: &[u8], value: &[u8]| {
         let added = redistribution.add(key, value, &mut placed);

@@ -10,6 +10,7 @@ mod device;
 mod feed;
 mod gateways;
 mod grant;
+mod help_desk;
 mod history;
 mod join;
 mod majority;
@@ -128,6 +129,9 @@ pub(crate) enum AdminCommand {
     /// Compare all replicas, and recount every sale
     #[command(after_help = EXIT_CODES_HELP)]
     Verify(verify::VerifyArgs),
+    /// Limit what each operator may do for holders in a day
+    #[command(subcommand)]
+    HelpDesk(help_desk::HelpDeskCommand),
     /// Differences between the stock of sites and the holders' records
     #[command(subcommand)]
     Stock(stock::StockCommand),
@@ -189,6 +193,14 @@ async fn dispatch(
             support_bundle::run(args, context(), output, env).await
         }
         AdminCommand::Verify(args) => verify::run(args, &context()?).await,
+        AdminCommand::HelpDesk(command) => help_desk::run(command, &context()?).await,
         AdminCommand::Stock(command) => stock::run(command, &context()?).await,
     }
+}
+
+/// The value of an option that turns a guard on or off.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+enum Switch {
+    On,
+    Off,
 }

@@ -30,7 +30,7 @@ use crate::{
         terminal::peek_at_slips,
     },
     rows::{RowFormat, Rows},
-    statement::StatementArgs,
+    statement::{StatementArgs, Warnings},
 };
 use exact::Exact;
 use on_paper::OnPaper;
@@ -409,10 +409,13 @@ async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Ex
         .read(args.request(), method, context.time_limit)
         .await?;
     let mut out = args.output(context);
+    let mut warnings = Warnings::default();
     for line in &answer.lines {
+        warnings.note(line);
         out.print(line)?;
     }
     out.end::<StatementLine>(args.nothing())?;
+    warnings.print();
     Ok(Exit::Ok)
 }
 

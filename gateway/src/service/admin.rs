@@ -16,6 +16,7 @@ mod changes;
 mod citizen;
 mod clock;
 mod deferred;
+mod desk;
 mod devices;
 mod feed;
 mod fleet;
@@ -81,12 +82,14 @@ use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
     deferred::DeferredWrite,
-    ids::ClusterVersion,
+    desk::DeskAction,
+    ids::{ClusterVersion, SiteCode},
     register::statement::Statement,
     shard_map::ShardMap,
 };
 use tonic::{Request, Response, Status, Streaming};
 
+use desk::Work;
 use permissions::*;
 use report::Report;
 
@@ -105,6 +108,7 @@ type Reply<T> = Result<Response<T>, Status>;
 struct Admitted {
     /// The name in the caller's certificate, or of the person for whom a console calls.
     operator: String,
+    is_registrar: bool,
     /// By the monotonic clock.
     deadline: Duration,
     _permit: OperatorPlace,
@@ -150,7 +154,7 @@ impl Services {
     /// Admits any operator to a call that shows no sales and changes nothing.
     fn admit_reader<T>(&self, request: &Request<T>) -> Result<Admitted, Status> {
         let operator = self.shared.auth.operator(request)?;
-        self.admit_operator(request, operator.name)
+        self.admit_operator(request, operator)
     }
 
     /// As [`Self::admit_reader`], and waits for the shard map.
@@ -189,7 +193,7 @@ impl Services {
         if !runs_cluster && self.shared.is_being_restored() {
             return Err(errors::being_restored(self.shared.env()));
         }
-        let admitted = self.admit_operator(request, operator.name)?;
+        let admitted = self.admit_operator(request, operator)?;
         let action = permission.action;
         if is_permitted {
             return Ok(Unrecorded { admitted, action });
@@ -215,12 +219,13 @@ impl Services {
     fn admit_operator<T>(
         &self,
         request: &Request<T>,
-        operator: String,
+        operator: quorate_link::Operator,
     ) -> Result<Admitted, Status> {
         let admission = &self.shared.admission;
         Ok(Admitted {
-            _permit: admission.admit_operator(&operator)?,
-            operator,
+            _permit: admission.admit_operator(&operator.name)?,
+            is_registrar: operator.roles.contains(&OperatorRole::Registrar),
+            operator: operator.name,
             deadline: admission.deadline(request, admission::OPERATOR)?,
         })
     }
@@ -253,6 +258,17 @@ fn subject(person: &Person) -> String {
         pseudonym(&person.citizen),
         person.record.program
     )
+}
+
+/// The site of a report, and how the audit log names it. An empty code means all sites.
+fn site_or_all(code: &str) -> Result<(Option<SiteCode>, String), Status> {
+    let site = (!code.is_empty())
+        .then(|| parse::site_code(code))
+        .transpose()?;
+    Ok((
+        site,
+        site.map_or_else(|| "all sites".to_owned(), |code| format!("site {code}")),
+    ))
 }
 
 #[tonic::async_trait]
@@ -714,6 +730,9 @@ impl Admin for Services {
             .person(id, &request.get_ref().program, call.admitted.deadline)
             .await?;
         let admitted = call.record(&self.shared, &subject(&person)).await?;
+        Work::new(DeskAction::Lookup, &subject(&person))
+            .begin(&self.shared, &admitted)
+            .await?;
         let pages = citizen::list(self.shared.clone(), person, admitted);
         Ok(Response::new(Box::pin(pages)))
     }
@@ -785,6 +804,9 @@ impl Admin for Services {
             .await?;
         let subject = subject(&person);
         let admitted = call.record(shared, &subject).await?;
+        Work::new(DeskAction::Lookup, &subject)
+            .begin(shared, &admitted)
+            .await?;
         let response = holder::get(shared, &person, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -989,6 +1011,58 @@ impl Admin for Services {
         Ok(Response::new(Box::pin(report::daily(report, days))))
     }
 
+    type ReportUnsettledStream = BoxStream<'static, Result<admin::ReportUnsettledResponse, Status>>;
+
+    async fn report_unsettled(
+        &self,
+        request: Request<admin::ReportUnsettledRequest>,
+    ) -> Reply<Self::ReportUnsettledStream> {
+        let call = self.admit_report(&request, &REPORT_UNSETTLED).await?;
+        let (site, subject) = site_or_all(&request.get_ref().site_code)?;
+        let admitted = call.record(&self.shared, &subject).await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        parse::require_version(&map, ClusterVersion::SEVENTH, "")?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        Ok(Response::new(report::unsettled(report, site).await?))
+    }
+
+    type ReportHelpDeskStream = BoxStream<'static, Result<admin::ReportHelpDeskResponse, Status>>;
+
+    async fn report_help_desk(
+        &self,
+        request: Request<admin::ReportHelpDeskRequest>,
+    ) -> Reply<Self::ReportHelpDeskStream> {
+        let call = self.admit_report(&request, &REPORT_HELP_DESK).await?;
+        let admitted = call.record(&self.shared, "all operators").await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        parse::require_version(&map, ClusterVersion::SEVENTH, "")?;
+        let report = Report::new(self.shared.clone(), admitted, &map);
+        Ok(Response::new(report::help_desk(report, request.get_ref())?))
+    }
+
+    async fn get_help_desk_guards(
+        &self,
+        request: Request<admin::GetHelpDeskGuardsRequest>,
+    ) -> Reply<admin::GetHelpDeskGuardsResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
+        let guards = Some(desk::guards(&map));
+        Ok(Response::new(admin::GetHelpDeskGuardsResponse { guards }))
+    }
+
+    async fn set_help_desk_guards(
+        &self,
+        request: Request<admin::SetHelpDeskGuardsRequest>,
+    ) -> Reply<admin::SetHelpDeskGuardsResponse> {
+        let call = self.admit(&request, &SET_HELP_DESK_GUARDS).await?;
+        // A request without the field must not lift the guards.
+        let guards = request
+            .into_inner()
+            .guards
+            .ok_or_else(|| errors::invalid("guards", "is required"))?;
+        desk::set_guards(&self.shared, guards, call).await?;
+        Ok(Response::new(admin::SetHelpDeskGuardsResponse {}))
+    }
+
     type ReportSitesStream = BoxStream<'static, Result<admin::ReportSitesResponse, Status>>;
 
     async fn report_sites(
@@ -997,9 +1071,7 @@ impl Admin for Services {
     ) -> Reply<Self::ReportSitesStream> {
         let call = self.admit_report(&request, &REPORT_SITES).await?;
         let admin::ReportSitesRequest { period, site_code } = request.into_inner();
-        let site = Some(&*site_code).filter(|code| !code.is_empty());
-        let site = site.map(parse::site_code).transpose()?;
-        let subject = site.map_or_else(|| "all sites".to_owned(), |code| format!("site {code}"));
+        let (site, subject) = site_or_all(&site_code)?;
         let admitted = call.record(&self.shared, &subject).await?;
         let period = period.unwrap_or_default();
         let wanted =
@@ -1257,7 +1329,7 @@ impl Admin for Services {
         if !FOUND_CLUSTER.is_held_by(&operator) {
             return Err(errors::operator_role(FOUND_CLUSTER.roles));
         }
-        let admitted = self.admit_operator(&request, operator.name)?;
+        let admitted = self.admit_operator(&request, operator)?;
         Ok(Response::new(
             founding::found(&self.shared, &admitted).await,
         ))

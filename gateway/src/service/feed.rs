@@ -12,7 +12,7 @@ use quorate_proto::{
     limits::PAGE_ROWS_MAX,
     query::Query,
     shard_map::{ShardInfo, ShardMap},
-    v1::{FeedEvent, ReadFeedRequest, ReadFeedResponse, feed_server::Feed},
+    v1::{FeedEvent, FeedEventKind, ReadFeedRequest, ReadFeedResponse, feed_server::Feed},
 };
 use tonic::{Request, Response, Status};
 
@@ -71,6 +71,7 @@ impl<'m> Reading<'m> {
                 cursor.positions = given.positions;
             } else if view.restored.is_some() {
                 notice = Some(events::restore(&cursor));
+                cursor.set_complete(given.complete_ms().unwrap_or(0));
             } else {
                 return Err(wrong("the cursor is that of another cluster"));
             }
@@ -111,11 +112,20 @@ impl<'m> Reading<'m> {
         let mut pages = stream::iter(wanted)
             .map(read)
             .buffer_unordered(limits::FEED_SHARDS_AT_ONCE);
+        let mut complete_ms = Some(i64::MAX);
         while let Some((shard, after, page)) = pages.next().await {
+            complete_ms = complete_ms.min(
+                page.as_ref()
+                    .filter(|it| !it.has_more)
+                    .and_then(|it| it.now_ms),
+            );
             match page {
                 Some(page) => self.add(shard, after, &page),
                 None => self.response.shards_unavailable.push(shard.get()),
             }
+        }
+        if let Some(at_ms) = complete_ms {
+            self.cursor.set_complete(at_ms);
         }
         self.response.shards_unavailable.sort_unstable();
         ReadFeedResponse {
@@ -126,12 +136,15 @@ impl<'m> Reading<'m> {
 
     fn add(&mut self, shard: ShardId, after: u64, page: &FeedPage) {
         let response = &mut self.response;
-        if let Some(erased_ms) = page.erased_through_ms.filter(|_| !self.is_new) {
+        if let Some(erased_ms) = self.cursor.gap_before(shard, page).filter(|_| !self.is_new) {
             let gap = events::gap(&self.cursor, (shard, after), erased_ms);
             response.events.push(gap);
         }
         let events = page.events.iter().map(|it| events::of_shard(it, self.map));
-        response.events.extend(events);
+        let (updates, others): (Vec<_>, Vec<_>) =
+            events.partition(|it| it.kind() == FeedEventKind::Update);
+        response.events.extend(others);
+        response.updates.extend(updates);
         response.has_more |= page.has_more;
         response.is_off |= !page.switch.is_some_and(|it| it.is_on);
         self.cursor.positions.insert(shard, page.through);

@@ -1,5 +1,7 @@
 //! Statements, as a site and an operator ask for them and get them.
 
+mod lines;
+
 use std::time::Duration;
 
 use quorate_proto::{
@@ -38,11 +40,19 @@ impl Wanted {
     ) -> Result<Self, Status> {
         let map = shared.shard_map(deadline).await?;
         parse::require_version(&map, ClusterVersion::SIXTH, "")?;
-        let program = match request.program.as_str() {
-            "" => None,
-            id => Some(parse::program(&map, id)?),
-        };
-        let zone = program
+        let (view, id) = (map.view(), request.program.as_str());
+        // Statements outlive their program.
+        let removed = view
+            .removed_programs
+            .iter()
+            .find(|it| it.id().as_str() == id);
+        let program = (!id.is_empty())
+            .then(|| removed.map_or_else(|| parse::program(&map, id), Ok))
+            .transpose()?;
+        let calendar = program
+            .or(view.default_program())
+            .or(view.removed_programs.last());
+        let zone = calendar
             .map_or_else(|| parse::default_program(&map), Ok)?
             .zone();
         // "Today" is the ledger's, and the shard of any code can say what day it is.
@@ -60,6 +70,9 @@ impl Wanted {
                 first,
                 last,
                 by_day: request.by_day,
+                program: program
+                    .map(Program::id)
+                    .filter(|_| view.cluster_version >= ClusterVersion::SEVENTH),
             },
             program: program.cloned(),
         })
@@ -76,7 +89,9 @@ impl Wanted {
             program.is_none_or(|program| program.has_product(it.product))
         };
         let wanted = statements.iter().filter(is_wanted);
-        wanted.flat_map(|it| lines(it, map)).collect()
+        wanted
+            .flat_map(|it| lines::of(it, self.program.as_ref(), map))
+            .collect()
     }
 
     /// The next lines of one site, and where the page after them begins.
@@ -152,40 +167,6 @@ fn period(request: &GetStatementRequest, today: LocalDay) -> Result<(LocalDay, L
         return Ok((first, last));
     };
     Err(errors::invalid("first_date", why))
-}
-
-fn lines(statement: &StockStatement, map: &ShardMap) -> impl Iterator<Item = StatementLine> {
-    let decimals = map.decimals(statement.product);
-    let site = statement.profile.as_ref().map(|site| StatementLine {
-        site_code: site.code.to_string(),
-        site_name: site.name.clone(),
-        site_type: site.site_type.to_string(),
-        region: site.region.to_string(),
-        ..StatementLine::default()
-    });
-    let site = site.unwrap_or_default();
-    statement.periods.iter().map(move |period| {
-        let (moved, parts) = (&period.moved, &period.moved.parts);
-        StatementLine {
-            product: statement.product.to_string(),
-            first_date: period.first.date().to_string(),
-            last_date: period.last.date().to_string(),
-            opening: decimals.text(period.opening),
-            received: decimals.text(moved.received),
-            adjusted: decimals.text(moved.adjusted),
-            variance: decimals.text(parts.variance),
-            sold: decimals.text(moved.sold),
-            sold_on_paper: decimals.text(parts.sold_on_paper),
-            sold_irregular: decimals.text(parts.sold_irregular),
-            sold_late: decimals.text(parts.sold_late),
-            returned: decimals.text(moved.returned),
-            returned_late: decimals.text(parts.returned_late),
-            closing: decimals.text(period.closing()),
-            is_closed: period.is_closed,
-            is_partial: period.is_partial,
-            ..site.clone()
-        }
-    })
 }
 
 #[cfg(test)]

@@ -154,7 +154,9 @@ impl Stock for Services {
         request: Request<GetStatementRequest>,
     ) -> Result<Response<GetStatementResponse>, Status> {
         let shared = &*self.shared;
-        let TerminalCall { session, deadline } = shared.terminal_call(&request).await?;
+        let TerminalCall { session, deadline } = shared
+            .terminal_call_for(&request, crate::lockout::Purpose::Statement)
+            .await?;
         let lines = statements::of_own_site(shared, request.get_ref(), session.site.code, deadline);
         Ok(Response::new(GetStatementResponse {
             lines: lines.await?,

@@ -122,6 +122,7 @@ fn corrected_sale() -> Sale {
         details: None,
         day: None,
         flags: None,
+        misdated: None,
     }
 }
 

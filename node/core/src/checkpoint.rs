@@ -11,12 +11,12 @@ use std::collections::BTreeMap;
 
 use quorate_proto::{
     audit::AuditEntry,
-    books::Movements,
     cluster::ClusterView,
     counts::{
         AuditedStock, DayCounts, RecordTotals, RegisterCounts, ShadowCounts, ShardSummary,
         ShardTotals, SoldUnits, StockAudit,
     },
+    desk::{DeskAction, DeskDay},
     encoding::DecodeError,
     feed::FeedSwitch,
     ids::{PepperEpoch, ProgramId, ShardId, SiteCode, SiteKey},
@@ -34,8 +34,8 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
-        ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip, UnsoldRequest, Watermark,
+        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
+        ShardFacts, SiteSessions, StockJournal, Totals, UnconfirmedSlip, UnsoldRequest, Watermark,
     },
     state::{ReadError, StateReader},
 };
@@ -282,7 +282,10 @@ impl Summarizer {
         }
         // The order of a record that is set aside means nothing.
         for index in (0..record.sales.len()).filter(|_| record.set_aside_ms.is_none()) {
-            if ledger::exceeded_its_rule(record, index, known)? {
+            // A misdated sale was granted by the window of its wrong date.
+            if record.sales[index].misdated.is_none()
+                && ledger::exceeded_its_rule(record, index, known)?
+            {
                 self.records.records_over_limit += 1;
                 break;
             }
@@ -354,7 +357,10 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
         Some(StateKind::SetAside) => decode::<SetAsideRecord>(value),
         Some(StateKind::ImportGuards) => decode::<Guards>(value),
         Some(StateKind::Import) => decode::<Import>(value),
-        Some(StateKind::DayTotals) => decode::<Movements>(value),
+        Some(StateKind::DayTotals | StateKind::Shares) => decode::<Totals>(value),
+        Some(StateKind::BookNotes) => decode::<BookNotes>(value),
+        Some(StateKind::DeskDay) => decode::<DeskDay>(value),
+        Some(StateKind::DeskWork) => decode::<DeskAction>(value),
         Some(StateKind::FeedSwitch) => decode::<FeedSwitch>(value),
         Some(StateKind::FeedBounds) => decode::<FeedBounds>(value),
         Some(StateKind::FeedRow) => decode::<FeedRow>(value),

@@ -9,10 +9,10 @@ use minicbor::{Decode, Encode};
 use prost::Message;
 use quorate_proto::{
     audit::AuditEntry,
-    books::Movements,
     cluster::{ClusterView, SystemCommand, VersionOfView},
     command::Batch,
     counts::{DayCounts, ShadowCounts, SoldUnits},
+    desk::{DeskAction, DeskDay},
     encoding::{self, DecodeError},
     feed::FeedSwitch,
     ids::ClusterVersion,
@@ -63,10 +63,11 @@ stored! {
     AuditEntry = "audit entry";
     ClusterView = "cluster view";
     DayCounts = "day counts";
+    DeskAction = "counted work of the help desk";
+    DeskDay = "day of the help desk";
     FeedSwitch = "switch of the feed";
     Guards = "guards of imports";
     Import = "import";
-    Movements = "totals of a day";
     OutboxRow = "outbox row";
     Program = "program";
     Sale = "older sale";

@@ -8,7 +8,8 @@
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
 //!        0x08 watermark ‖ source group (4), 0x09 log id of the last split,
 //!        0x0a earlier version of a program ‖ id ‖ 0x00 ‖ replaced at (8),
-//!        0x0b switch of the feed, 0x0c bounds of the feed, 0x0d row of the feed ‖ position of its last event (8)
+//!        0x0b switch of the feed, 0x0c bounds of the feed, 0x0d row of the feed ‖ position of its last event (8),
+//!        0x0e notes on the books
 //! 0x01 ‖ ring position (8) ‖ kind (1) ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ …
 //!                                                         data, by position and not by group: a split copies no data
 //!        kind 0x01 citizen record ‖ program id,
@@ -18,15 +19,18 @@
 //! 0x03 ‖ kind (1) ‖ ring position (8) ‖ rest of key (8) ‖ … sites, by position too
 //!        kind 0x01 site record, 0x02 stock ‖ product, 0x03 stock journal,
 //!        0x04 sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first),
-//!        0x05 flagged sale ‖ sold at (8) ‖ request id (16) ‖ line (1; not for the first), 0x06 sessions,
+//!        0x05 flagged sale ‖ sold at (8) ‖ request id (16) ‖ tag (4; if it has one) ‖ line (1; not for the first),
+//!        0x06 sessions,
 //!        0x08 what was counted of a sale ‖ request id (16) ‖ line (1),
-//!        0x09 totals of a stock at the start of a day ‖ product ‖ 0x00 ‖ days since 1970 (4)
+//!        0x09 totals of a stock at the start of a day ‖ product ‖ 0x00 ‖ days since 1970 (4),
+//!        0x0a totals of a stock when its present program took over ‖ product
 //! 0x03 ‖ 0x07 ‖ public key (32)                            revoked keys of devices, by their first 8 bytes
 //! 0x04 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id ‖ 0x00 ‖ request id (16)
 //!                                                         slips that await an operator's confirmation
 //! 0x05 ‖ ring position (8) ‖ kind (1) ‖ …                 the audit log
 //!        kind 0x01 last entry, 0x02 entry ‖ number (8), 0x03 guards of imports,
-//!        0x04 import ‖ program id ‖ 0x00 ‖ complement of its number (4), so that the newest comes first
+//!        0x04 import ‖ program id ‖ 0x00 ‖ complement of its number (4), so that the newest comes first,
+//!        0x05 work of the help desk ‖ days since 1970 (4) ‖ operator, 0x06 counted work ‖ days since 1970 (4) ‖ fingerprint (8)
 //! 0x06 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id
 //!                                                         notes of records that are set aside
 //! ```
@@ -46,6 +50,7 @@ use quorate_proto::{
     ring::RingRange,
     set_aside::RecordName,
     site::Region,
+    stock::SiteSale,
     time::LocalDay,
 };
 
@@ -70,6 +75,7 @@ const FACT_EARLIER_PROGRAM: u8 = 0x0a;
 const FACT_FEED_SWITCH: u8 = 0x0b;
 const FACT_FEED_BOUNDS: u8 = 0x0c;
 const FACT_FEED_ROW: u8 = 0x0d;
+const FACT_BOOK_NOTES: u8 = 0x0e;
 
 /// Separates two texts in a key; neither contains it.
 const SEPARATOR: u8 = 0x00;
@@ -87,14 +93,17 @@ const SITE_SESSIONS: u8 = 0x06;
 const SITE_REVOKED_KEY: u8 = 0x07;
 const SITE_COUNTED: u8 = 0x08;
 const SITE_DAY_TOTALS: u8 = 0x09;
+const SITE_SHARES: u8 = 0x0a;
 
 const AUDIT_LAST: u8 = 0x01;
 const AUDIT_ENTRY: u8 = 0x02;
 const AUDIT_GUARDS: u8 = 0x03;
 const AUDIT_IMPORT: u8 = 0x04;
+const AUDIT_DESK_DAY: u8 = 0x05;
+const AUDIT_DESK_WORK: u8 = 0x06;
 
 /// Kinds of site keys.
-const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_DAY_TOTALS;
+const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_SHARES;
 
 /// Bytes of the key of a revoked public key: family, kind and public key.
 const REVOKED_KEY: usize = 2 + 32;
@@ -121,6 +130,8 @@ const SITE_PREFIX: usize = 2 + 16;
 const SITE_SALE_KEY: usize = SITE_PREFIX + 8 + 16;
 /// The same for a line after the first.
 const SITE_LINE_KEY: usize = SITE_SALE_KEY + 1;
+/// The same with the tag of a flagged slip.
+const SITE_TAGGED_KEY: usize = SITE_LINE_KEY + 4;
 /// Bytes of the key of what a site has counted of a line: prefix, request id, line.
 const SITE_COUNTED_KEY: usize = SITE_PREFIX + 16 + 1;
 
@@ -293,6 +304,17 @@ pub(crate) fn position_in_feed(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(position))
 }
 
+/// What concerns the books of all sites of a shard.
+#[must_use]
+pub fn book_notes(shard: ShardId) -> Vec<u8> {
+    fact(shard, FACT_BOOK_NOTES, &[])
+}
+
+/// The range that has only that row.
+pub(crate) fn all_book_notes(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(book_notes(shard))
+}
+
 /// One citizen in one program.
 #[must_use]
 pub fn citizen(citizen: &CitizenKey, program: &ProgramId) -> Vec<u8> {
@@ -445,6 +467,27 @@ pub fn imports_through(program: &ProgramId, number: u32) -> (Vec<u8>, Vec<u8>) {
     (import(program, number), import(program, 0))
 }
 
+/// What an operator has done at the help desk on a day. Without a name, it precedes all rows of that day.
+pub(crate) fn desk_day(day: LocalDay, operator: &str) -> Vec<u8> {
+    audit_key(
+        AUDIT_DESK_DAY,
+        &[&day_bytes(day), operator.as_bytes()].concat(),
+    )
+}
+
+/// The note that one piece of work was counted on a day.
+pub(crate) fn desk_work(day: LocalDay, fingerprint: u64) -> Vec<u8> {
+    audit_key(
+        AUDIT_DESK_WORK,
+        &[&day_bytes(day)[..], &fingerprint.to_be_bytes()].concat(),
+    )
+}
+
+/// No ledger has a day before 1970.
+fn day_bytes(day: LocalDay) -> [u8; 4] {
+    u32::try_from(day.number()).unwrap_or(0).to_be_bytes()
+}
+
 fn audit_key(kind: u8, suffix: &[u8]) -> Vec<u8> {
     let position = audit::POSITION.get().to_be_bytes();
     [&[AUDIT][..], &position, &[kind], suffix].concat()
@@ -511,11 +554,19 @@ pub fn stocks(site: &SiteKey) -> (Vec<u8>, Vec<u8>) {
     prefix_range(site_key(SITE_STOCK, site, &[]))
 }
 
-/// The totals of one product at one site at the start of a day. No ledger has a day before 1970.
+/// The totals of one product at one site when its present program took over.
+pub(crate) fn shares(site: &SiteKey, product: &ProductId) -> Vec<u8> {
+    site_key(SITE_SHARES, site, product.as_bytes())
+}
+
+/// The totals of one product at one site at the start of a day.
 #[must_use]
 pub fn day_totals(site: &SiteKey, product: &ProductId, day: LocalDay) -> Vec<u8> {
-    let day = u32::try_from(day.number()).unwrap_or(0).to_be_bytes();
-    site_key(SITE_DAY_TOTALS, site, &two_texts(product.as_bytes(), &day))
+    site_key(
+        SITE_DAY_TOTALS,
+        site,
+        &two_texts(product.as_bytes(), &day_bytes(day)),
+    )
 }
 
 /// The `[first, end)` range of those totals from this day on.
@@ -608,12 +659,54 @@ pub fn over_quota(
     key
 }
 
+/// The `[first, end)` range of all flagged lines with this time and request id.
+pub(crate) fn flagged_lines(
+    site: &SiteKey,
+    sold_at_ms: i64,
+    request: RequestId,
+) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(over_quota(site, sold_at_ms, request, None))
+}
+
+/// As [`over_quota`], with the tag of the line.
+pub(crate) fn flagged_line(
+    site: &SiteKey,
+    sold_at_ms: i64,
+    request: RequestId,
+    line: &SiteSale,
+) -> Vec<u8> {
+    let mut key = over_quota(site, sold_at_ms, request, None);
+    key.extend(
+        line.flag
+            .and_then(|it| it.tag)
+            .into_iter()
+            .flat_map(u32::to_be_bytes),
+    );
+    key.extend(line.line);
+    key
+}
+
 /// What a site has counted of one line of a sale; `None`: the first.
 #[must_use]
 pub fn counted_line(site: &SiteKey, request: RequestId, line: Option<u8>) -> Vec<u8> {
     let mut key = site_key(SITE_COUNTED, site, request.as_bytes());
     key.push(line.unwrap_or(0));
     key
+}
+
+/// The `[first, end)` range of what one site has counted.
+pub(crate) fn counted_lines(site: &SiteKey) -> (Vec<u8>, Vec<u8>) {
+    prefix_range(site_key(SITE_COUNTED, site, &[]))
+}
+
+/// The same for the sites on this part of the ring.
+pub(crate) fn counted_lines_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
+    position_range(&[SITES, SITE_COUNTED], range)
+}
+
+/// The request id of a key that [`counted_line`] made.
+pub(crate) fn request_of_counted(key: &[u8]) -> Option<RequestId> {
+    RequestId::from_bytes(*key.get(SITE_PREFIX..)?.first_chunk()?).ok()
 }
 
 /// The `[first, end)` range of a site's paper sales beyond the ration made before `to_ms`.
@@ -645,7 +738,7 @@ pub(crate) fn erased_by_age(range: RingRange) -> [(Vec<u8>, Vec<u8>); 6] {
         position_range(&[SITES, SITE_JOURNAL], range),
         position_range(&[SITES, SITE_SALE], range),
         over_quota_in(range),
-        position_range(&[SITES, SITE_COUNTED], range),
+        counted_lines_in(range),
         unconfirmed_in(range),
     ]
 }
@@ -809,6 +902,14 @@ pub enum StateKind {
     FeedBounds,
     /// The events of one batch.
     FeedRow,
+    /// What concerns the books of all sites of a shard.
+    BookNotes,
+    /// The totals of a stock when its present program took over.
+    Shares,
+    /// What an operator has done at the help desk on a day.
+    DeskDay,
+    /// The note that one piece of that work was counted.
+    DeskWork,
 }
 
 impl StateKind {
@@ -830,6 +931,7 @@ impl StateKind {
                 FACT_FEED_SWITCH => Some(Self::FeedSwitch),
                 FACT_FEED_BOUNDS => Some(Self::FeedBounds),
                 FACT_FEED_ROW => Some(Self::FeedRow),
+                FACT_BOOK_NOTES => Some(Self::BookNotes),
                 _ => None,
             },
             (DATA, DATA_PROGRAM_AT..) => match key[DATA_KIND_AT] {
@@ -845,9 +947,10 @@ impl StateKind {
                 (SITE_STOCK, 19..) => Some(Self::Stock),
                 (SITE_JOURNAL, SITE_PREFIX) => Some(Self::StockJournal),
                 (SITE_SALE, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::SiteSale),
-                (SITE_OVER_QUOTA, SITE_SALE_KEY | SITE_LINE_KEY) => Some(Self::OverQuotaSale),
+                (SITE_OVER_QUOTA, SITE_SALE_KEY..=SITE_TAGGED_KEY) => Some(Self::OverQuotaSale),
                 (SITE_COUNTED, SITE_COUNTED_KEY) => Some(Self::CountedLine),
                 (SITE_DAY_TOTALS, 24..) => Some(Self::DayTotals),
+                (SITE_SHARES, 19..) => Some(Self::Shares),
                 (SITE_SESSIONS, SITE_PREFIX) => Some(Self::Sessions),
                 (SITE_REVOKED_KEY, REVOKED_KEY) => Some(Self::RevokedKey),
                 _ => None,
@@ -856,6 +959,8 @@ impl StateKind {
             (AUDIT, 10..) => match (key[9], key.len()) {
                 (AUDIT_GUARDS, 10) => Some(Self::ImportGuards),
                 (AUDIT_IMPORT, 16..) => Some(Self::Import),
+                (AUDIT_DESK_DAY, 14..) => Some(Self::DeskDay),
+                (AUDIT_DESK_WORK, 22) => Some(Self::DeskWork),
                 (AUDIT_LAST, 10) | (AUDIT_ENTRY, 18) => Some(Self::AuditEntry),
                 _ => None,
             },
@@ -915,7 +1020,9 @@ pub fn describe(key: &[u8]) -> String {
         Some(StateKind::OlderSale) => format!("older sale at {:02x}{:02x}…", key[1], key[2]),
         Some(StateKind::Watermark) => format!("watermark of shard {}", group()),
         Some(StateKind::Site) => format!("site record at {:02x}{:02x}…", key[2], key[3]),
-        Some(StateKind::Stock) => format!("stock at {:02x}{:02x}…", key[2], key[3]),
+        Some(StateKind::Stock | StateKind::Shares) => {
+            format!("stock at {:02x}{:02x}…", key[2], key[3])
+        }
         Some(StateKind::StockJournal) => {
             format!("list of stock changes at {:02x}{:02x}…", key[2], key[3])
         }
@@ -935,6 +1042,8 @@ pub fn describe(key: &[u8]) -> String {
             format!("unconfirmed slip at {:02x}{:02x}…", key[1], key[2])
         }
         Some(StateKind::AuditEntry) => "entry of the audit log".to_owned(),
+        Some(StateKind::BookNotes) => format!("notes on the books of shard {}", group()),
+        Some(StateKind::DeskDay | StateKind::DeskWork) => "work of the help desk".to_owned(),
         Some(StateKind::ImportGuards) => "guards of imports".to_owned(),
         Some(StateKind::Import) => "import into a register".to_owned(),
         Some(StateKind::EarlierProgram) => format!("earlier program of shard {}", group()),

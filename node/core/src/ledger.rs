@@ -9,15 +9,17 @@
 //!
 //! | about | modules |
 //! |---|---|
-//! | a holder's record | `record` and `usage` (what is stored), `account` (at an instant), `outside` (what it has no room for), `rebuild` |
+//! | a holder's record | `record` and `usage` (what is stored), `account` (at an instant), `outside` (what it has no room for), `rebuild`, `redate` |
 //! | decisions | `judge`, `ration`, `eligible`, `flags`, `balance`, `earlier` (what held before) |
 //! | commands about a holder | `sale`, `slip`, `unconfirmed`, `settle`, `void`, `grant`, `register` |
 //! | files of a register | `imports` (their list and guards), `register::numbered` (their rows), `register::scan` |
-//! | sites | `site`, `stock`, `deliver`, `counted`, `listing`, `books` (statements) |
+//! | sites | `site`, `stock`, `deliver`, `counted`, `listing`, `unsettled`, `books` (statements), `acceptance` |
+//! | operators | `audit`, `desk` |
 //! | other systems | `feed` |
 //! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
 //! | entries of cluster versions 1 to 5 | `fifth` |
 
+mod acceptance;
 mod account;
 mod answer;
 mod audit;
@@ -30,6 +32,7 @@ mod clock;
 mod counted;
 mod decide;
 mod deliver;
+mod desk;
 mod devices;
 mod earlier;
 mod eligible;
@@ -55,6 +58,7 @@ mod ration;
 mod read_ahead;
 mod rebuild;
 mod record;
+mod redate;
 mod register;
 mod repair;
 mod reports;
@@ -74,11 +78,13 @@ mod stock;
 mod sweep;
 mod tallies;
 mod unconfirmed;
+mod unsettled;
 mod usage;
 mod void;
 
 pub use answer::Answerer;
 pub use batch::{apply_batch, apply_batch_unanswered};
+pub use books::{BookNotes, Totals};
 pub use check_counter::CheckCounter;
 pub use counted::CountedLine;
 pub use deliver::outbox_rows;
@@ -104,7 +110,7 @@ pub use split::estimated_bytes;
 pub use usage::Usage;
 
 pub(crate) use account::add_stock_moved;
-pub(crate) use books::{ProductDays, begin_day, mark_late};
+pub(crate) use books::{Book, ProductDays, mark_corrected, mark_late};
 pub(crate) use history::exceeded_its_rule;
-pub(crate) use listing::keys_of_line;
+pub(crate) use listing::{flagged_from_ms, irregular_steps, keys_of_line};
 pub(crate) use rows::{KnownProgram, damaged, load};

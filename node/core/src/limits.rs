@@ -190,6 +190,22 @@ pub const DAY_TOTALS_ERASED_MAX: usize = 32;
 /// Rows of the feed that are read or erased in one go. A batch adds one.
 pub const FEED_ROWS_READ_MAX: usize = 32;
 
+/// Restores, repairs and corrections of the clock that statements tell apart. Beyond that, the two oldest are merged.
+pub const DISTURBANCES_KEPT_MAX: usize = 32;
+
+/// How old a sale may be for a restore to book a change of its flags or its settlement, milliseconds. It is longer than sales can be
+/// changed, and shorter than any program keeps them.
+pub const RELISTED_MS_MAX: i64 = 40 * DAY_MS;
+const _: () = assert!(
+    RETENTION_MS < RELISTED_MS_MAX && RELISTED_MS_MAX < ERASE_AFTER_DAYS_MIN as i64 * DAY_MS
+);
+
+/// How far a record may be ahead of a corrected clock without being dated back, milliseconds. Clocks that count as right differ by less.
+pub const STAMP_AHEAD_MS_MAX: i64 = 60 * 1000;
+
+/// Days for which the work of the help desk is reported: a year, and the time for its audit.
+pub const DESK_DAYS_KEPT: i32 = 400;
+
 // Background work.
 
 /// How long an outbox row stays after it was acknowledged, milliseconds: a verification reads the sites first and the

@@ -10,31 +10,41 @@
 //!
 //! The rows of an old shard's feed are appended to the feed of one new shard.
 
+mod recount;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_proto::{
     backup::StoredRow,
-    books::Movements,
     counts::{DayCounts, ShadowCounts, ShardTotals, SoldUnits},
     feed::FeedSwitch,
-    ids::{ProductId, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
+    ids::{ClusterVersion, ProgramId, RingPosition, ShardId},
     pepper::Peppers,
     program::Program,
     ring::RingRange,
     sale::Sale,
     site::SiteRecord,
-    stock::{SiteSale, StockRecord},
+    stock::SiteSale,
 };
 
+use self::recount::Recount;
 use crate::{
     checkpoint,
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, CitizenRecord, FeedBounds, FeedRow, KnownProgram, ProductDays, RevokedKey,
+        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
         ShardFacts, UnconfirmedSlip,
     },
+};
+
+/// The feed of a new shard. Position 1 stands for the events that the old shards have erased.
+const NO_EVENTS: FeedBounds = FeedBounds {
+    newest: 1,
+    erased: 0,
+    erased_ms: 0,
+    next_ms: None,
 };
 
 /// A row and the new shard that it goes to.
@@ -58,12 +68,13 @@ pub struct Redistribution {
     earlier_programs: BTreeSet<(ProgramId, u64)>,
     /// The clock of the old shard that is being read, Unix milliseconds.
     clock_ms: i64,
-    /// The latest clock of the copies that keep books, as from cluster version 6 on.
-    booked_at_ms: Option<i64>,
+    /// The earliest clock of the copies, Unix milliseconds.
+    copied_ms: Option<i64>,
+    /// Those of all copies. `None`: the new cluster has an earlier version than 7.
+    notes: Option<BookNotes>,
     /// The one that was changed last.
     feed_switch: Option<FeedSwitch>,
-    sold: BTreeMap<(SiteCode, ProductId), SoldUnits>,
-    stock: BTreeMap<(SiteKey, ProductId), StockRecord>,
+    recount: Recount,
     /// These three by their keys in the first shard.
     days: BTreeMap<Vec<u8>, DayCounts>,
     shadows: BTreeMap<Vec<u8>, ShadowCounts>,
@@ -92,17 +103,20 @@ pub struct Remainder {
 }
 
 impl Redistribution {
-    /// Starts with the shards of the new cluster.
+    /// Starts with the shards and the version of the new cluster.
     ///
     /// # Panics
     /// There are none.
     #[must_use]
-    pub fn new(shards: impl IntoIterator<Item = (ShardId, RingRange)>) -> Self {
+    pub fn new(
+        shards: impl IntoIterator<Item = (ShardId, RingRange)>,
+        version: ClusterVersion,
+    ) -> Self {
         let new = |(shard, range)| NewShard {
             shard,
             range,
             totals: ShardTotals::default(),
-            feed: FeedBounds::default(),
+            feed: NO_EVENTS,
         };
         let mut shards: Vec<_> = shards.into_iter().map(new).collect();
         assert!(!shards.is_empty(), "a cluster has at least one data shard");
@@ -116,10 +130,10 @@ impl Redistribution {
             changed_later: BTreeMap::new(),
             earlier_programs: BTreeSet::new(),
             clock_ms: 0,
-            booked_at_ms: None,
+            copied_ms: None,
+            notes: (version >= ClusterVersion::SEVENTH).then(BookNotes::default),
             feed_switch: None,
-            sold: BTreeMap::new(),
-            stock: BTreeMap::new(),
+            recount: Recount::default(),
             days: BTreeMap::new(),
             shadows: BTreeMap::new(),
             retired: BTreeMap::new(),
@@ -142,8 +156,8 @@ impl Redistribution {
                 let facts: ShardFacts = decode(key, value)?;
                 self.totals.add(&facts.totals);
                 self.clock_ms = facts.clock_ms;
-                let booked_at_ms = facts.is_sixth().then_some(facts.clock_ms);
-                self.booked_at_ms = self.booked_at_ms.max(booked_at_ms);
+                self.copied_ms = self.copied_ms.into_iter().chain([facts.clock_ms]).min();
+                self.recount.add_copy(&facts);
                 let newer = facts.peppers.filter(|it| it.is_newer_than(self.peppers));
                 self.peppers = newer.or(self.peppers);
             }
@@ -165,9 +179,31 @@ impl Redistribution {
             }
             Some(StateKind::Stock) => {
                 if let (Some(site), Some(product)) = (keys::site_of(key), keys::product_of(key)) {
-                    self.stock.insert((site, product), decode(key, value)?);
+                    self.recount
+                        .stock
+                        .insert((site, product), decode(key, value)?);
                 }
             }
+            Some(StateKind::Shares) => {
+                self.recount.shares.insert(key.to_vec(), value.to_vec());
+            }
+            Some(StateKind::OverQuotaSale) => {
+                self.recount
+                    .listed
+                    .flagged
+                    .insert(key.to_vec(), decode(key, value)?);
+            }
+            Some(StateKind::CountedLine) => {
+                let open = decode::<CountedLine>(key, value)?.authorisation();
+                self.recount
+                    .listed
+                    .unsettled
+                    .extend(open.map(|it| (key.to_vec(), it)));
+            }
+            Some(StateKind::BookNotes) => self
+                .notes
+                .get_or_insert_default()
+                .merge(decode(key, value)?),
             Some(StateKind::EarlierProgram) => {
                 let program: Program = decode(key, value)?;
                 if self
@@ -200,12 +236,24 @@ impl Redistribution {
                 let retired = self.retired.entry(self.first_fact(key)).or_default();
                 retired.add(&units);
                 if let Some(place) = keys::site_of_retired(key) {
-                    self.sold.entry(place).or_default().add(&units);
+                    self.recount.sold.entry(place).or_default().add(&units);
                 }
             }
             Some(StateKind::FeedSwitch) => {
                 let switches = self.feed_switch.into_iter().chain([decode(key, value)?]);
                 self.feed_switch = switches.max_by_key(|it| it.since_ms);
+            }
+            // Readers of an earlier version cannot tell whether they have read what is erased.
+            Some(StateKind::FeedBounds) if self.notes.is_none() => {}
+            Some(StateKind::FeedBounds) => {
+                let (old, heir) = (
+                    decode::<FeedBounds>(key, value)?,
+                    &mut self.heir_of_feed(key).feed,
+                );
+                if old.erased > 0 {
+                    (heir.erased, heir.erased_ms) =
+                        (NO_EVENTS.newest, heir.erased_ms.max(old.erased_ms));
+                }
             }
             Some(StateKind::FeedRow) => {
                 let row: FeedRow = decode(key, value)?;
@@ -222,15 +270,14 @@ impl Redistribution {
                 | StateKind::SetAside
                 | StateKind::ImportGuards
                 | StateKind::Import
+                | StateKind::DeskDay
                 | StateKind::AuditEntry,
             ) => self.place(key.to_vec(), value.to_vec(), placed)?,
             // Derived from other rows, or about the old cluster: its terminals log in again.
             Some(
                 StateKind::SiteSale
-                | StateKind::OverQuotaSale
-                | StateKind::CountedLine
+                | StateKind::DeskWork
                 | StateKind::Outbox
-                | StateKind::FeedBounds
                 | StateKind::Watermark
                 | StateKind::Sessions
                 | StateKind::Applied
@@ -266,15 +313,32 @@ impl Redistribution {
     pub fn finish(mut self) -> Result<Remainder, CoreError> {
         let mut rows = Vec::new();
         for (key, listed) in std::mem::take(&mut self.changed_later) {
-            self.place(key, codec::encode(&listed), &mut rows)?;
+            self.place_line(key, listed, &mut rows)?;
         }
-        self.count_stock_again(&mut rows)?;
+        let programs: Vec<_> = self
+            .with_zone_rules
+            .values()
+            .cloned()
+            .map(KnownProgram::new)
+            .collect();
+        for (key, value) in
+            std::mem::take(&mut self.recount).finish(&programs, self.notes.as_ref())?
+        {
+            self.place(key, value, &mut rows)?;
+        }
+        if let Some((notes, copied_ms)) = self.notes.as_mut().zip(self.copied_ms) {
+            notes.begin_restore(copied_ms);
+        }
         for new in &self.shards {
             let switch = self.feed_switch.as_ref().map(codec::encode);
-            let bounds = (new.feed.newest > 0).then(|| codec::encode(&new.feed));
+            let bounds = (new.feed != NO_EVENTS).then(|| codec::encode(&new.feed));
             let facts = [
                 (keys::feed_switch(new.shard), switch),
                 (keys::feed_bounds(new.shard), bounds),
+                (
+                    keys::book_notes(new.shard),
+                    self.notes.as_ref().map(codec::encode),
+                ),
             ];
             rows.extend(
                 facts
@@ -312,49 +376,6 @@ impl Redistribution {
         })
     }
 
-    /// Gives every stock the sales that the citizens' records have.
-    fn count_stock_again(&mut self, placed: &mut Vec<PlacedRow>) -> Result<(), CoreError> {
-        let mut sold = BTreeMap::new();
-        for ((code, product), units) in std::mem::take(&mut self.sold) {
-            let place = (SiteKey::of(&code), product);
-            self.stock.entry(place).or_insert_with(|| StockRecord {
-                updated_at_ms: self.clock_ms,
-                ..StockRecord::default()
-            });
-            sold.insert(place, units);
-        }
-        let programs = self
-            .with_zone_rules
-            .values()
-            .cloned()
-            .map(KnownProgram::new);
-        let programs: Vec<_> = programs.collect();
-        for ((site, product), mut stock) in std::mem::take(&mut self.stock) {
-            let units = sold.remove(&(site, product)).unwrap_or_default();
-            let accepted = stock.accepted.unwrap_or_default();
-            let counted = (
-                units.sold.saturating_add_signed(accepted.sold),
-                units.voided.saturating_add_signed(accepted.voided),
-            );
-            let has_changed = counted != (stock.sold, stock.voided);
-            if let Some(at_ms) = self.booked_at_ms.filter(|_| has_changed) {
-                let days = ProductDays::of(product, &programs);
-                if let Some((day, opening)) = ledger::begin_day(&mut stock, &days, at_ms)? {
-                    let key = keys::day_totals(&site, &product, day);
-                    self.place(key, codec::encode(&opening), placed)?;
-                }
-            }
-            let before = Movements::of(&stock);
-            (stock.sold, stock.voided) = counted;
-            let moved = Movements::of(&stock).since(&before);
-            if let Some(books) = &mut stock.books {
-                ledger::mark_late(&mut books.parts, &moved);
-            }
-            self.place(keys::stock(&site, &product), codec::encode(&stock), placed)?;
-        }
-        Ok(())
-    }
-
     /// The new shard that continues the feed of the row at `key`.
     fn heir_of_feed(&mut self, key: &[u8]) -> &mut NewShard {
         let old = keys::shard_of_fact(key).map_or(0, ShardId::get);
@@ -371,7 +392,7 @@ impl Redistribution {
     ) -> Result<(), CoreError> {
         let program = checkpoint::program_of(&self.programs, key)?;
         let id = program.id();
-        ledger::add_stock_moved(&mut self.sold, sale, program);
+        ledger::add_stock_moved(&mut self.recount.sold, sale, program);
         let citizen = self.owner(keys::position_of(key), key)?;
         if sale.was_sold_here() {
             citizen.totals.add_sale(sale);
@@ -395,6 +416,7 @@ impl Redistribution {
         let Some(program) = self.programs.get(program) else {
             return Ok(());
         };
+        self.recount.add_authorisation(sale, program);
         let has_changed = sale.was_voided_here() || sale.was_settled_here() || sale.flags.is_some();
         let mut rows = Vec::new();
         for mut line in SiteSale::lines_of(sale, program) {
@@ -404,7 +426,7 @@ impl Redistribution {
         }
         for (key, line) in rows {
             if sale.was_sold_here() {
-                self.place(key, codec::encode(&line), placed)?;
+                self.place_line(key, line, placed)?;
             } else if has_changed {
                 // A sale has two copies until the rows of a retired pepper are deleted.
                 let changes =
@@ -431,6 +453,18 @@ impl Redistribution {
             }
         }
         Ok(())
+    }
+
+    fn place_line(
+        &mut self,
+        key: Vec<u8>,
+        line: SiteSale,
+        placed: &mut Vec<PlacedRow>,
+    ) -> Result<(), CoreError> {
+        if StateKind::of(&key) == Some(StateKind::OverQuotaSale) {
+            self.recount.recorded.flagged.insert(key.clone(), line);
+        }
+        self.place(key, codec::encode(&line), placed)
     }
 
     fn place(

@@ -203,6 +203,13 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             proposed_at_ms,
         } => repair::repair_shards(view, repair, *proposed_at_ms),
         SettingChange::ExpectArchive { expected } => Ok(expect_archive(view, *expected)),
+        SettingChange::GuardDesk(guards) => {
+            let desk_guards = Some(*guards).filter(|it| *it != Default::default());
+            Ok((desk_guards != view.desk_guards).then_some(ClusterView {
+                desk_guards,
+                ..view
+            }))
+        }
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

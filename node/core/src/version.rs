@@ -88,6 +88,7 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         | CommandBody::AdvanceImport(_)
         | CommandBody::SetImportGuards(_)
         | CommandBody::SetFeed { .. } => V::SIXTH,
+        CommandBody::CountDeskWork(_) => V::SEVENTH,
 
         // The version of the others depends on their content.
         CommandBody::RecordSale(RecordSale { sale, .. })
@@ -144,7 +145,14 @@ fn stock_change_since(kind: &StockChangeKind) -> ClusterVersion {
     ))
 }
 
-fn outbox_row_since(OutboxRow { kind, sale, .. }: &OutboxRow) -> ClusterVersion {
+fn outbox_row_since(
+    OutboxRow {
+        kind,
+        sale,
+        is_unsettled,
+        ..
+    }: &OutboxRow,
+) -> ClusterVersion {
     latest([
         match kind {
             OutboxKind::Sold | OutboxKind::Voided => ClusterVersion::FIRST,
@@ -156,6 +164,10 @@ fn outbox_row_since(OutboxRow { kind, sale, .. }: &OutboxRow) -> ClusterVersion 
             sale.line.is_some() || sale.granted.is_some(),
         ),
         needs(ClusterVersion::SIXTH, sale.flag.is_some()),
+        needs(
+            ClusterVersion::SEVENTH,
+            *is_unsettled || sale.flag.is_some_and(|it| it.tag.is_some()),
+        ),
     ])
 }
 
@@ -214,6 +226,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
+        SettingChange::GuardDesk(_) => ClusterVersion::SEVENTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,
@@ -223,6 +236,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::FinishRestore { settings, .. } => latest([
             needs(ClusterVersion::SECOND, !settings.deferred.is_empty()),
             needs(ClusterVersion::THIRD, settings.chosen_default.is_some()),
+            needs(ClusterVersion::SEVENTH, settings.desk_guards.is_some()),
             latest(settings.programs.iter().map(program_since)),
         ]),
     }

@@ -8,6 +8,7 @@ use super::{ClusterView, NodeInfo};
 use crate::{
     backup::{BackupId, ClusterSettings},
     deferred::DeferredWrite,
+    desk::DeskGuards,
     ids::{Epoch, FoundingId, NodeId, ProgramId, ReplicaId, ShardId, SiteType},
     operation::{OperationKind, Plan},
     pepper::PepperName,
@@ -384,6 +385,9 @@ pub enum SettingChange {
         #[n(0)]
         expected: bool,
     },
+    /// Replaces the limits of the help desk. Idempotent.
+    #[n(18)]
+    GuardDesk(#[n(0)] DeskGuards),
 }
 
 impl SettingChange {
@@ -418,6 +422,7 @@ impl SettingChange {
             | Self::HoldVersion { .. }
             | Self::FinishUpgrade
             | Self::ExpectArchive { .. }
+            | Self::GuardDesk(_)
             | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. }

@@ -9,6 +9,7 @@ use super::{
 use crate::{
     audit::OperatorAction,
     backup::Restore,
+    desk::CountDeskWork,
     fleet::{IssueCodes, WithdrawCodes},
     grant::GiveGrant,
     ids::SiteCode,
@@ -168,6 +169,9 @@ pub enum GatewayCommand {
     /// See [`CommandBody::SetImportGuards`].
     #[n(45)]
     SetImportGuards(#[n(0)] SetGuards),
+    /// See [`CommandBody::CountDeskWork`].
+    #[n(48)]
+    CountDeskWork(#[n(0)] CountDeskWork),
     /// See [`CommandBody::SetFeed`].
     #[n(46)]
     SetFeed {
@@ -227,6 +231,7 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::ScanRegister(scan) => Self::ScanRegister(scan),
             GatewayCommand::AdvanceImport(step) => Self::AdvanceImport(step),
             GatewayCommand::SetImportGuards(guards) => Self::SetImportGuards(guards),
+            GatewayCommand::CountDeskWork(work) => Self::CountDeskWork(work),
             GatewayCommand::SetFeed { is_on } => Self::SetFeed { is_on },
         }
     }

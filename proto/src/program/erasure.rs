@@ -54,6 +54,17 @@ impl Program {
         self.remains(at_ms, products.collect())
     }
 
+    /// The same with its time zone, by which statements keep their days.
+    #[must_use]
+    pub fn removed_with_zone(&self, at_ms: i64) -> Self {
+        let rest = Self::new(ProgramDraft {
+            time_zone: self.time_zone().to_owned(),
+            zone_rules: self.zone_rules().cloned(),
+            ..self.removed_with_products(at_ms).to_draft()
+        });
+        rest.expect("its time zone is that of a valid program")
+    }
+
     fn remains(&self, at_ms: i64, products: Vec<Product>) -> Self {
         let closed = Rule {
             closed: true,

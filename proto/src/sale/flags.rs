@@ -27,6 +27,9 @@ pub struct Flags {
     /// When it changed last, Unix milliseconds.
     #[n(2)]
     pub changed_ms: Option<i64>,
+    /// Tells a slip from those of other holders with the same request id and time. From cluster version 7 on.
+    #[n(3)]
+    pub tag: Option<u32>,
 }
 
 impl Excess {
@@ -44,6 +47,7 @@ impl From<Excess> for Flags {
             excess,
             changes: 0,
             changed_ms: None,
+            tag: None,
         }
     }
 }

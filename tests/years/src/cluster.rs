@@ -33,7 +33,7 @@ const FOLLOWED_EVERY: u64 = 8;
 
 pub(crate) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     pub(crate) now_ms: i64,
     pub(crate) view: ClusterView,
@@ -196,6 +196,13 @@ impl Cluster {
 
     pub(crate) fn facts(&self, id: ShardId) -> Checked<ShardFacts> {
         ledger::facts(&self.shards[&id].rows, id).map_err(failed)
+    }
+
+    /// The latest clock of any shard.
+    pub(crate) fn clock_ms(&self) -> Checked<i64> {
+        self.shards
+            .keys()
+            .try_fold(0, |latest, id| Ok(self.facts(*id)?.clock_ms.max(latest)))
     }
 
     /// Proposes a command, and applies it as it comes out of the log.

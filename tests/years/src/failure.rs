@@ -31,6 +31,14 @@ pub enum Check {
     Stock,
     /// Statements add up to the stock, and a closed day never changes.
     Statement,
+    /// Every column of a program's statement has what has happened under that program.
+    Column,
+    /// Paying each month by its statement pays for what was handed over.
+    Payment,
+    /// Statements show what a restore, a repair or a wrong clock has changed or lost.
+    Mark,
+    /// The report of unsettled sales lists exactly those.
+    Unsettled,
     /// The feed has every sale as it was handed over, once, or says that it has a gap.
     Feed,
     /// A verification passes.

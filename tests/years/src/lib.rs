@@ -26,7 +26,7 @@ use std::{
 
 pub use excuse::Comparisons;
 pub use failure::{Check, Failure};
-pub use script::{Intent, Script, Step};
+pub use script::{ACCIDENTS, Intent, Script, Step};
 use world::World;
 
 /// How a script is run.
@@ -34,6 +34,8 @@ use world::World;
 pub struct Options {
     /// Stay at cluster version 5, and expect of it what is expected of the latest. Its faults then show that the checks work.
     pub fifth: bool,
+    /// The same with cluster version 6.
+    pub sixth: bool,
     /// Look only for failures of this check.
     pub only: Option<Check>,
     /// Keep a line for everything that happens.

@@ -29,6 +29,9 @@ struct Cli {
     /// Stay at cluster version 5, whose faults the checks must find.
     #[arg(long)]
     fifth: bool,
+    /// The same with cluster version 6.
+    #[arg(long, conflicts_with = "fifth")]
+    sixth: bool,
     /// Runs spent on shrinking the first failure. Its shortest script is printed.
     #[arg(long, default_value_t = 500)]
     shrink: usize,
@@ -45,6 +48,7 @@ fn main() -> ExitCode {
     let (cli, started) = (Cli::parse(), Instant::now());
     let options = Options {
         fifth: cli.fifth,
+        sixth: cli.sixth,
         only: cli.check,
         traced: false,
     };
@@ -88,9 +92,9 @@ fn main() -> ExitCode {
 
 /// The limits on skipped comparisons fit only enough seeds of the usual kind.
 fn judge_skips(cli: &Cli, counts: &Counts) -> ExitCode {
-    if cli.seeds.end - cli.seeds.start < 100 || cli.years > 2 || cli.fifth {
+    if cli.seeds.end - cli.seeds.start < 100 || cli.years > 2 || cli.fifth || cli.sixth {
         println!(
-            "the skipped shares are not judged: that takes 100 seeds of one or two years, without --fifth"
+            "the skipped shares are not judged: that takes 100 seeds of one or two years, without --fifth or --sixth"
         );
         return ExitCode::SUCCESS;
     }

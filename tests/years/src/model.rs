@@ -39,6 +39,8 @@ pub(crate) struct Model {
     pub(crate) programs: Vec<Program>,
     /// What each sale has taken from its site, whatever a repair has lost.
     pub(crate) handed_over: BTreeMap<RequestNumber, Taken>,
+    /// Thousandths of that, by site and product, which neither the site nor a record has counted.
+    pub(crate) uncounted: BTreeMap<(usize, &'static str), i64>,
 }
 
 /// One ration program through all its versions.
@@ -115,9 +117,13 @@ impl Model {
             .insert(sale.number, (sale.request.site, lines.collect()));
     }
 
-    /// What has left each site, by product, in thousandths of a unit.
+    /// What has left each site and can be counted, by product, in thousandths of a unit.
     pub(crate) fn stock_moved(&self) -> BTreeMap<(usize, &'static str), i64> {
-        let mut moved = BTreeMap::new();
+        let mut moved: BTreeMap<_, _> = self
+            .uncounted
+            .iter()
+            .map(|(place, it)| (*place, -it))
+            .collect();
         for (site, lines) in self.handed_over.values() {
             for (product, thousandths) in lines {
                 *moved.entry((*site, *product)).or_default() += thousandths;

@@ -56,6 +56,10 @@ pub enum Intent {
     Split,
     /// A backup is restored into a new cluster.
     Restore,
+    /// The same with a backup that lacks the last day or two.
+    RestoreOlder,
+    /// All clocks jump ahead, and are set back.
+    WrongClock,
     /// A shard begins to lose its writes, or is repaired, and terminals send again.
     Repair,
     /// A record is set aside, and rebuilt.
@@ -94,6 +98,9 @@ const PER_YEAR: [(Intent, u32); 25] = [
     (Intent::Upgrade, 3),
     (Intent::Audit, 10),
 ];
+
+/// These occur up to three times a year. They are inserted last, so a script without them has the same other steps.
+pub const ACCIDENTS: [Intent; 2] = [Intent::RestoreOlder, Intent::WrongClock];
 
 /// One step of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -140,6 +147,15 @@ impl Script {
                 intent,
                 seed: random.random(),
             });
+        }
+        for intent in ACCIDENTS {
+            for _ in 0..random.random_range(0..=3) * years {
+                let step = Step {
+                    intent,
+                    seed: random.random(),
+                };
+                steps.insert(random.random_range(0..steps.len()), step);
+            }
         }
         Self { seed, steps }
     }

@@ -4,7 +4,9 @@ use std::num::NonZeroU32;
 
 use quorate_proto::{
     id_scheme::IdScheme,
-    ids::{CitizenKey, ClassId, GroundId, ProductId, ProgramId, RequestId, SiteCode, SiteType},
+    ids::{
+        CitizenKey, ClassId, GroundId, ProductId, ProgramId, RequestId, SiteCode, SiteKey, SiteType,
+    },
     program::{
         Allowance, CardUse, Exception, Limit, Period, Product, Program, ProgramDraft, Rule,
         RuleState, WindowKind, ZoneRules, sample,
@@ -12,7 +14,7 @@ use quorate_proto::{
     quantity::{Amount, Decimals},
     register::Entitlement,
     sale::{Claims, Correction, DenialDetail, DenialReason, Goods, SaleRequest, SaleSite, Terms},
-    site::Region,
+    site::{Region, SiteProfile},
 };
 
 use crate::model::{
@@ -242,4 +244,20 @@ fn class(class: Class) -> ClassId {
 
 fn ground() -> GroundId {
     GroundId::parse("emergency").expect("a valid id")
+}
+
+pub(crate) fn site_key(site: usize) -> SiteKey {
+    SiteKey::of(&site_code(site))
+}
+
+/// Reports take only its code.
+pub(crate) fn site_profile(site: usize) -> SiteProfile {
+    SiteProfile {
+        code: site_code(site),
+        name: format!("Shop {site}"),
+        address: String::new(),
+        site_type: SiteType::PHARMACY,
+        region: Region::new("north").expect("it is short"),
+        coordinates: None,
+    }
 }

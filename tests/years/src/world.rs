@@ -3,7 +3,10 @@
 //! Every step first asks the model, then the ledger. After the comparison the model records what the ledger has answered, so it
 //! can follow wherever it is in doubt.
 
+mod accountant;
 mod audit;
+mod clock;
+mod columns;
 mod corrections;
 mod feed;
 mod grants;
@@ -12,6 +15,7 @@ mod imports;
 mod policy;
 mod register;
 mod repair;
+mod restore;
 mod retention;
 mod sales;
 mod slips;
@@ -20,7 +24,7 @@ mod statements;
 use std::{collections::BTreeMap, fmt::Debug};
 
 use jiff::Timestamp;
-use quorate_proto::{ids::ClusterVersion, sale::SaleRequest};
+use quorate_proto::{command::CommandBody, ids::ClusterVersion, sale::SaleRequest};
 use rand::{RngExt as _, SeedableRng as _, seq::IteratorRandom as _};
 
 use crate::{
@@ -55,8 +59,6 @@ pub(crate) struct World {
     imports: BTreeMap<usize, imports::Numbered>,
     /// Set while a shard's writes are going to be lost.
     loss: Option<repair::Loss>,
-    /// Thousandths of a unit that a repair has made a site's stock miss, by product.
-    stock_missed: BTreeMap<(usize, &'static str), i64>,
     /// From this instant on, every shard trusts its clock, and erases on time.
     on_time_from_ms: i64,
     /// The daily counts of days up to this instant have lost or gained sales.
@@ -69,6 +71,8 @@ pub(crate) struct World {
     abandoned_before_ms: i64,
     feed: feed::Reader,
     statements: statements::Known,
+    accountant: accountant::Accountant,
+    columns: columns::Columns,
     started_ms: i64,
     counts: Counts,
     trace: Vec<String>,
@@ -78,8 +82,10 @@ impl World {
     pub(crate) fn new(seed: u64, options: Options) -> Checked<Self> {
         let mut random = Random::seed_from_u64(seed);
         let now_ms = START_MS + random.random_range(0..365 * DAY_MS);
-        let version = if random.random_bool(0.3) || options.fifth {
+        let version = if (random.random_bool(0.3) && !options.sixth) || options.fifth {
             ClusterVersion::FIFTH
+        } else if seed % 8 == 7 || options.sixth {
+            ClusterVersion::SIXTH
         } else {
             quorate_core::version::SUPPORTED.last
         };
@@ -89,6 +95,7 @@ impl World {
                 zone: housekeeping::first_zone(&mut random),
                 programs: Vec::new(),
                 handed_over: BTreeMap::new(),
+                uncounted: BTreeMap::new(),
             },
             options,
             random,
@@ -97,7 +104,6 @@ impl World {
             files: BTreeMap::new(),
             imports: BTreeMap::new(),
             loss: None,
-            stock_missed: BTreeMap::new(),
             on_time_from_ms: now_ms + housekeeping::PROBATION_MS,
             counts_known_from_ms: 0,
             orphans: BTreeMap::new(),
@@ -105,6 +111,8 @@ impl World {
             abandoned_before_ms: 0,
             feed: feed::Reader::default(),
             statements: statements::Known::default(),
+            accountant: accountant::Accountant::default(),
+            columns: columns::Columns::default(),
             started_ms: now_ms,
             counts: Counts::default(),
             trace: Vec::new(),
@@ -112,6 +120,14 @@ impl World {
         while world.model.programs.is_empty() {
             world.begin_program()?;
         }
+        for site in 0..SITES {
+            let owner = world.cluster.owner(translate::site_key(site).position());
+            world.cluster.apply(
+                owner,
+                CommandBody::PutSites(vec![translate::site_profile(site)]),
+            )?;
+        }
+        world.hire_accountant()?;
         Ok(world)
     }
 
@@ -140,6 +156,8 @@ impl World {
             Intent::Pepper => self.pepper(),
             Intent::Split => self.split(),
             Intent::Restore => self.restore(),
+            Intent::RestoreOlder => self.restore_older_backup(),
+            Intent::WrongClock => self.set_clocks_ahead_and_back(),
             Intent::Repair => self.lose_or_repair(),
             Intent::Rebuild => self.rebuild(),
             Intent::Upgrade => self.upgrade(),
@@ -154,6 +172,24 @@ impl World {
 
     const fn now_ms(&self) -> i64 {
         self.cluster.now_ms
+    }
+
+    fn today(&self) -> i64 {
+        self.model.zone.day(self.now_ms())
+    }
+
+    /// Takes a few steps of these kinds.
+    fn do_business(&mut self, steps: &[fn(&mut Self) -> Checked]) -> Checked {
+        for _ in 0..self.random.random_range(3..15) {
+            self.pause();
+            steps[self.random.random_range(0..steps.len())](self)?;
+        }
+        Ok(())
+    }
+
+    /// Whether the model expects what came with cluster version 7.
+    fn expects_seventh(&self) -> bool {
+        self.cluster.view.cluster_version >= ClusterVersion::SEVENTH || self.options.sixth
     }
 
     /// Two requests have the same time, as in one batch, or are at least a second apart.
@@ -255,6 +291,7 @@ impl World {
     fn hand_over(&mut self, who: Who, index: usize) {
         let sale = self.holder(who).sales[index].clone();
         self.model.hand_over(who.0, &sale);
+        self.expect_booking(who.0, &sale);
     }
 
     /// The programs that have not been removed.

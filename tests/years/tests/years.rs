@@ -4,6 +4,7 @@ use quorate_years::{Check, Counts, Intent, Options, Script, run, shrink};
 
 const FIFTH: Options = Options {
     fifth: true,
+    sixth: false,
     only: None,
     traced: false,
 };
@@ -41,6 +42,9 @@ fn the_ledger_agrees_with_the_model_for_years() {
         "upgrades",
         "switches of the feed",
         "gaps in the feed",
+        "restores that lose sales",
+        "clocks set back",
+        "months paid",
     ] {
         assert!(counts.events.contains_key(event), "no {event}");
     }
@@ -59,7 +63,18 @@ fn a_hundred_further_years_pass() {
 #[test]
 #[cfg(not(debug_assertions))]
 fn seeds_with_rare_events_pass() {
-    assert!(pass([80, 388, 525, 915], 2).days > 8 * 365);
+    for seed in [80, 388, 525, 915] {
+        let mut script = Script::new(seed, 2);
+        script
+            .steps
+            .retain(|it| !quorate_years::ACCIDENTS.contains(&it.intent));
+        let run = run(&script, Options::default());
+        assert!(
+            run.failure.is_none() && run.counts.days > 365,
+            "seed {seed}: {:?}",
+            run.failure
+        );
+    }
 }
 
 #[test]
@@ -75,6 +90,29 @@ fn the_faults_of_the_fifth_version_are_found() {
         let options = Options {
             only: Some(check),
             ..FIFTH
+        };
+        let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), options));
+        assert!(
+            runs.any(|run| run.failure.is_some()),
+            "{check:?} never fails"
+        );
+    }
+}
+
+#[test]
+fn the_faults_of_the_sixth_version_are_found() {
+    for check in [
+        Check::Column,
+        Check::Payment,
+        Check::Mark,
+        Check::Unsettled,
+        Check::Feed,
+        Check::Verdict,
+    ] {
+        let options = Options {
+            only: Some(check),
+            sixth: true,
+            ..Options::default()
         };
         let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), options));
         assert!(

@@ -2,10 +2,12 @@
 
 mod daily;
 mod flagged;
+mod help_desk;
 mod irregular;
 mod over_quota;
 mod sites;
 mod tills;
+mod unsettled;
 
 use std::io::Stdout;
 
@@ -34,6 +36,12 @@ pub(crate) enum ReportCommand {
     /// The statement of each site: what it had, received, sold and has left
     #[command(after_help = EXIT_CODES_HELP, visible_alias = "statements")]
     Sites(sites::SitesArgs),
+    /// Authorisations at pumps that were neither settled nor undone, by site
+    #[command(after_help = EXIT_CODES_HELP)]
+    Unsettled(unsettled::UnsettledArgs),
+    /// Grants, rows, cards, released holds and look-ups, by day and operator
+    #[command(after_help = EXIT_CODES_HELP)]
+    HelpDesk(ReportArgs),
     /// Every site with the number of its tills and its open enrolment codes
     #[command(after_help = EXIT_CODES_HELP)]
     Tills(tills::TillsArgs),
@@ -88,6 +96,8 @@ pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<
         ReportCommand::Irregular(args) => irregular::run(args, context).await,
         ReportCommand::Daily(args) => daily::run(args, context).await,
         ReportCommand::Sites(args) => sites::run(args, context).await,
+        ReportCommand::Unsettled(args) => unsettled::run(args, context).await,
+        ReportCommand::HelpDesk(args) => help_desk::run(args, context).await,
         ReportCommand::Tills(args) => tills::run(args, context).await,
     }
 }
@@ -95,7 +105,7 @@ pub(crate) async fn run(command: ReportCommand, context: &CliContext) -> Result<
 /// Prints each page as it arrives. `nothing` replaces a table without rows.
 pub(super) async fn print<Page, R: Row>(
     mut pages: Pages<Page, AdminError>,
-    rows: impl Fn(Page) -> Vec<R>,
+    mut rows: impl FnMut(Page) -> Vec<R>,
     mut out: Rows<Stdout>,
     nothing: &str,
 ) -> Result<Exit, Failure> {

@@ -100,7 +100,8 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         }
         format!(
             "{table}\n\nNothing was changed. Accepting {count} changes no stock and no ration; later verifications no longer \
-             report them.\nTo do so, run the command again with --confirm {code} --reason TEXT"
+             report them.\nFrom cluster version 7 on, today's statements book them as corrected or lost.\n\
+             To do so, run the command again with --confirm {code} --reason TEXT"
         )
     })?;
     Ok(Exit::Ok)

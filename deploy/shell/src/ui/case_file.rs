@@ -105,6 +105,9 @@ pub fn granted(program: &Program, answer: &GrantResponse, painter: Painter) -> S
             }
             GrantRefusal::TooLarge => "it is more than one sale may have; give several grants",
             GrantRefusal::TooMany => "the holder has too many grants; give them another class",
+            GrantRefusal::WouldLapse => {
+                "it would lapse before the holder's next day; give it on that day"
+            }
             GrantRefusal::Unspecified => "for a reason that this version does not know",
         };
         painter.paint(Style::Bad, &format!("NOT GRANTED: {why}"))

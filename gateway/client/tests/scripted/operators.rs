@@ -581,6 +581,40 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    type ReportUnsettledStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ReportUnsettledResponse, Status>> + Send>>;
+
+    async fn report_unsettled(
+        &self,
+        _: Request<admin::ReportUnsettledRequest>,
+    ) -> Result<Response<Self::ReportUnsettledStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ReportHelpDeskStream =
+        Pin<Box<dyn Stream<Item = Result<admin::ReportHelpDeskResponse, Status>> + Send>>;
+
+    async fn report_help_desk(
+        &self,
+        _: Request<admin::ReportHelpDeskRequest>,
+    ) -> Result<Response<Self::ReportHelpDeskStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn get_help_desk_guards(
+        &self,
+        _: Request<admin::GetHelpDeskGuardsRequest>,
+    ) -> Result<Response<admin::GetHelpDeskGuardsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn set_help_desk_guards(
+        &self,
+        _: Request<admin::SetHelpDeskGuardsRequest>,
+    ) -> Result<Response<admin::SetHelpDeskGuardsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     type ReportDailyStream =
         Pin<Box<dyn Stream<Item = Result<admin::ReportDailyResponse, Status>> + Send>>;
 

@@ -9,13 +9,16 @@ use quorate_proto::{
         BlockCardsRequest, IssueCardsRequest, IssueCardsResponse, IssuedCard, ReplaceCardRequest,
         ReplaceCardResponse,
     },
+    desk::DeskAction,
     program::Program,
     status::{ErrorReason, reason_of, to_status},
 };
 use tonic::Status;
 
 use super::{
-    Unrecorded, holder,
+    Unrecorded,
+    desk::Work,
+    holder,
     permissions::{BLOCK_CARDS, ISSUE_CARDS},
     subject,
 };
@@ -43,19 +46,37 @@ pub(super) async fn issue(
         let why = format!("at most {most} cards can be issued at once");
         return Err(errors::invalid("holders", why));
     }
-    let mut audited = format!("program {program}, holders: {}", ids.len());
-    if let [only] = &ids[..] {
-        if let Ok(person) = shared.person(Some(copy(only)), program, deadline).await {
-            audited = subject(&person);
-        }
-    } else {
+    if ids.len() != 1 {
         // A holder at a desk does not wait, but a print run can.
         shared.admission.ensure_not_busy()?;
     }
-    let _admitted = call.record(shared, &audited).await?;
+    let mut holders = Vec::new();
+    for id in &ids {
+        holders.extend(
+            shared
+                .person(Some(copy(id)), program, deadline)
+                .await
+                .as_ref()
+                .map(subject),
+        );
+    }
+    let (action, audited) = match &holders[..] {
+        [only] if ids.len() == 1 => (DeskAction::Card, only.clone()),
+        _ => (
+            DeskAction::PrintedCard,
+            format!("program {program}, holders: {}", ids.len()),
+        ),
+    };
+    let admitted = call.record(shared, &audited).await?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, program)?;
     ensure_issuable(shared, program)?;
+    let (count, holders) = (holders.len() as u32, holders.concat());
+    let work = Work {
+        count,
+        ..Work::new(action, &holders)
+    };
+    work.begin(shared, &admitted).await?;
     let cards = ids
         .into_iter()
         .map(|id| answer(shared, program, id, deadline));
@@ -92,6 +113,7 @@ pub(super) async fn replace(
 
     // The log has the same entries as for two calls, so a search for either action finds every card.
     let (holder, mut admitted) = (subject(&person), call.admitted);
+    let new_card = format!("{holder}, serial {}", request.below_serial);
     for (action, subject) in [
         (BLOCK_CARDS.action, format!("{holder}: {}", request.reason)),
         (ISSUE_CARDS.action, holder),
@@ -99,6 +121,9 @@ pub(super) async fn replace(
         let call = Unrecorded { admitted, action };
         admitted = call.record(shared, &subject).await?;
     }
+    Work::new(DeskAction::Card, &new_card)
+        .begin(shared, &admitted)
+        .await?;
     let block = BlockCardsRequest {
         citizen: None,
         program: request.program,

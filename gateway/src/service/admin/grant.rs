@@ -4,6 +4,7 @@ use quorate_link::ClearId;
 use quorate_proto::{
     admin::{GrantRefusal, GrantRequest, GrantResponse},
     command::GatewayCommand,
+    desk::DeskAction,
     grant::{GiveGrant, GrantOutcome},
     ids::ClusterVersion,
     limits::{CASE_NUMBER_BYTES_MAX, CORRECTION_TEXT_BYTES_MAX},
@@ -12,7 +13,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Unrecorded, subject};
+use super::{Unrecorded, desk::Work, subject};
 use crate::{answers, parse, service::Shared};
 
 /// The holder's record keeps the case number. The reason and the operator's name are only in the audit log.
@@ -40,7 +41,13 @@ pub(super) async fn give(
     // The request id shows which entries are attempts at the same grant.
     let who = subject(&person);
     let about = format!("{who}, grant {request_id} of {goods}, case {case}: {reason}");
-    let _admitted = call.record(shared, &about).await?;
+    let admitted = call.record(shared, &about).await?;
+    let grant = format!("{who}, {request_id}, {goods}");
+    let work = Work {
+        granted: &lines,
+        ..Work::new(DeskAction::Grant, &grant)
+    };
+    work.begin(shared, &admitted).await?;
 
     let command = |citizen| {
         let (holder, lines) = (person.query(citizen), lines.clone());
@@ -48,6 +55,9 @@ pub(super) async fn give(
     };
     let given = shared.write_about::<GrantOutcome>(&person, command, request_id, deadline);
     let outcome = given.await?.answer;
+    if outcome.refused.is_some() {
+        work.withdraw(shared, &map, &admitted).await;
+    }
     Ok(GrantResponse {
         granted: outcome.refused.is_none(),
         refusal: outcome

@@ -11,6 +11,7 @@ use quorate_proto::{
         SetRegisterRowRequest, SetRegisterRowResponse,
     },
     command::GatewayCommand,
+    desk::DeskAction,
     ids::{CitizenKey, ClusterVersion},
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     query::Query,
@@ -25,6 +26,7 @@ use tonic::Status;
 use super::{
     Admitted, Unrecorded,
     card_serial::{KnownCards, may_have_lost_blocks},
+    desk::{self, Work},
     subject,
 };
 use crate::{
@@ -111,6 +113,7 @@ pub(super) async fn set(
     entitlement: Entitlement,
     admitted: &Admitted,
 ) -> Result<SetRegisterRowResponse, Status> {
+    count_row(shared, person, admitted).await?;
     let command = |citizen| {
         GatewayCommand::SetRegisterRow(SetRegisterRow {
             citizen,
@@ -144,7 +147,8 @@ pub(super) async fn correct(
         .map_err(|error| errors::invalid(&format!("values.{}", error.field), error.to_string()))?;
     let (who, what) = (subject(&person), describe(&statement));
     let about = format!("{who}, {what}: {}", request.reason);
-    let _admitted = call.record(shared, &about).await?;
+    let admitted = call.record(shared, &about).await?;
+    count_row(shared, &person, &admitted).await?;
     let command = |citizen| {
         GatewayCommand::CorrectRow(CorrectRow {
             citizen,
@@ -174,7 +178,12 @@ pub(super) async fn set_hold(
     super::register::program_of_sixth(&map, &request.program)?;
     let what = if hold.is_held { "on hold" } else { "released" };
     let about = format!("{}, {what}: {reason}", subject(&person));
-    let _admitted = call.record(shared, &about).await?;
+    let admitted = call.record(shared, &about).await?;
+    if !hold.is_held {
+        Work::new(DeskAction::Release, &subject(&person))
+            .begin(shared, &admitted)
+            .await?;
+    }
     let command = |citizen| {
         GatewayCommand::SetHold(SetHold {
             citizen,
@@ -187,6 +196,22 @@ pub(super) async fn set_hold(
         row: Some((&outcome.row).into()),
         is_outdated: outcome.change == RowChange::Outdated,
     })
+}
+
+/// Counts that an operator sets the row of a holder. A hold or a blocked card alone does not put a holder into the register.
+async fn count_row(shared: &Shared, person: &Person, admitted: &Admitted) -> Result<(), Status> {
+    if !desk::is_counted(&*shared.shard_map(admitted.deadline).await?) {
+        return Ok(());
+    }
+    let row = find(shared, person, admitted.deadline).await?.answer.row;
+    let action = if row.is_some_and(|it| it.dated_ms.is_some()) {
+        DeskAction::ChangedRow
+    } else {
+        DeskAction::NewRow
+    };
+    Work::new(action, &subject(person))
+        .begin(shared, admitted)
+        .await
 }
 
 fn decided_ms(time: Option<Timestamp>) -> Result<i64, Status> {

@@ -68,6 +68,8 @@ pub(super) const REPORT_OVER_QUOTA: Permission =
 pub(super) const REPORT_IRREGULAR: Permission = permission("report-irregular", &[Auditor, Support]);
 pub(super) const REPORT_DAILY: Permission = permission("report-daily", &[Auditor, RuleMaker]);
 pub(super) const REPORT_SITES: Permission = permission("report-sites", &[Auditor]);
+pub(super) const REPORT_UNSETTLED: Permission = permission("report-unsettled", &[Auditor, Support]);
+pub(super) const REPORT_HELP_DESK: Permission = permission("report-help-desk", &[Auditor]);
 
 pub(super) const PUT_PROGRAM: Permission = permission("put-program", &[RuleMaker]);
 pub(super) const SET_DEFAULT_PROGRAM: Permission = permission("set-default-program", &[RuleMaker]);
@@ -97,6 +99,7 @@ pub(super) const RECORD_BACKUP: Permission = permission(LastBackup::ACTION, &[Cl
 pub(super) const REPORT_ARCHIVE: Permission = permission("report-archive", &[Cluster]);
 pub(super) const EXPECT_ARCHIVE: Permission = permission("expect-archive", &[Cluster]);
 pub(super) const SET_FEED: Permission = permission("set-feed", &[Cluster]);
+pub(super) const SET_HELP_DESK_GUARDS: Permission = permission("set-help-desk-guards", &[Cluster]);
 pub(super) const LIST_KEYS: Permission = permission("list-keys", &[Cluster]);
 pub(super) const RESTORE_BACKUP: Permission = permission("restore-backup", &[Cluster]);
 

@@ -165,6 +165,12 @@ pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
         programs: map.programs().iter().map(admin::Program::from).collect(),
         default_program: default_id(map),
         sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
+        removed_programs: map
+            .view()
+            .removed_programs
+            .iter()
+            .map(admin::Program::from)
+            .collect(),
     }
 }
 

@@ -5,7 +5,9 @@
 
 mod daily;
 mod flagged;
+mod help_desk;
 mod sites;
+mod unsettled;
 
 use std::{sync::Arc, time::Duration};
 
@@ -24,7 +26,9 @@ use crate::{errors, limits, service::Shared};
 
 pub(super) use daily::{Days, daily};
 pub(super) use flagged::{irregular, over_quota, read_range};
+pub(super) use help_desk::help_desk;
 pub(super) use sites::sites;
+pub(super) use unsettled::unsettled;
 
 /// A report in progress.
 pub(super) struct Report {

@@ -81,8 +81,7 @@ fn sale(row: &OutboxRow) -> FeedEvent {
         OutboxKind::Sold => FeedEventKind::Sale,
         OutboxKind::Settled => FeedEventKind::Settlement,
         OutboxKind::Voided => FeedEventKind::Void,
-        // It moves no units, and is never in the feed.
-        OutboxKind::Flagged => FeedEventKind::Unspecified,
+        OutboxKind::Flagged => FeedEventKind::Update,
     };
     FeedEvent {
         kind: kind.into(),
@@ -107,5 +106,7 @@ fn line(row: &OutboxRow, map: &ShardMap) -> FeedLine {
         change: decimals.text(i128::from(units.sold) - i128::from(units.voided)),
         quantity: decimals.text(kept),
         is_irregular: row.sale.fault().is_some(),
+        irregular: decimals.text(row.sale.irregular().min(kept)),
+        is_unsettled: row.is_unsettled,
     }
 }

@@ -260,6 +260,8 @@ fn answer_to(query: &Query) -> Answer {
         Query::SetAside(_) => Answer::SetAside(last_page(Vec::new())),
         Query::KeptSlip { .. } => Answer::FrozenRecord(last_page(Vec::new())),
         Query::Statements(_) => Answer::Statements(last_page(Vec::new())),
+        Query::Unsettled { .. } => Answer::Unsettled(last_page(Vec::new())),
+        Query::DeskDays { .. } => Answer::DeskDays(last_page(Vec::new())),
         Query::Feed { .. } => Answer::Feed(Default::default()),
         Query::Imports(_) => Answer::Imports(Default::default()),
         Query::ScanRegister(_) => Answer::Scanned(Default::default()),

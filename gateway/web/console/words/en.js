@@ -309,6 +309,7 @@ export const words = {
     PROGRAM_CLOSED: "Nothing was changed: no rule allows sales today.",
     NOT_ENTITLED: "Nothing was changed: the holder is on hold, or has no ration of this product.",
     TOO_LARGE: "Nothing was changed: it is more than one sale may have.",
+    WOULD_LAPSE: "Nothing was changed: the grant would lapse before the holder's next day. Give it on that day.",
     TOO_MANY: "Nothing was changed: the holder has too many grants.",
     outdated: "Nothing was changed: somebody has changed this holder since you looked them up.",
     reviewed: "Nothing was changed: the sale was already decided the other way.",

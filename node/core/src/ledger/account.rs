@@ -20,6 +20,7 @@ use super::{
     ration::{self, Holder},
     rebuild,
     record::{CitizenRecord, Denial, EarlyVoid},
+    redate,
     rows::{self, KnownProgram},
     usage::Usage,
 };
@@ -31,7 +32,7 @@ pub(super) struct Account {
     pub(super) key: Vec<u8>,
     /// From cluster version 6 on, it has its `usage` once the account is open.
     pub(super) record: CitizenRecord,
-    now_ms: i64,
+    pub(super) now_ms: i64,
     /// Entries of this instant or earlier are expired.
     expired_ms: i64,
     /// Entries of this instant or earlier are erased; not after `expired_ms`. `None` before the fourth cluster version, which
@@ -41,6 +42,8 @@ pub(super) struct Account {
     pub(super) taken: Taken,
     /// Sales that have left `record`, and have yet to be counted as retired.
     pub(super) dropped: Vec<Sale>,
+    /// Whether opening it has corrected the dates of a wrong clock.
+    pub(super) is_redated: bool,
 }
 
 /// What a request id was used for.
@@ -104,6 +107,7 @@ impl Account {
             erased_ms: None,
             taken: Taken::default(),
             dropped: Vec::new(),
+            is_redated: false,
         }
     }
 
@@ -121,6 +125,10 @@ impl Account {
         }
         if facts.is_sixth() && self.record.usage.is_none() {
             rebuild::convert(state, self, known)?;
+        }
+        // A conversion that has taken rows back is written first.
+        if self.taken.sales.is_empty() {
+            redate::redate(state, facts, self, known)?;
         }
         for id in requests {
             fifth::older::take_back(state, self, *id, known)?;
@@ -274,7 +282,8 @@ impl Account {
     }
 
     /// The instant at which a sale is decided: now, or a little later, so that every void and settlement before it has an
-    /// earlier stamp, and every sale and denial before it no later one. Much later if the shard's clock was set back.
+    /// earlier stamp, and every sale and denial before it no later one. Before cluster version 7, it is much later
+    /// if the shard's clock was set back.
     pub(super) fn decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().max(self.last_denial_ms());
         let sold = sold.unwrap_or(i64::MIN);

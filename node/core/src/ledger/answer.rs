@@ -19,7 +19,7 @@ use super::{
     balance, books,
     check_counter::CheckCounter,
     decide::{self, Decision},
-    earlier,
+    desk, earlier,
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
     feed, fleet, history, imports, outside, pepper,
@@ -27,7 +27,7 @@ use super::{
     register::{self, Register},
     reports,
     rows::{self, KnownProgram},
-    set_aside, sites,
+    set_aside, sites, unsettled,
 };
 use crate::{codec, error::CoreError, keys, state::StateReader};
 
@@ -216,14 +216,24 @@ impl<'v> Answerer<'v> {
                 let site = check_site(&self.facts, site_code)?;
                 Answer::SiteSales(reports::site_sales(state, &site, *sold, page)?)
             }
-            Query::Statements(query) => Answer::Statements(books::statements(
+            Query::Statements(query) => Answer::Statements(books::statements::read(
                 state,
                 (shard, &self.facts),
                 query,
                 now_ms,
             )?),
-            Query::Feed { after, events_max } => {
-                Answer::Feed(feed::read(state, shard, *after, *events_max as usize)?)
+            Query::Feed { after, events_max } => Answer::Feed(feed::read(
+                state,
+                shard,
+                *after,
+                *events_max as usize,
+                self.facts.is_seventh().then_some(now_ms),
+            )?),
+            Query::Unsettled { site, page } => {
+                Answer::Unsettled(unsettled::list(state, &self.facts, *site, page)?)
+            }
+            Query::DeskDays { first, last, page } => {
+                Answer::DeskDays(desk::days(state, &self.facts, (*first, *last), page)?)
             }
             Query::OverQuota { sold, page } => {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)

@@ -11,7 +11,7 @@ use quorate_proto::{
 };
 
 use super::{
-    audit, clock, deliver, devices, earlier,
+    acceptance, audit, books, clock, deliver, desk, devices, earlier,
     errors::{Undecided, answered},
     feed, fleet, grant, imports, pepper,
     read_ahead::ReadAhead,
@@ -119,7 +119,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::AcknowledgeOutbox { seq } => Ok(deliver::acknowledge(step, *seq)),
         CommandBody::CountSession(command) => sessions::count(step, command),
         CommandBody::ForgetSessions { site_code } => sessions::forget(step, site_code),
-        CommandBody::SetClockBack(command) => Ok(clock::set_back(step, command)),
+        CommandBody::SetClockBack(command) => Ok(clock::set_back(step, command)?),
         CommandBody::RevokeDevice(command) => devices::revoke(step, command),
         CommandBody::AcceptDeviceSlips(command) => devices::accept_slips(step, command),
         CommandBody::BlockKey { public_key } => devices::block_key(step, public_key),
@@ -127,9 +127,9 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::WithdrawCodes(command) => fleet::withdraw(step, command),
         CommandBody::RecordAction(action) => audit::record(step, action),
         CommandBody::Restore(command) => restore::restore(step, command),
-        CommandBody::Reopen(command) => Ok(repair::reopen(step, command)),
+        CommandBody::Reopen(command) => Ok(repair::reopen(step, command)?),
         CommandBody::Refill(command) => repair::refill(step, command),
-        CommandBody::RewindOutbox { repairs } => Ok(repair::rewind_outbox(step, *repairs)),
+        CommandBody::RewindOutbox { repairs } => Ok(repair::rewind_outbox(step, *repairs)?),
         CommandBody::Split(command) => split::split(step, *command),
         CommandBody::FollowPeppers(peppers) => pepper::follow(step, *peppers),
         CommandBody::CopyRecord(command) => pepper::copy(step, command),
@@ -150,7 +150,8 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::AdvanceImport(command) => imports::advance(step, command),
         CommandBody::SetImportGuards(command) => imports::set_guards(step, command),
         CommandBody::SetFeed { is_on } => feed::switch(step, *is_on),
-        CommandBody::AcceptStock(command) => stock::accept(step, command),
+        CommandBody::AcceptStock(command) => acceptance::accept(step, command),
+        CommandBody::CountDeskWork(work) => desk::count(step, work),
         CommandBody::RebuildRecord(name) => set_aside::rebuild(step, name),
     }
 }
@@ -170,8 +171,9 @@ fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Un
         if let Some(earlier) = earlier.filter(|_| step.facts.is_sixth()) {
             earlier::note_program(step, &earlier.program)?;
         }
-        rows::store(step.overlay, keys::program(step.shard, &id), program);
         let known = KnownProgram::new(program.clone());
+        books::notes::keep_closed(step, &known)?;
+        rows::store(step.overlay, keys::program(step.shard, &id), program);
         step.programs.insert(id, Rc::new(known));
         if program.is_removed() {
             sweep::remove_program(step, &id)?;

@@ -1,18 +1,20 @@
 //! Sets a shard's clock back after a wrong leader's clock has moved it into the future.
 //!
-//! Nothing else lets a shard's time run backwards. Records keep their times: a person who bought in a future week has
-//! used that week's ration.
+//! Nothing else lets a shard's time run backwards. From cluster version 7 on, [`super::redate`] then corrects the records.
 
 use quorate_proto::{
     command::SetClockBack,
     outcome::{ClockOutcome, Outcome},
 };
 
-use super::{facts::ClockCorrection, step::Step};
-use crate::limits;
+use super::{books::notes, facts::ClockCorrection, step::Step};
+use crate::{error::CoreError, limits};
 
 /// Sets the clock to the time of this log entry if that is earlier, and records why.
-pub(super) fn set_back(step: &mut Step<'_, '_>, command: &SetClockBack) -> Outcome {
+pub(super) fn set_back(
+    step: &mut Step<'_, '_>,
+    command: &SetClockBack,
+) -> Result<Outcome, CoreError> {
     let before_ms = step.facts.clock_ms;
     let now_ms = before_ms.min(step.proposed_at_ms);
     if now_ms < before_ms {
@@ -30,6 +32,11 @@ pub(super) fn set_back(step: &mut Step<'_, '_>, command: &SetClockBack) -> Outco
         if facts.clock_corrections.len() > limits::CLOCK_CORRECTIONS_KEPT_MAX {
             facts.clock_corrections.remove(0);
         }
+        if facts.is_seventh() {
+            // Once the wrong dates have come, nothing tells them from right ones. So all records are corrected now.
+            facts.erasure.get_or_insert_default().begin_sweep(now_ms);
+        }
+        notes::clock_set_back(step, before_ms)?;
     }
-    Outcome::Clock(ClockOutcome { before_ms, now_ms })
+    Ok(Outcome::Clock(ClockOutcome { before_ms, now_ms }))
 }

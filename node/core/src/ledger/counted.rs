@@ -5,13 +5,16 @@
 //! from after a later repair states the sale anew: it replaces what was counted instead of adding to it.
 //!
 //! Without a repair in between, every row counts, also if two holders have sales with the same request id.
+//!
+//! From cluster version 7 on, these rows are also the list of unsettled sales, so a pump writes no further row.
 
 use minicbor::{Decode, Encode};
 use quorate_proto::{
+    books::{Authorisation, Movements, Parts},
     counts::SoldUnits,
-    ids::SiteKey,
+    ids::{ProductId, ProgramId, SiteKey},
     sale::SaleKind,
-    stock::{OutboxKind, OutboxRow},
+    stock::{OutboxKind, OutboxRow, StockRecord},
 };
 
 use super::{rows, step::Step};
@@ -37,6 +40,9 @@ pub struct CountedLine {
     settlement: Option<Mark>,
     #[n(6)]
     void: Option<Mark>,
+    /// Set while it is an authorisation that awaits its settlement.
+    #[n(7)]
+    unsettled: Option<(ProgramId, ProductId)>,
 }
 
 /// When a row was counted.
@@ -52,11 +58,15 @@ struct Mark {
 
 /// What a row does to the stock.
 pub(super) struct Effect {
-    pub(super) added: SoldUnits,
+    added: SoldUnits,
     /// What was counted for the same sale before a repair.
-    pub(super) removed: SoldUnits,
-    /// Set if the row restates the sale itself with another time or quantity: the time under which it is listed, Unix milliseconds.
-    pub(super) replaces_ms: Option<i64>,
+    removed: SoldUnits,
+    /// By how many steps the unsettled sales grow.
+    unsettled: i64,
+    /// Set if the site knew the sale before a repair: the time under which it is listed, Unix milliseconds.
+    pub(super) listed_ms: Option<i64>,
+    /// Whether the row restates that sale with another time or quantity.
+    pub(super) replaces: bool,
 }
 
 impl Effect {
@@ -65,8 +75,33 @@ impl Effect {
         Self {
             added: row.units(),
             removed: SoldUnits::default(),
-            replaces_ms: None,
+            unsettled: 0,
+            listed_ms: None,
+            replaces: false,
         }
+    }
+
+    /// How it changes the totals of a stock, which never fall below 0.
+    pub(super) fn on(&self, stock: &StockRecord) -> Movements {
+        let change = |total: u64, added: u64, removed: u64| {
+            added.cast_signed() - removed.min(total + added).cast_signed()
+        };
+        Movements {
+            sold: change(stock.sold, self.added.sold, self.removed.sold),
+            returned: change(stock.voided, self.added.voided, self.removed.voided),
+            parts: Parts {
+                unsettled: self.unsettled,
+                ..Parts::default()
+            },
+            ..Movements::default()
+        }
+    }
+
+    /// Whether a repair has made it differ from what the row says.
+    pub(super) fn is_correction_of(&self, row: &OutboxRow) -> bool {
+        let mut units = row.units();
+        units.add(&self.removed);
+        units != self.added
     }
 }
 
@@ -90,18 +125,57 @@ pub(super) fn count(
     };
     let line = CountedLine::with(before, row, mark);
     rows::store(step.overlay, key, &line);
-    let Some(before) = before.filter(|it| it.marks().any(|mark| mark.repairs < repairs)) else {
-        return Ok(Effect::of(row));
+    // A sale of another stock with the same request id stays in the books of that stock.
+    let open_steps = |it: CountedLine| {
+        let is_open = it.unsettled == Some((row.sale.program, row.sale.product));
+        if is_open { i64::from(it.granted) } else { 0 }
     };
-    let is_other = (before.sold_at_ms, before.granted) != (line.sold_at_ms, line.granted);
+    let unsettled = open_steps(line) - before.map_or(0, open_steps);
+    let Some(before) = before.filter(|it| it.marks().any(|mark| mark.repairs < repairs)) else {
+        return Ok(Effect {
+            unsettled,
+            ..Effect::of(row)
+        });
+    };
     Ok(Effect {
         added: line.units(),
         removed: before.units(),
-        replaces_ms: is_other.then_some(before.sold_at_ms),
+        unsettled,
+        listed_ms: Some(before.sold_at_ms),
+        replaces: (before.sold_at_ms, before.granted) != (line.sold_at_ms, line.granted),
     })
 }
 
+impl From<Authorisation> for CountedLine {
+    /// The line of an unsettled sale in a restored cluster.
+    fn from(open: Authorisation) -> Self {
+        Self {
+            kind: SaleKind::Online,
+            sold_at_ms: open.sold_at_ms,
+            granted: open.quantity,
+            kept: open.quantity,
+            sale: Some(Mark {
+                at_ms: open.sold_at_ms,
+                repairs: 0,
+            }),
+            settlement: None,
+            void: None,
+            unsettled: Some((open.program, open.product)),
+        }
+    }
+}
+
 impl CountedLine {
+    /// `None` unless the sale awaits its settlement.
+    pub(crate) fn authorisation(&self) -> Option<Authorisation> {
+        self.unsettled.map(|(program, product)| Authorisation {
+            program,
+            product,
+            quantity: self.granted,
+            sold_at_ms: self.sold_at_ms,
+        })
+    }
+
     /// Whether it is no longer needed at this instant, Unix milliseconds, in a cluster with this number of repairs.
     pub(super) fn is_due(&self, now_ms: i64, repairs: u64) -> bool {
         self.marks().all(|mark| {
@@ -125,6 +199,7 @@ impl CountedLine {
             sale: before.and_then(|it| it.sale),
             settlement: None,
             void: before.and_then(|it| it.void),
+            unsettled: None,
         };
         // A settlement stays unless the sale returns with another quantity, as the slip of what was handed over.
         if let Some(before) = before.filter(|it| it.granted == granted) {
@@ -138,6 +213,9 @@ impl CountedLine {
             OutboxKind::Settled => line.settlement = Some(mark),
             OutboxKind::Voided => line.void = Some(mark),
             OutboxKind::Flagged => {}
+        }
+        if row.is_unsettled && line.settlement.is_none() && line.void.is_none() {
+            line.unsettled = Some((row.sale.program, row.sale.product));
         }
         line
     }

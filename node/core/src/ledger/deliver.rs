@@ -11,16 +11,16 @@
 use std::collections::{BTreeMap, btree_map::Entry};
 
 use quorate_proto::{
-    books::Movements,
     command::DeliverStock,
     encoding::DecodeError,
     ids::{ProductId, ShardId, SiteKey},
     outcome::Outcome,
-    stock::{DeliveredRow, OutboxKind, StockRecord},
+    sale::SaleKind,
+    stock::{DeliveredRow, OutboxKind, OutboxRow, StockRecord},
 };
 
 use super::{
-    books::{self, ProductDays},
+    books::{self, Book, BookNotes, ProductDays},
     counted::{self, Effect},
     errors::{Undecided, check_site},
     facts::Watermark,
@@ -39,27 +39,28 @@ pub(super) fn deliver(
     let sites: Vec<SiteKey> = sites.collect::<Result<_, _>>()?;
     let watermark = rows::load_watermark(&*step.overlay, step.shard, delivery.source)?;
     let mut stocks: BTreeMap<(SiteKey, ProductId), StockRecord> = BTreeMap::new();
+    let notes = step.book_notes()?;
     let rows = delivery.rows.iter().zip(sites);
     for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
-        if row.kind == OutboxKind::Flagged {
-            listing::list(step, &site, row)?;
-            continue;
-        }
-        let effect = if step.facts.is_sixth() {
-            counted::count(step, &site, row, delivery.repairs.unwrap_or(0))?
-        } else if *seq > limits::REPAIR_STEP && listing::is_listed(&*step.overlay, &site, row)? {
-            continue;
-        } else {
-            Effect::of(row)
+        let effect = match row.kind {
+            OutboxKind::Flagged if step.facts.is_seventh() => Effect::of(row),
+            OutboxKind::Flagged => {
+                listing::list(step, &site, row)?;
+                continue;
+            }
+            _ if step.facts.is_sixth() => {
+                counted::count(step, &site, row, delivery.repairs.unwrap_or(0))?
+            }
+            _ if *seq > limits::REPAIR_STEP && listing::is_listed(&*step.overlay, &site, row)? => {
+                continue;
+            }
+            _ => Effect::of(row),
         };
-        let product = row.sale.product;
-        let program = step.program(&row.sale.program)?;
-        let days = ProductDays::of(product, program.as_deref());
-        let stock = match stocks.entry((site, product)) {
+        let stock = match stocks.entry((site, row.sale.product)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(entry) => {
                 let known: Option<StockRecord> =
-                    rows::load(&*step.overlay, &keys::stock(&site, &product))?;
+                    rows::load(&*step.overlay, &keys::stock(&site, &row.sale.product))?;
                 let known = known.unwrap_or_default();
                 if hour(known.updated_at_ms) < hour(step.now_ms) {
                     listing::drop_old_sales(step, &site)?;
@@ -67,22 +68,14 @@ pub(super) fn deliver(
                 entry.insert(known)
             }
         };
-        books::open(step, (&site, &product), stock, &days)?;
-        let totals = Movements::of(stock);
         let before = stock.available();
-        stock.sold = (stock.sold + effect.added.sold).saturating_sub(effect.removed.sold);
-        stock.voided = (stock.voided + effect.added.voided).saturating_sub(effect.removed.voided);
-        books::note_row(stock, &totals, row, &days)?;
+        book(step, (site, stock), (row, &effect), notes.as_ref())?;
         if row.kind == OutboxKind::Sold {
             // Paper sales arrive late.
             stock.last_sold_ms = stock.last_sold_ms.max(Some(row.sold_at_ms));
         }
         sold_out::note(step, &site, row, stock, before)?;
         stock.updated_at_ms = step.now_ms;
-        if let Some(sold_at_ms) = effect.replaces_ms {
-            listing::unlist(step.overlay, &site, row, sold_at_ms);
-        }
-        listing::list(step, &site, row)?;
     }
     for ((site, product), stock) in &stocks {
         rows::store(step.overlay, keys::stock(site, product), stock);
@@ -93,6 +86,48 @@ pub(super) fn deliver(
         rows::store(step.overlay, key, &Watermark { seq });
     }
     Ok(Outcome::Done)
+}
+
+/// Enters a row in the lists and the books of its site.
+fn book(
+    step: &mut Step<'_, '_>,
+    (site, stock): (SiteKey, &mut StockRecord),
+    (row, effect): (&OutboxRow, &Effect),
+    notes: Option<&BookNotes>,
+) -> Result<(), CoreError> {
+    let irregular =
+        listing::unlist_replaced(step, &site, row, effect)? + listing::list(step, &site, row)?;
+    let (product, is_seventh) = (row.sale.product, step.facts.is_seventh());
+    let mut moved = effect.on(stock);
+    // Only a slip can raise a sale.
+    if row.sale.kind == SaleKind::Paper || (is_seventh && row.kind == OutboxKind::Settled) {
+        moved.parts.sold_on_paper = moved.sold;
+    }
+    moved.parts.sold_irregular = moved.sold.clamp(0, row.sale.irregular().into());
+    if is_seventh {
+        moved.parts.irregular_cleared = moved.parts.sold_irregular - irregular;
+        if effect.is_correction_of(row) {
+            moved.parts.sold_on_paper = moved.parts.sold_on_paper.max(0);
+            books::mark_corrected(&mut moved, irregular);
+        }
+    }
+
+    // Once a program is removed, the others with its product say which days are closed.
+    let program = step.program(&row.sale.program)?;
+    let others =
+        (is_seventh && program.is_none()).then(|| rows::load_programs(&*step.overlay, step.shard));
+    let others = others.transpose()?.unwrap_or_default();
+    let days = ProductDays::of(product, others.values().chain(program.as_deref()), notes);
+    let mut book = Book {
+        overlay: step.overlay,
+        site,
+        product,
+        stock,
+    };
+    if step.facts.is_sixth() && days.at(row.sold_at_ms)? < book.open(&days, step.now_ms)? {
+        books::mark_late(&mut moved);
+    }
+    book.enter(is_seventh.then_some(row.sale.program), &moved)
 }
 
 fn hour(time_ms: i64) -> i64 {

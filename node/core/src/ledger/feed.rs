@@ -88,7 +88,7 @@ pub(super) fn switch(step: &mut Step<'_, '_>, is_on: bool) -> Result<Outcome, Un
     Ok(Outcome::Done)
 }
 
-/// Adds a sale, a settlement or a void, if the feed is on.
+/// Adds a sale or a change of it, if the feed is on.
 pub(super) fn note(
     step: &mut Step<'_, '_>,
     lines: impl Iterator<Item = OutboxRow>,
@@ -143,12 +143,14 @@ pub(super) fn read(
     shard: ShardId,
     after: u64,
     events_max: usize,
+    now_ms: Option<i64>,
 ) -> Result<FeedPage, CoreError> {
     let bounds = bounds(state, shard)?;
     let mut page = FeedPage {
         through: after.max(bounds.erased),
         erased_through_ms: (after < bounds.erased).then_some(bounds.erased_ms),
         switch: rows::load(state, &keys::feed_switch(shard))?,
+        now_ms,
         ..FeedPage::default()
     };
     // A row has one event or thousands, so few are read at a time.

@@ -128,15 +128,15 @@ impl<'a> Measure<'a> {
     }
 }
 
-/// Lowers the excess of a sale that has just been settled by what each line has given back.
+/// Lowers the excess of a sale that has just been settled by what each line has given back. Returns whether it has changed.
 pub(super) fn deduct_settlement(
     step: &mut Step<'_, '_>,
     sale: &mut Sale,
     known: &KnownProgram,
     at_ms: i64,
-) -> Result<(), CoreError> {
+) -> Result<bool, CoreError> {
     let Some(mut lowered) = current(sale) else {
-        return Ok(());
+        return Ok(false);
     };
     for (over_by, line) in lowered.lines.iter_mut().zip(sale.lines()) {
         *over_by = over_by.saturating_sub(line.granted.saturating_sub(line.kept));
@@ -184,19 +184,16 @@ pub(super) fn follow(
         let then = Then::at(step, known, &account.record, sale.sold_at_ms)?;
         let excess =
             Measure::new(account, known, claims, step.now_ms).excess(sale, &then, &others)?;
-        lower(
-            step,
-            &mut account.record.sales[index],
-            &excess,
-            known,
-            at_ms,
-        )?;
+        let reference = step.reference(&account.record, sale, known);
+        let sale = &mut account.record.sales[index];
+        if lower(step, sale, &excess, known, at_ms)? {
+            step.note_flags(sale, reference, known, at_ms)?;
+        }
     }
     Ok(())
 }
 
-/// Measures the sale at this index again after a slip has raised it. Returns by how much it is beyond the ration; 0 before cluster
-/// version 6.
+/// Measures the sale at this index again after a slip has raised it. Returns whether its excess has changed.
 pub(super) fn raise(
     step: &mut Step<'_, '_>,
     account: &mut Account,
@@ -204,21 +201,21 @@ pub(super) fn raise(
     (claims, then): (Claims, &Then),
     known: &KnownProgram,
     at_ms: i64,
-) -> Result<u32, CoreError> {
+) -> Result<bool, CoreError> {
     let Some(mut others) = account.record.usage.clone() else {
-        return Ok(0);
+        return Ok(false);
     };
     let sale = &account.record.sales[index];
     account::uncount(&mut others, sale, &account.key)?;
     let excess = Measure::new(account, known, claims, step.now_ms).excess(sale, then, &others)?;
-    let over_by = excess.over_by;
-    if over_by != sale.over_by_as_settled() {
+    let has_changed = excess.over_by != sale.over_by_as_settled();
+    if has_changed {
         change(step, &mut account.record.sales[index], excess, known, at_ms)?;
     }
-    Ok(over_by)
+    Ok(has_changed)
 }
 
-/// Gives a sale another excess, and reports it.
+/// Gives a sale another excess. The caller reports it.
 fn change(
     step: &mut Step<'_, '_>,
     sale: &mut Sale,
@@ -230,20 +227,21 @@ fn change(
     let mut flags = Flags::from(excess);
     flags.changes = sale.flags.as_ref().map_or(0, |it| it.changes) + 1;
     flags.changed_ms = Some(at_ms);
+    flags.tag = sale.flags.as_ref().and_then(|it| it.tag);
     sale.flags = Some(Box::new(flags));
-    step.note_flags(sale, over_by_before, known, at_ms)
+    step.count_flags(sale, over_by_before, known)
 }
 
-/// Lowers the excess of a sale wherever `most` is lower.
+/// Lowers the excess of a sale wherever `most` is lower. Returns whether it has changed.
 fn lower(
     step: &mut Step<'_, '_>,
     sale: &mut Sale,
     most: &Excess,
     known: &KnownProgram,
     at_ms: i64,
-) -> Result<(), CoreError> {
+) -> Result<bool, CoreError> {
     let Some(before) = current(sale) else {
-        return Ok(());
+        return Ok(false);
     };
     let steps = before
         .lines
@@ -259,9 +257,10 @@ fn lower(
     let over_by = counted.sum::<Counted>().steps_up(lines[0].step);
     let excess = Excess::new(over_by.min(before.over_by).min(most.over_by), steps);
     if excess == before {
-        return Ok(());
+        return Ok(false);
     }
-    change(step, sale, excess, known, at_ms)
+    change(step, sale, excess, known, at_ms)?;
+    Ok(true)
 }
 
 /// The excess of a sale that is beyond the ration. `None` also for a basket from before cluster version 6: which of its lines

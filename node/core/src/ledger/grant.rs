@@ -12,9 +12,10 @@ use quorate_proto::{
 
 use super::{
     account::Account,
+    eligible,
     errors::{Undecided, conflict, unknown_program},
     judge::{self, Asked},
-    ration::{self, Line},
+    ration::{self, Holder, Line},
     rows::KnownProgram,
     step::Step,
 };
@@ -37,7 +38,7 @@ pub(super) fn give(step: &mut Step<'_, '_>, command: &GiveGrant) -> Result<Outco
         return Ok(Outcome::Grant(repeated));
     }
     let at_ms = account.judged_ms(&known)?;
-    if let Some(why) = refusal(&account, &known, command, at_ms)? {
+    if let Some(why) = refusal(step, &account, &known, command, at_ms)? {
         return Ok(Outcome::Grant(GrantOutcome::refusal(why, at_ms)));
     }
     let day = known.calendar.day(at_ms)?.number;
@@ -88,6 +89,7 @@ fn repeat(account: &Account, command: &GiveGrant) -> Result<Option<GrantOutcome>
 /// A grant that the holder could not use is refused, so that the operator does not promise it. So is one that no sale could
 /// have, which is most often a typing error.
 fn refusal(
+    step: &Step<'_, '_>,
     account: &Account,
     known: &KnownProgram,
     command: &GiveGrant,
@@ -106,6 +108,37 @@ fn refusal(
         (Some(DenialReason::IdSchemeNotAccepted), _) | (_, Some(DenialDetail::NotEntitled)) => {
             Some(GrantRefusal::NotEntitled)
         }
+        (Some(DenialReason::NotYourDay), _)
+            if step.facts.is_seventh() && would_lapse(known, command, &asked, &holder, at_ms)? =>
+        {
+            Some(GrantRefusal::WouldLapse)
+        }
         _ => is_full.then_some(GrantRefusal::TooMany),
     })
+}
+
+/// Whether the grant would add nothing to what the holder can buy on their next day.
+fn would_lapse(
+    known: &KnownProgram,
+    command: &GiveGrant,
+    asked: &Asked,
+    holder: &Holder<'_>,
+    at_ms: i64,
+) -> Result<bool, CoreError> {
+    let mut grants = holder.grants.to_vec();
+    grants.push(Grant::new(
+        known.calendar.day(at_ms)?.number,
+        command.lines.clone(),
+    ));
+    let with_grant = Holder {
+        grants: &grants,
+        usage: holder.usage.clone(),
+        ..*holder
+    };
+    let Some(next_ms) = eligible::after_grant(known, asked, &with_grant, at_ms)? else {
+        return Ok(true);
+    };
+    let products = command.lines.iter().map(|(product, _)| Some(*product));
+    let remaining = |holder| ration::remaining(known, holder, products.clone(), next_ms);
+    Ok(remaining(&with_grant)? == remaining(holder)?)
 }

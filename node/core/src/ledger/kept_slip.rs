@@ -119,6 +119,7 @@ impl UnconfirmedSlip {
             details: details.map(Box::new),
             day: None,
             flags: None,
+            misdated: None,
         }
     }
 }

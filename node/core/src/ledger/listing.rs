@@ -9,49 +9,76 @@ use quorate_proto::{
     stock::{OutboxKind, OutboxRow, SiteSale},
 };
 
-use super::{rows, step::Step};
+use super::{counted::Effect, rows, step::Step};
 use crate::{
+    codec,
     error::CoreError,
     keys, limits,
     state::{Overlay, StateReader},
 };
 
-/// Adds a sale to the lists of its site, or brings it up to date there.
+/// Adds a sale to the lists of its site, or brings it up to date there. Returns by how many steps the irregular sales have grown.
 pub(super) fn list(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,
-) -> Result<(), CoreError> {
+) -> Result<i64, CoreError> {
     let (sold_at_ms, now_ms) = (row.sold_at_ms, step.now_ms);
     let key = keys::site_line(site, sold_at_ms, row.request_id, row.sale.line);
     let is_recent = sold_at_ms > now_ms.saturating_sub(limits::SITE_SALES_KEPT_MS);
     list_at(step.overlay, key, row, is_recent)?;
-    if row.sale.over_by > 0 || row.sale.flag.is_some() {
-        let known = step
-            .program(&row.sale.program)?
-            .filter(|_| step.facts.is_sixth());
-        let kept_ms = known.map_or(limits::DELETION_MS, |it| it.program.horizons().sales_ms);
-        let is_recent = flagged_from_ms(&row.sale, sold_at_ms) > now_ms.saturating_sub(kept_ms);
-        let key = keys::over_quota(site, sold_at_ms, row.request_id, row.sale.line);
-        list_at(step.overlay, key, row, is_recent)?;
+    if row.sale.over_by == 0 && row.sale.flag.is_none() {
+        return Ok(0);
     }
-    Ok(())
+    let known = step
+        .program(&row.sale.program)?
+        .filter(|_| step.facts.is_sixth());
+    let kept_ms = known.map_or(limits::DELETION_MS, |it| it.program.horizons().sales_ms);
+    let is_recent = flagged_from_ms(&row.sale, sold_at_ms) > now_ms.saturating_sub(kept_ms);
+    // The books follow this list, so goods that leave the stock are listed at any age, until the next sweep.
+    let is_booked = step.facts.is_seventh() && row.units().sold > 0;
+    let key = keys::flagged_line(site, sold_at_ms, row.request_id, &row.sale);
+    list_at(step.overlay, key, row, is_recent || is_booked)
 }
 
-/// Removes what the lists have of this row's line under another time.
-pub(super) fn unlist(overlay: &mut Overlay<'_>, site: &SiteKey, row: &OutboxRow, sold_at_ms: i64) {
-    overlay.delete(keys::site_line(
-        site,
-        sold_at_ms,
-        row.request_id,
-        row.sale.line,
-    ));
-    overlay.delete(keys::over_quota(
-        site,
-        sold_at_ms,
-        row.request_id,
-        row.sale.line,
-    ));
+/// Removes what the lists have of a sale that the row states anew after a repair. Returns the change as [`list`] does.
+pub(super) fn unlist_replaced(
+    step: &mut Step<'_, '_>,
+    site: &SiteKey,
+    row: &OutboxRow,
+    effect: &Effect,
+) -> Result<i64, CoreError> {
+    let Some(listed_ms) = effect.listed_ms else {
+        return Ok(0);
+    };
+    if effect.replaces {
+        step.overlay.delete(keys::site_line(
+            site,
+            listed_ms,
+            row.request_id,
+            row.sale.line,
+        ));
+    } else if !step.facts.is_seventh() || row.kind != OutboxKind::Sold {
+        return Ok(0);
+    }
+    // The same slip can return with another tag, or without a flag.
+    let own_key = keys::flagged_line(site, row.sold_at_ms, row.request_id, &row.sale);
+    let range = keys::flagged_lines(site, listed_ms, row.request_id);
+    let decode = |key: &[u8], value: &[u8]| Ok((key.to_vec(), codec::decode::<SiteSale>(value)?));
+    let mut change = 0;
+    for (key, line) in rows::read(&*step.overlay, &range, limits::LISTED_SCANNED_MAX, decode)? {
+        if line.line == row.sale.line && (effect.replaces || key != own_key) {
+            step.overlay.delete(key);
+            change -= irregular_steps(&line);
+        }
+    }
+    Ok(change)
+}
+
+/// The steps of a listed line that count as irregular.
+pub(crate) fn irregular_steps(line: &SiteSale) -> i64 {
+    line.voided_at_ms
+        .map_or_else(|| line.irregular().into(), |_| 0)
 }
 
 /// The keys under which a line is listed at this instant, Unix milliseconds.
@@ -63,7 +90,7 @@ pub(crate) fn keys_of_line(
 ) -> impl Iterator<Item = Vec<u8>> + use<> {
     let (site, at_ms, id) = (
         SiteKey::of(&sale.site.code),
-        sale.sold_at_ms,
+        sale.reported_ms(),
         sale.request_id,
     );
     let is_recent = at_ms > now_ms.saturating_sub(limits::SITE_SALES_KEPT_MS);
@@ -72,11 +99,11 @@ pub(crate) fn keys_of_line(
     let recent = is_recent.then(|| keys::site_line(&site, at_ms, id, line.line));
     recent
         .into_iter()
-        .chain(is_flagged.then(|| keys::over_quota(&site, at_ms, id, line.line)))
+        .chain(is_flagged.then(|| keys::flagged_line(&site, at_ms, id, line)))
 }
 
 /// When the program's period begins for a flagged line, Unix milliseconds.
-pub(super) fn flagged_from_ms(line: &SiteSale, sold_at_ms: i64) -> i64 {
+pub(crate) fn flagged_from_ms(line: &SiteSale, sold_at_ms: i64) -> i64 {
     line.flag.map_or(sold_at_ms, |flag| flag.recorded_at_ms)
 }
 
@@ -117,12 +144,14 @@ fn list_at(
     key: Vec<u8>,
     row: &OutboxRow,
     is_recent: bool,
-) -> Result<(), CoreError> {
-    let listed: Option<SiteSale> = rows::load(&*overlay, &key)?;
-    if let Some(listed) = listed.or(is_recent.then_some(row.sale)) {
-        rows::store(overlay, key, &updated(listed, row));
-    }
-    Ok(())
+) -> Result<i64, CoreError> {
+    let before: Option<SiteSale> = rows::load(&*overlay, &key)?;
+    let Some(listed) = before.or(is_recent.then_some(row.sale)) else {
+        return Ok(0);
+    };
+    let line = updated(listed, row);
+    rows::store(overlay, key, &line);
+    Ok(irregular_steps(&line) - before.as_ref().map_or(0, irregular_steps))
 }
 
 fn updated(listed: SiteSale, row: &OutboxRow) -> SiteSale {

@@ -33,6 +33,12 @@ pub(super) fn rebuild(
     account: &mut Account,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
+    take_all(state, account)?;
+    raise_sums(account, known)
+}
+
+/// Takes all entries that have rows of their own back into the record. None may have been taken before.
+pub(super) fn take_all(state: &dyn StateReader, account: &mut Account) -> Result<(), CoreError> {
     let range = keys::unsold_requests(&account.key);
     let requests = rows::read(state, &range, usize::MAX, |key, _| {
         Ok(keys::request_of_own_row(key))
@@ -46,7 +52,11 @@ pub(super) fn rebuild(
     for id in requests.into_iter().flatten() {
         outside::take_request(state, account, id)?;
     }
-    take_all_sales(state, account)?;
+    take_all_sales(state, account)
+}
+
+/// Makes the sums of a record at least those of its sales.
+pub(super) fn raise_sums(account: &mut Account, known: &KnownProgram) -> Result<(), CoreError> {
     let counted = count(account, known)?;
     account
         .record

@@ -3,7 +3,6 @@
 use minicbor::{Decode, Encode, bytes::ByteVec};
 use quorate_proto::{
     encoding::{DecodeError, added_list, sized_list},
-    feed::FeedReference,
     grant::Grant,
     ids::{DeviceId, GroundId, ProductId, RequestId, RuleId, SiteCode},
     register::RegisterRow,
@@ -88,11 +87,6 @@ impl CitizenRecord {
             && self.usage.as_ref().is_none_or(Usage::is_empty)
             && self.earlier.is_none()
             && self.outside.is_none()
-    }
-
-    /// What the feed says of the holder.
-    pub(super) fn reference(&self) -> Option<FeedReference> {
-        self.row.as_ref()?.entitlement.reference
     }
 
     /// Whether any of its sales has a row of its own.

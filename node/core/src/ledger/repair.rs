@@ -13,7 +13,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{errors::Undecided, facts::ShardFacts, step::Step};
+use super::{books::notes, errors::Undecided, facts::ShardFacts, rows, step::Step};
 use crate::{
     checkpoint, codec,
     error::CoreError,
@@ -89,26 +89,33 @@ impl ShardFacts {
 }
 
 /// Begins the epoch of a repair.
-pub(super) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Outcome {
+pub(super) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome, CoreError> {
     let facts = &mut step.facts;
     facts.range = facts.range.or(Some(reopen.range));
     facts.epoch = reopen.epoch;
     match reopen.outbox_rows {
-        Some(committed) => facts.renumber_outbox(committed),
+        Some(committed) => {
+            facts.renumber_outbox(committed);
+            // The stored clock is still that of the replica's last entry.
+            let last_ms = rows::facts(&*step.overlay, step.shard)?.clock_ms;
+            notes::repaired(step, last_ms)?;
+        }
         None => facts.repairs.get_or_insert_default().is_refilling = true,
     }
-    Outcome::Done
+    Ok(Outcome::Done)
 }
 
 /// Has the relay deliver again what the outbox still holds. Shards that have these rows skip them.
-pub(super) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Outcome {
+pub(super) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Result<Outcome, CoreError> {
     let facts = &mut step.facts;
     if facts.rewound_for() < repairs {
         facts.repairs.get_or_insert_default().rewound_for = repairs;
         facts.outbox_acknowledged = facts.outbox_trimmed;
         facts.outbox_trim_next = facts.outbox_trimmed;
+        // The repaired shard may have lost sales that were on their way to the sites of this one.
+        notes::repaired(step, step.now_ms)?;
     }
-    Outcome::Done
+    Ok(Outcome::Done)
 }
 
 /// Adds rows from the archive, and opens the shard with the last step.
@@ -153,6 +160,7 @@ pub(super) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
             ..archived
         };
         step.facts.renumber_outbox(step.facts.outbox_rows);
+        notes::repaired(step, archived.clock_ms)?;
     }
     Ok(Outcome::Done)
 }
@@ -214,6 +222,7 @@ impl RefillPlan {
                             | StateKind::EarlierProgram
                             | StateKind::Watermark
                             | StateKind::FeedSwitch
+                            | StateKind::BookNotes
                     )
                 )
             }),

@@ -13,7 +13,7 @@ use quorate_proto::{
 };
 
 use super::{
-    audit,
+    audit, books,
     errors::Undecided,
     facts::{RestoredBackup, ShardFacts},
     rows,
@@ -80,7 +80,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
             match StateKind::of(&row.0) {
                 Some(StateKind::Applied | StateKind::LastSplit | StateKind::Facts) => {}
                 Some(StateKind::AuditEntry) => log.push(row),
-                Some(StateKind::ImportGuards | StateKind::FeedSwitch) => {}
+                Some(StateKind::ImportGuards | StateKind::FeedSwitch | StateKind::BookNotes) => {}
                 _ => return Err(not_empty(step).into()),
             }
         }
@@ -112,6 +112,7 @@ fn put(step: &mut Step<'_, '_>, rows: &[StoredRow]) {
 /// Refuses a row that the shard could not have written itself.
 fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
     let kind = StateKind::of(&row.key);
+    let is_owned = keys::position_of(&row.key).is_some_and(|position| step.facts.owns(position));
     let belongs_here = match kind {
         Some(
             StateKind::DayCounts
@@ -138,7 +139,13 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
             | StateKind::RevokedKey
             | StateKind::UnconfirmedSlip
             | StateKind::AuditEntry,
-        ) => keys::position_of(&row.key).is_some_and(|position| step.facts.owns(position)),
+        ) => is_owned,
+        Some(StateKind::BookNotes) => {
+            step.facts.is_seventh() && keys::shard_of_fact(&row.key) == Some(step.shard)
+        }
+        Some(StateKind::Shares | StateKind::CountedLine | StateKind::DeskDay) => {
+            step.facts.is_seventh() && is_owned
+        }
         _ => false,
     };
     let refused = |why: String| {
@@ -168,7 +175,7 @@ fn end(step: &mut Step<'_, '_>, totals: &ShardTotals) -> Result<(), CoreError> {
     for entry in actions.into_iter().flatten() {
         audit::append(step, entry.at_ms, entry.action)?;
     }
-    Ok(())
+    books::notes::restored(step)
 }
 
 fn not_empty(step: &Step<'_, '_>) -> CommandError {

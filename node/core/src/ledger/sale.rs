@@ -47,7 +47,11 @@ pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     let verdict = match decision.result {
         Ok(rule) => {
             let granted = granted(command, decision, rule, &account, &known)?;
-            step.note_sale(&granted, account.record.reference(), &known)?;
+            step.note_sale(
+                &granted,
+                step.reference(&account.record, &granted, &known),
+                &known,
+            )?;
             step.note_id(sale, &known, granted.sold_at_ms)?;
             account.add_sale(granted);
             let newest = account.record.sales.len() - 1;
@@ -132,6 +136,7 @@ fn granted(
         details: details.map(Box::new),
         day: account.day_of(at_ms, known)?,
         flags: None,
+        misdated: None,
     };
     if decision.asked.lifts_limits {
         let then = Then {

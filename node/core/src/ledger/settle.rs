@@ -54,7 +54,7 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
         &mut account,
         index,
         settlement,
-        command.claims,
+        (command.claims, None),
         &known,
     )?;
     let lines = lines(&account.record.sales[index], &remaining, &known);
@@ -65,7 +65,7 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
 
 /// Whether a slip with the request id of this sale says what was handed over of it: the pump lost its connection after the grant.
 pub(super) fn is_open_for(sale: &Sale, slip: &RecordSlip) -> bool {
-    is_about(sale, slip) && sale.settlement().is_none() && sale.void().is_none()
+    is_about(sale, slip) && sale.is_unsettled()
 }
 
 /// Whether this slip has settled the sale, or a request with the same quantity has.
@@ -97,16 +97,16 @@ pub(super) fn by_slip(
         settlement.over_by = fifth::over_by_of_raise(&account, index, slip, known)?;
     }
     let mut over_by = settlement.over_by;
-    let remaining = apply(step, &mut account, index, settlement, claims, known)?;
-    if is_raised {
-        over_by = over_by.max(flags::raise(
-            step,
-            &mut account,
-            index,
-            (claims, then),
-            known,
-            at_ms,
-        )?);
+    let remaining = apply(
+        step,
+        &mut account,
+        index,
+        settlement,
+        (claims, is_raised.then_some(then)),
+        known,
+    )?;
+    if is_raised && account.is_sixth() {
+        over_by = account.record.sales[index].over_by_as_settled();
     } else {
         flags::follow(step, &mut account, known, claims, at_ms)?;
     }
@@ -189,13 +189,13 @@ pub(super) const fn settlement(
     }
 }
 
-/// Adds the settlement to its sale and reports it. Returns what remains of each line.
+/// Adds the settlement to its sale and reports it. Returns what remains of each line. `raised_under`: set if a slip raises the sale.
 fn apply(
     step: &mut Step<'_, '_>,
     account: &mut Account,
     index: usize,
     settlement: Settlement,
-    claims: Claims,
+    (claims, raised_under): (Claims, Option<&Then>),
     known: &KnownProgram,
 ) -> Result<Vec<u32>, CoreError> {
     let at_ms = settlement.decided_at_ms;
@@ -205,14 +205,26 @@ fn apply(
     // Only now is what the settlement gives back part of what remains.
     let remaining =
         account.remaining_of_lines(known, claims, &account.record.sales[index], at_ms)?;
-    let reference = account.record.reference();
+    let reference = step.reference(&account.record, &account.record.sales[index], known);
     let sale = &mut account.record.sales[index];
     if let Some(settlement) = sale.details.as_mut().and_then(|it| it.settlement.as_mut()) {
         settlement.remaining.clone_from(&remaining);
     }
-    step.note_settlement(sale, reference, known, at_ms)?;
-    if step.facts.is_sixth() {
-        flags::deduct_settlement(step, sale, known, at_ms)?;
+    // Earlier versions report the settlement before they measure it, and then each change of its flags.
+    let is_seventh = step.facts.is_seventh();
+    if !is_seventh {
+        step.note_settlement(sale, reference, known, at_ms)?;
+    }
+    if step.facts.is_sixth() && flags::deduct_settlement(step, sale, known, at_ms)? && !is_seventh {
+        step.note_flags(sale, reference, known, at_ms)?;
+    }
+    let raise = |then| flags::raise(step, account, index, (claims, then), known, at_ms);
+    let has_changed = raised_under.map_or(Ok(false), raise)?;
+    let sale = &account.record.sales[index];
+    if is_seventh {
+        step.note_settlement(sale, reference, known, at_ms)?;
+    } else if has_changed {
+        step.note_flags(sale, reference, known, at_ms)?;
     }
     Ok(remaining)
 }

@@ -11,6 +11,7 @@ use quorate_proto::{
     outcome::{CommandErrorKind, Outcome, SlipOutcome, SlipResult},
     sale::{DenialReason, Sale, SaleDetails, SaleKind, SaleRequest, SlipRejection},
 };
+use sha2::{Digest as _, Sha256};
 
 use super::{
     account::{Account, Known},
@@ -130,7 +131,7 @@ fn open_grant(account: &Account, slip: &RecordSlip) -> Option<Known> {
         .stored_sale(slip.request_id)
         .filter(|_| account.is_sixth())?;
     let sale = &account.record.sales[index];
-    let is_of_its_day = slip.sold_at_ms <= sale.sold_at_ms + limits::SETTLE_MS_MAX;
+    let is_of_its_day = slip.sold_at_ms <= sale.reported_ms() + limits::SETTLE_MS_MAX;
     (is_of_its_day && settle::is_open_for(sale, slip)).then_some(Known::Sale { index })
 }
 
@@ -158,7 +159,7 @@ pub(super) fn add(
     sale: Sale,
 ) -> Result<Outcome, CoreError> {
     let recorded = duplicate(&sale, 0);
-    step.note_sale(&sale, account.record.reference(), known)?;
+    step.note_sale(&sale, step.reference(&account.record, &sale, known), known)?;
     step.note_id(request, known, sale.sold_at_ms)?;
     account.add_sale(sale);
     let remaining = account.remaining(known, request.claims, request.goods.product, step.now_ms)?;
@@ -229,8 +230,14 @@ pub(super) fn recorded(
         details: details.map(Box::new),
         day: account.day_of(sold_at_ms, known)?,
         flags: None,
+        misdated: None,
     };
     Measure::new(account, known, command.sale.claims, step.now_ms).mark(&mut sale, then)?;
+    if let Some(flags) = sale.flags.as_mut().filter(|_| step.facts.is_seventh()) {
+        // With the request id in the hash, the tags of one holder have nothing in common.
+        let hash = Sha256::digest(keys::older_sale(&account.key, command.request_id));
+        flags.tag = hash.first_chunk().copied().map(u32::from_be_bytes);
+    }
     Ok(sale)
 }
 

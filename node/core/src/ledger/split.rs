@@ -32,6 +32,7 @@ pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
         keys::earlier_programs,
         keys::watermarks,
         keys::feed_switches,
+        keys::all_book_notes,
     ];
     for (first, end) in copied.map(|range_of| range_of(step.shard)) {
         for (key, value) in rows::page(&*step.overlay, &first, &end, usize::MAX)?.0 {

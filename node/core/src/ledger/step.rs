@@ -8,10 +8,13 @@ use quorate_proto::{
     ids::{CitizenKey, ClusterVersion, ProgramId, RequestId, ShardId},
     sale::{Sale, SaleRequest},
     stock::{OutboxKind, OutboxRow, SiteSale},
+    time::LocalDay,
 };
 
 use super::{
     account::{Account, Retired},
+    books::BookNotes,
+    earlier,
     errors::Undecided,
     facts::ShardFacts,
     feed::{self, NewEvents},
@@ -69,7 +72,12 @@ impl<'s, 'v> Step<'s, 'v> {
     /// Writes what was summed up during the batch.
     pub(super) fn finish(mut self) -> Result<(), CoreError> {
         feed::write(&mut self)?;
-        self.tallies.write(self.overlay, self.shard)?;
+        // A local day begins up to a day before that of UTC.
+        let trusted = self
+            .facts
+            .is_seventh()
+            .then(|| LocalDay::of_utc(self.trusted_ms()).plus(1).date());
+        self.tallies.write(self.overlay, self.shard, trusted)?;
         rows::store(self.overlay, keys::facts(self.shard), &self.facts);
         Ok(())
     }
@@ -95,6 +103,28 @@ impl<'s, 'v> Step<'s, 'v> {
         self.programs
             .extend(known.clone().map(|known| (*id, known)));
         Ok(known)
+    }
+
+    /// `None` before cluster version 7.
+    pub(super) fn book_notes(&self) -> Result<Option<BookNotes>, CoreError> {
+        BookNotes::load(&*self.overlay, self.shard, &self.facts)
+    }
+
+    /// What the feed says of the holder of a sale. A vehicle may have a new owner since.
+    pub(super) fn reference(
+        &self,
+        record: &CitizenRecord,
+        sale: &Sale,
+        known: &KnownProgram,
+    ) -> Option<FeedReference> {
+        if !self.facts.is_seventh() {
+            return record.row.as_ref()?.entitlement.reference;
+        }
+        let is_remembered = sale.sold_at_ms > self.now_ms - known.program.erase_after_ms();
+        earlier::row_at(record, sale.sold_at_ms)
+            .entitlement
+            .reference
+            .filter(|_| is_remembered)
     }
 
     /// See [`pepper::check_person`].
@@ -254,19 +284,28 @@ impl<'s, 'v> Step<'s, 'v> {
         self.report(OutboxKind::Settled, sale, reference, known, at_ms)
     }
 
-    /// Counts that the excess of a sale has changed, and reports it to the shard of its site.
-    pub(super) fn note_flags(
+    /// Counts that the excess of a sale has changed.
+    pub(super) fn count_flags(
         &mut self,
         sale: &Sale,
         over_by_before: u32,
         known: &KnownProgram,
+    ) -> Result<(), CoreError> {
+        let counts = self.counts_of(sale, known)?;
+        counts.add_change_of_excess(over_by_before, sale.over_by_as_settled());
+        Ok(())
+    }
+
+    /// Reports such a change to the shard of the sale's site and, from cluster version 7 on, to the feed.
+    pub(super) fn note_flags(
+        &mut self,
+        sale: &Sale,
+        reference: Option<FeedReference>,
+        known: &KnownProgram,
         at_ms: i64,
     ) -> Result<(), CoreError> {
         self.facts.totals.add_settlement(sale);
-        let counts = self.counts_of(sale, known)?;
-        counts.add_change_of_excess(over_by_before, sale.over_by_as_settled());
-        self.append_outbox(outbox_rows(OutboxKind::Flagged, sale, known, at_ms));
-        Ok(())
+        self.report(OutboxKind::Flagged, sale, reference, known, at_ms)
     }
 
     /// The counts of the day of a sale.
@@ -275,12 +314,13 @@ impl<'s, 'v> Step<'s, 'v> {
         sale: &Sale,
         known: &KnownProgram,
     ) -> Result<&mut DayCounts, CoreError> {
-        match sale.day {
+        match sale.misdated.as_ref().map(|it| it.1).or(sale.day) {
             Some(day) => Ok(self.tallies.on(known, day.date(), &sale.site)),
             None => self.tallies.day(known, sale.sold_at_ms, &sale.site),
         }
     }
 
+    /// The one way by which a change of a sale reaches statements and the feed: both get the same rows, one for each line.
     fn report(
         &mut self,
         kind: OutboxKind,
@@ -289,32 +329,25 @@ impl<'s, 'v> Step<'s, 'v> {
         known: &KnownProgram,
         at_ms: i64,
     ) -> Result<(), CoreError> {
-        self.append_outbox(outbox_rows(kind, sale, known, at_ms));
-        feed::note(self, outbox_rows(kind, sale, known, at_ms), reference)
-    }
-
-    fn append_outbox(&mut self, rows: impl Iterator<Item = OutboxRow>) {
-        for row in rows {
+        let is_seventh = self.facts.is_seventh();
+        let row_of = |line| OutboxRow {
+            kind,
+            at_ms,
+            site_code: sale.site.code,
+            request_id: sale.request_id,
+            sold_at_ms: sale.reported_ms(),
+            sale: line,
+            is_unsettled: is_seventh && sale.is_unsettled(),
+        };
+        let lines = || SiteSale::lines_of(sale, &known.program).map(row_of);
+        for row in lines() {
             self.facts.outbox_rows += 1;
             let key = keys::outbox(self.shard, self.facts.outbox_rows);
             rows::store(self.overlay, key, &row);
         }
+        if is_seventh || kind != OutboxKind::Flagged {
+            feed::note(self, lines(), reference)?;
+        }
+        Ok(())
     }
-}
-
-/// One row for each line.
-fn outbox_rows<'s>(
-    kind: OutboxKind,
-    sale: &'s Sale,
-    known: &'s KnownProgram,
-    at_ms: i64,
-) -> impl Iterator<Item = OutboxRow> + 's {
-    SiteSale::lines_of(sale, &known.program).map(move |line| OutboxRow {
-        kind,
-        at_ms,
-        site_code: sale.site.code,
-        request_id: sale.request_id,
-        sold_at_ms: sale.sold_at_ms,
-        sale: line,
-    })
 }

@@ -7,15 +7,12 @@ use quorate_proto::{
     ids::SiteCode,
     outcome::{CommandError, CommandErrorKind, Outcome, StockOutcome},
     site::SiteRecord,
-    stock::{
-        AcceptStock, AdjustmentReason, StockAdjustment, StockChange, StockChangeKind, StockOffset,
-        StockRecord,
-    },
+    stock::{AdjustmentReason, StockAdjustment, StockChange, StockChangeKind, StockRecord},
 };
 
 use super::{
-    books::{self, ProductDays},
-    errors::{Undecided, check_owner, check_site, conflict},
+    books::{Book, ProductDays},
+    errors::{Undecided, check_site, conflict},
     record::StockJournal,
     rows::{self, KnownProgram},
     step::Step,
@@ -62,8 +59,17 @@ pub(super) fn change(
             let mut stock = known.unwrap_or_default();
             if !repeated {
                 let programs = rows::load_programs(&*step.overlay, step.shard)?;
-                let days = ProductDays::of(product, programs.values());
-                books::open(step, (&site, &product), &mut stock, &days)?;
+                if step.facts.is_sixth() {
+                    let days =
+                        ProductDays::of(product, programs.values(), step.book_notes()?.as_ref());
+                    let mut book = Book {
+                        overlay: step.overlay,
+                        site,
+                        product,
+                        stock: &mut stock,
+                    };
+                    book.open(&days, step.now_ms)?;
+                }
                 apply(&mut stock, kind, programs.values(), step.now_ms);
                 rows::store(step.overlay, row, &stock);
             }
@@ -83,17 +89,6 @@ pub(super) fn change(
         rows::store(step.overlay, journal_row, &journal);
     }
     Ok(Outcome::Stock(StockOutcome::Changed { stock, repeated }))
-}
-
-/// Notes a difference from the holders' records as accepted. A verification then leaves it out.
-pub(super) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<Outcome, Undecided> {
-    check_owner(&step.facts, command.site.position())?;
-    let accepted = Some(command.offset).filter(|it| *it != StockOffset::default());
-    let row = keys::stock(&command.site, &command.product);
-    rows::update(step.overlay, row, |stock: &mut StockRecord| {
-        stock.accepted = accepted
-    })?;
-    Ok(Outcome::Done)
 }
 
 fn apply<'p>(

@@ -16,7 +16,7 @@ use super::{
     account::Account,
     audit, books,
     counted::CountedLine,
-    earlier,
+    desk, earlier,
     errors::Undecided,
     feed,
     kept_slip::UnconfirmedSlip,
@@ -45,8 +45,9 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
     let Some((after, range)) = erasure.sweeping_after.clone().zip(step.facts.range) else {
         return Ok(Outcome::Done);
     };
-    // The audit log and the feed come first, and may take several steps.
-    if after.is_empty() && (audit::erase_people(step)? || feed::erase(step)?) {
+    // The audit log, the feed and the work of the help desk come first, and may take several steps.
+    if after.is_empty() && (audit::erase_people(step)? || feed::erase(step)? || desk::erase(step)?)
+    {
         return Ok(Outcome::Done);
     }
     if after.is_empty() && step.facts.is_sixth() {
@@ -122,7 +123,12 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         | register::erase_lapsed(step, &mut account.record, &known)?
         | earlier::erase_rows(&mut account.record, erased_ms);
     let is_converted = is_of_fifth && account.is_sixth();
-    if is_due || is_converted || account.has_deletable(&known)? || account.record.is_empty() {
+    if is_due
+        || is_converted
+        || account.is_redated
+        || account.has_deletable(&known)?
+        || account.record.is_empty()
+    {
         store(step, account, &known)?;
     }
     Ok(())
@@ -255,7 +261,16 @@ fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(),
 }
 
 fn sweep_counted(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
-    if decode::<CountedLine>(&key, value)?.is_due(step.trusted_ms(), step.facts.rewound_for()) {
+    let line: CountedLine = decode(&key, value)?;
+    let mut is_due = line.is_due(step.trusted_ms(), step.facts.rewound_for());
+    // An unsettled sale is listed for as long as its holder's record has it.
+    if let Some(open) = line.authorisation() {
+        let known = step.program_or_removed(&open.program)?;
+        is_due = known.is_some_and(|it| {
+            it.program.is_removed() || open.sold_at_ms <= step.erased_through_ms(&it)
+        });
+    }
+    if is_due {
         step.overlay.delete(key);
     }
     Ok(())

@@ -67,12 +67,23 @@ impl Tallies {
         }
     }
 
-    /// Adds the sums to the stored counts. The first sale of a day deletes the days that are too old.
-    pub(super) fn write(&self, overlay: &mut Overlay<'_>, shard: ShardId) -> Result<(), CoreError> {
+    /// Adds the sums to the stored counts. The first sale of a day deletes the days that are too old by its date, and by the
+    /// `trusted` one if that is given.
+    pub(super) fn write(
+        &self,
+        overlay: &mut Overlay<'_>,
+        shard: ShardId,
+        trusted: Option<Date>,
+    ) -> Result<(), CoreError> {
         for ((program, day), counts) in &self.days {
             let key = keys::day_counts(shard, program, day);
             if rows::update(overlay, key, |stored: &mut DayCounts| stored.add(counts))? {
-                rows::drop_old_days(overlay, shard, program, day.date)?;
+                rows::drop_old_days(
+                    overlay,
+                    shard,
+                    program,
+                    trusted.map_or(day.date, |it| day.date.min(date_number(it))),
+                )?;
             }
         }
         for ((program, rule), counts) in &self.shadows {

@@ -114,7 +114,7 @@ pub(super) fn sale_of(account: &Account, kept: &UnconfirmedSlip) -> Option<usize
     let index = account.stored_sale(kept.slip.request_id)?;
     let sale = &account.record.sales[index];
     let is_its_own = sale.recorded_at_ms > kept.uploaded_at_ms - limits::RETENTION_MS
-        || kept.sold_at_ms() <= sale.sold_at_ms + limits::SETTLE_MS_MAX;
+        || kept.sold_at_ms() <= sale.reported_ms() + limits::SETTLE_MS_MAX;
     is_its_own.then_some(index)
 }
 

@@ -112,6 +112,21 @@ impl Usage {
         self.products.is_empty()
     }
 
+    /// Adds the sums of later days to this one.
+    pub(super) fn move_back_to(&mut self, day: LocalDay) {
+        for series in self
+            .products
+            .iter_mut()
+            .map(|(_, it)| it)
+            .chain([&mut self.visits])
+        {
+            let first = series.position(day);
+            let last = series.0.drain(first..).next_back();
+            series.0.extend(last.map(|(_, total)| (day, total)));
+        }
+        self.first_day = self.first_day.min(Some(day));
+    }
+
     /// Erases the sums of earlier days.
     pub(super) fn erase_before(&mut self, day: LocalDay) {
         if self.days().next().is_some_and(|first| first < day) {

@@ -87,7 +87,7 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     // Only now is what the void gives back part of what remains.
     let sale = &account.record.sales[index];
     let mut remaining = account.remaining_of_lines(&known, command.claims, sale, at_ms)?;
-    let reference = account.record.reference();
+    let reference = step.reference(&account.record, sale, &known);
     let sale = &mut account.record.sales[index];
     sale.void_attempts[newest].remaining = remaining.remove(0);
     sale.void_attempts[newest].more_remaining = remaining;

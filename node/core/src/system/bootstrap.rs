@@ -66,6 +66,7 @@ pub(super) fn first_view(
         unresponsive: Vec::new(),
         deferred: Vec::new(),
         chosen_default: None,
+        desk_guards: None,
         last_repair: None,
         sales_abandoned_before_ms: None,
         archive_expected: None,

@@ -168,7 +168,9 @@ pub(super) fn remove(mut view: ClusterView, id: ProgramId, at_ms: i64) -> Decide
     }
     view.chosen_default.take_if(|chosen| *chosen == id);
     view.removed_programs
-        .push(if view.cluster_version >= ClusterVersion::SIXTH {
+        .push(if view.cluster_version >= ClusterVersion::SEVENTH {
+            program.removed_with_zone(at_ms)
+        } else if view.cluster_version >= ClusterVersion::SIXTH {
             program.removed_with_products(at_ms)
         } else {
             program.removed(at_ms)

@@ -2,7 +2,9 @@
 
 use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
-    books::{BookedPeriod, Movements, Parts, StatementQuery, StatementScope, StockStatement},
+    books::{
+        Attribution, BookedPeriod, Movements, Parts, StatementQuery, StatementScope, StockStatement,
+    },
     command::{CommandBody, SetClockBack},
     ids::ClusterVersion,
     query::{Page, Query},
@@ -19,7 +21,7 @@ use crate::{
 const HOUR_MS: i64 = DAY_MS / 24;
 
 /// So many days after the Wednesday on which every test begins.
-fn day(number: i32) -> LocalDay {
+pub(crate) fn day(number: i32) -> LocalDay {
     LocalDay::from(jiff::civil::date(2020, 3, 11)).plus(number)
 }
 
@@ -30,6 +32,7 @@ pub(crate) fn query(first: i32, last: i32, by_day: bool) -> StatementQuery {
             first: day(first),
             last: day(last),
             by_day,
+            program: None,
         },
         page: first_page(500),
     }
@@ -68,7 +71,7 @@ pub(crate) fn adjust(id: u64, delta: i32, reason: AdjustmentReason) -> CommandBo
 }
 
 impl Shard {
-    fn booked(&self, query: StatementQuery) -> Vec<BookedPeriod> {
+    pub(crate) fn booked(&self, query: StatementQuery) -> Vec<BookedPeriod> {
         let page = Page::<StockStatement>::try_from(self.answer(&Query::Statements(query)));
         page.unwrap()
             .rows
@@ -77,7 +80,7 @@ impl Shard {
             .collect()
     }
 
-    fn on_day(&self, number: i32) -> BookedPeriod {
+    pub(crate) fn on_day(&self, number: i32) -> BookedPeriod {
         self.booked(query(number, number, false))[0]
     }
 
@@ -121,6 +124,13 @@ fn a_statement_leads_from_the_opening_stock_to_the_closing_one() {
         },
         is_closed: false,
         is_partial: false,
+        attribution: Attribution {
+            program: Some(mask()),
+            known: 2_150,
+            others: 0,
+        },
+        unsettled_closing: 0,
+        recheck_from: None,
     };
     assert_eq!(shard.booked(query(1, 2, false)), [expected]);
     assert_eq!(expected.closing(), shard.audit().stock[0].stock.on_hand());

@@ -8,7 +8,7 @@ use quorate_proto::{
     sale::DenialReason,
 };
 
-fn set_back(reason: &str) -> CommandBody {
+pub(crate) fn set_back(reason: &str) -> CommandBody {
     CommandBody::SetClockBack(SetClockBack {
         operator: "operator".to_owned(),
         reason: reason.to_owned(),

@@ -50,6 +50,10 @@ pub(crate) fn use_version(version: ClusterVersion) {
     VERSION.set(version);
 }
 
+pub(crate) fn version() -> ClusterVersion {
+    VERSION.get()
+}
+
 pub(crate) fn is_latest() -> bool {
     VERSION.get() == quorate_core::version::SUPPORTED.last
 }

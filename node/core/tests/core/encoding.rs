@@ -231,6 +231,7 @@ fn stories() -> [Story; 5] {
         Story::of_sixth(),
         Story::of_imports(),
         Story::of_feed(),
+        Story::of_payments(),
         Story::of_grants(),
     ]
 }

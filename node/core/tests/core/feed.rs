@@ -201,3 +201,33 @@ fn a_reference_lapses_only_with_the_last_day_of_its_row() {
     });
     assert_eq!(stored, [reference(), None]);
 }
+
+#[test]
+fn a_late_slip_and_its_void_name_the_owner_of_their_day() {
+    let mut shard = Shard::extended();
+    shard.batch(vec![ON, with_reference(1, "large", None)]);
+    shard.pass_days(2);
+    let CommandBody::SetRegisterRow(mut sold) = with_reference(1, "large", None) else {
+        unreachable!()
+    };
+    let next_owner = FeedReference::parse("11111111-93d7-4b58-8a10-5e2f7c9d3b61");
+    sold.entitlement.reference = next_owner;
+    shard.batch(vec![
+        CommandBody::SetRegisterRow(sold),
+        rice(1, 5).slip(1, NINE_MS + 1),
+        correct(2, 1, 1),
+        rice(1, 5).sale(3),
+    ]);
+    let named = shard
+        .feed(0, 10)
+        .events
+        .into_iter()
+        .map(|event| match event.entry {
+            FeedEntry::Sale { reference, .. } => reference,
+            FeedEntry::Resumed { .. } => None,
+        });
+    assert_eq!(
+        Vec::from_iter(named),
+        [reference(), reference(), next_owner]
+    );
+}

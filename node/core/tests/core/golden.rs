@@ -11,6 +11,7 @@ use data_encoding::HEXLOWER;
 use quorate_core::{codec, keys, ledger::CitizenRecord};
 use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
+    desk::DeskGuards,
     ids::{NodeId, RuleId, ShardId},
     ring::RingRange,
     set_aside::{RecordName, SetAsideRecord},
@@ -258,6 +259,27 @@ fn values_of_the_sixth_version_are_unchanged() {
     check("values-sixth-imports.hex", &Story::of_imports().encoded());
     check("values-sixth-feed.hex", &Story::of_feed().encoded());
     check("values-sixth-grants.hex", &Story::of_grants().encoded());
+}
+
+#[test]
+fn values_of_the_seventh_version_are_unchanged() {
+    let guards = DeskGuards {
+        grants: Some(5),
+        lookups: Some(200),
+        registrars_only: true,
+        ..DeskGuards::default()
+    };
+    let mut view = samples::view();
+    view.desk_guards = Some(guards);
+    let mut vectors = Story::of_payments().encoded();
+    vectors.push(("view-with-desk-guards", codec::encode(&view)));
+    vectors.push((
+        "system-guard-desk",
+        codec::encode(&SystemCommand::ChangeSetting(SettingChange::GuardDesk(
+            guards,
+        ))),
+    ));
+    check("values-seventh.hex", &vectors);
 }
 
 #[test]

@@ -13,7 +13,7 @@ use quorate_proto::{
     id_scheme::IdScheme,
     ids::{ClusterVersion, SiteType},
     outcome::CommandErrorKind,
-    program::{Allowance, Limit, Period, Rule, sample},
+    program::{Allowance, Digits, Limit, Period, Rotation, RotationDigit, Rule, sample},
     quantity::Amount,
     query::Query,
     register::{Hold, RegisterRow, statement::SetHold},
@@ -251,4 +251,29 @@ fn the_balance_has_a_verdict_for_each_product_and_nothing_for_a_blocked_card() {
     let blocked = shard.balance(8, Some(0));
     assert!(blocked.is_card_refused());
     assert_eq!((blocked.balance, blocked.grants), (None, Vec::new()));
+}
+
+#[test]
+fn a_grant_that_would_lapse_before_the_holders_next_day_is_refused() {
+    let mut days = [Digits::new([]).unwrap(); 7];
+    days[3] = Digits::ALL;
+    let rotation = Some(Rotation {
+        digit: RotationDigit::BirthYear,
+        days,
+        holidays_open: false,
+        dates: None,
+    });
+    let mut shard = Shard::with_rules(&[Rule {
+        rotation,
+        ..rule("r1", MONDAY_MS, 2, 2)
+    }]);
+    let product = program(&[rule("r1", MONDAY_MS, 2, 2)], 1).first_product();
+    // Everybody buys on Thursdays, and the test begins on a Wednesday.
+    for (id, refused) in [(1, None), (2, None), (3, Some(GrantRefusal::WouldLapse))] {
+        assert_eq!(
+            shard.give(grant(id, 1, &[(product.as_str(), 1)])).refused,
+            refused
+        );
+        shard.now_ms += DAY_MS;
+    }
 }

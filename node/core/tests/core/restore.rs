@@ -55,7 +55,7 @@ impl Cluster {
         for (shard, range) in &ranges {
             cluster.apply(*shard, adopt(*range));
         }
-        let mut redistribution = Redistribution::new(ranges);
+        let mut redistribution = Redistribution::new(ranges, common::version());
         let mut placed = Vec::new();
         for (key, value) in copies.values().flatten() {
             redistribution.add(key, value, &mut placed).unwrap();
@@ -322,7 +322,8 @@ fn sales_without_a_program_are_an_error_wherever_they_are_read() {
     let mut shard = Shard::new(4, 2);
     shard.apply(CommandBody::PutSites(vec![profile(1, "One")]));
     shard.sell(1, 7, 2);
-    let mut redistribution = Redistribution::new([(common::SHARD, RingRange::FULL)]);
+    let mut redistribution =
+        Redistribution::new([(common::SHARD, RingRange::FULL)], common::version());
     let mut summary = Summarizer::default();
     let of_program = |key: &[u8]| StateKind::of(key) == Some(StateKind::Program);
     let rest = shard.rows.iter().filter(|(key, _)| !of_program(key));
@@ -352,7 +353,8 @@ fn the_audit_log_continues_that_of_the_backup() {
     new.apply(record("before"));
     new.apply(rows_step(Vec::new()));
     new.apply(record("meanwhile"));
-    let mut redistribution = Redistribution::new([(common::SHARD, RingRange::FULL)]);
+    let mut redistribution =
+        Redistribution::new([(common::SHARD, RingRange::FULL)], common::version());
     let mut placed = Vec::new();
     for (key, value) in &old.rows {
         redistribution.add(key, value, &mut placed).unwrap();

@@ -499,6 +499,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         details: None,
         day: None,
         flags: None,
+        misdated: None,
     };
     let slip = Sale {
         request_id: request(2),
@@ -695,6 +696,7 @@ pub(crate) fn site_sale() -> SiteSale {
 
 pub(crate) fn outbox_row(kind: OutboxKind) -> OutboxRow {
     OutboxRow {
+        is_unsettled: false,
         kind,
         at_ms: NINE_MS + 1,
         site_code: site_code(1),
@@ -1412,6 +1414,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let finish_restore = SystemCommand::ChangeSetting(SettingChange::FinishRestore {
         backup,
         settings: ClusterSettings {
+            desk_guards: None,
             deferred: Vec::new(),
             programs: vec![program()],
             session_limits: Vec::new(),

@@ -75,6 +75,7 @@ fn row(seq: u64, at_site: u64, quantity: u32, kind: OutboxKind, sold_at_ms: i64)
     DeliveredRow {
         seq,
         row: OutboxRow {
+            is_unsettled: false,
             kind,
             at_ms: sold_at_ms + 5,
             site_code: site_code(at_site),

@@ -57,6 +57,7 @@ fn sale(old: stored::Sale) -> Result<Sale, DecodeError> {
         details: None,
         day: None,
         flags: None,
+        misdated: None,
     })
 }
 

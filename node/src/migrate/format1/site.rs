@@ -118,6 +118,7 @@ pub(super) fn sale(old: stored::SiteSale) -> Result<SiteSale, DecodeError> {
 
 pub(super) fn outbox_row(old: stored::OutboxRow) -> Result<OutboxRow, DecodeError> {
     Ok(OutboxRow {
+        is_unsettled: false,
         kind: match old.kind {
             1 => OutboxKind::Sold,
             2 => OutboxKind::Voided,

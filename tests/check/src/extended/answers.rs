@@ -100,6 +100,7 @@ pub const fn not_granted(refusal: GrantRefusal) -> Option<Outcome> {
         GrantRefusal::NotEntitled => Some(Outcome::NotEntitled),
         GrantRefusal::TooLarge => Some(Outcome::QuantityTooLarge),
         GrantRefusal::TooMany => Some(Outcome::TooManyGrants),
+        GrantRefusal::WouldLapse => Some(Outcome::NotYourDay),
     }
 }
 

@@ -23,8 +23,10 @@ impl Cluster {
         let mut new = Self::found(self.view.cluster_version, shards, self.now_ms)?;
         new.entries = self.entries;
         new.change_setting(SettingChange::BeginRestore { backup })?;
-        let mut redistribution =
-            Redistribution::new(new.shards.iter().map(|(id, shard)| (*id, shard.range)));
+        let mut redistribution = Redistribution::new(
+            new.shards.iter().map(|(id, shard)| (*id, shard.range)),
+            new.view.cluster_version,
+        );
         let mut placed = Vec::new();
         for (key, value) in self.shards.values().flat_map(|shard| &shard.rows) {
             redistribution
@@ -55,6 +57,7 @@ impl Cluster {
             peppers: self.view.peppers,
             deferred: Vec::new(),
             chosen_default: self.view.chosen_default,
+            desk_guards: self.view.desk_guards,
         };
         if !new.change_setting(SettingChange::FinishRestore { backup, settings })? {
             return Err(failed("the programs of the backup were refused"));

@@ -14,4 +14,6 @@ pub(crate) struct Grant {
     pub(crate) remaining: Vec<u32>,
     /// An operator has abandoned it with its pepper.
     pub(crate) is_in_doubt: bool,
+    /// A wrong clock had dated it ahead.
+    pub(crate) is_dated_back: bool,
 }

@@ -66,6 +66,8 @@ pub(crate) struct Sale {
     pub(crate) is_disputed: bool,
     /// It was recorded under an earlier cluster version.
     pub(crate) is_early: bool,
+    /// The time and the day that a wrong clock had given it. Reports keep it under those.
+    pub(crate) misdated: Option<(i64, Day)>,
 }
 
 /// A quantity of the product at this place in the program.
@@ -188,6 +190,28 @@ impl Holder {
         true
     }
 
+    /// Moves everything after an instant back to it and its day. `changed_ms` stays, because sites erase by the wrong time.
+    pub(crate) fn date_back(&mut self, at_ms: i64, day: Day) {
+        for sale in &mut self.sales {
+            if sale.sold_ms > at_ms {
+                sale.misdated = Some((sale.sold_ms, sale.day));
+                (sale.sold_ms, sale.recorded_ms, sale.day) = (at_ms, at_ms, day);
+            }
+        }
+        for grant in self.grants.iter_mut().filter(|it| it.at_ms > at_ms) {
+            (grant.at_ms, grant.day, grant.is_dated_back) = (at_ms, day, true);
+        }
+        let voids = self
+            .sales
+            .iter_mut()
+            .filter_map(|it| Some(&mut it.voided.as_mut()?.0));
+        let times = voids
+            .chain(self.denials.iter_mut().map(|it| &mut it.at_ms))
+            .chain(self.undone_early.iter_mut().map(|it| &mut it.2))
+            .chain([&mut self.last_named_ms]);
+        times.for_each(|it| *it = at_ms.min(*it));
+    }
+
     pub(crate) fn card_serial_at(&self, at_ms: i64) -> u32 {
         self.blocks_ms.iter().filter(|it| **it <= at_ms).count() as u32
     }
@@ -217,10 +241,39 @@ impl Holder {
 }
 
 impl Sale {
+    pub(crate) fn reported_ms(&self) -> i64 {
+        self.misdated.map_or(self.sold_ms, |(at_ms, _)| at_ms)
+    }
+
+    pub(crate) fn reported_day(&self) -> Day {
+        self.misdated.map_or(self.day, |(_, day)| day)
+    }
+
+    /// The steps of a line that are beyond the ration, and what else is wrong with it.
+    pub(crate) fn fault(&self, index: usize) -> (u32, Option<Denial>) {
+        let over_by = self.flag.lines.get(index).copied().unwrap_or(0);
+        // In a basket, only the lines without a ration are not entitled.
+        let applies =
+            |it: &Denial| *it != Denial::NotEntitled || over_by >= self.kept(index).max(1);
+        (over_by, self.flag.irregularity.filter(applies))
+    }
+
+    /// The steps of a line that would have been denied online.
+    pub(crate) fn irregular(&self, index: usize) -> u32 {
+        let (over_by, irregularity) = self.fault(index);
+        irregularity.map_or(over_by, |_| self.kept(index))
+    }
+
+    fn kept(&self, index: usize) -> u32 {
+        self.settled
+            .as_ref()
+            .map_or(self.granted[index].steps, |it| it[index])
+    }
+
     /// What was handed over, also if it was undone since.
     pub(crate) fn kept_lines(&self) -> impl Iterator<Item = Line> {
         self.granted.iter().enumerate().map(|(index, line)| Line {
-            steps: self.settled.as_ref().map_or(line.steps, |it| it[index]),
+            steps: self.kept(index),
             ..*line
         })
     }

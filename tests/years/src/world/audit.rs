@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_core::checkpoint;
 use quorate_proto::{
+    books::Movements,
     command::{CommandBody, RecordSlip},
     counts::{DayCounts, DayKey, ShardSummary},
     ids::{ProductId, SiteKey},
@@ -23,7 +24,7 @@ use crate::{
     translate::{self, program_id},
 };
 
-const ALWAYS: TimeRange = TimeRange {
+pub(super) const ALWAYS: TimeRange = TimeRange {
     from_ms: 0,
     to_ms: i64::MAX,
 };
@@ -45,10 +46,10 @@ impl World {
         }
         // The first round ends a sweep that is under way, and deletes the outbox rows that were acknowledged before.
         for _ in 0..2 {
-            self.cluster.drain()?;
+            self.deliver_and_compare()?;
             self.advance_to(self.now_ms() + DAY_MS, usize::MAX)?;
         }
-        self.cluster.drain()?;
+        self.deliver_and_compare()?;
         let set_aside = self.cluster.gather::<SetAsideRecord>(Query::SetAside)?;
         self.expect(
             Check::Apply,
@@ -58,7 +59,9 @@ impl World {
         )?;
         self.compare_stock()?;
         self.compare_statements()?;
-        self.compare_paper()?;
+        self.compare_erased_days()?;
+        self.compare_payments()?;
+        self.compare_unsettled()?;
         self.compare_reports()?;
         self.programs()
             .into_iter()
@@ -77,18 +80,23 @@ impl World {
         Ok(())
     }
 
-    /// These sites have lost deliveries since this instant. Their stock and their reports stay as they are now.
-    pub(super) fn excuse_sites(&mut self, sites: &[usize], since_ms: i64) -> Checked {
+    /// Before cluster version 7, the books of a repaired site stay as they are.
+    pub(super) fn forgive_earlier_version(&mut self, sites: &[usize]) -> Checked {
         for (place, (found, expected)) in self.stock_moved(&self.verify()?) {
             if sites.contains(&place.0) {
                 self.skip(
                     Check::Stock,
-                    Excuse::RepairedSite,
+                    Excuse::EarlierRepair,
                     usize::from(expected != found),
                 );
-                *self.stock_missed.entry(place).or_default() += expected - found;
+                *self.model.uncounted.entry(place).or_default() += expected - found;
             }
         }
+        Ok(())
+    }
+
+    /// These sites have lost deliveries since this instant. An operator can have their sums booked, but not their single sales listed.
+    pub(super) fn doubt_lists(&mut self, sites: &[usize], since_ms: i64) {
         let holders = self
             .model
             .programs
@@ -104,17 +112,35 @@ impl World {
                 sale.flag.may_differ_at_site |= sale.changed_ms > since_ms - 36 * DAY_MS;
             }
         }
-        Ok(())
     }
 
-    /// What an operator does after a repair.
+    /// What an operator does after a repair. The statements must show each difference as lost or corrected.
     pub(super) fn accept_differences(&mut self) -> Checked {
         for ((site, product), (stock, offset)) in self.verify()?.stock {
             if offset != stock.accepted.unwrap_or_default() && self.cluster.is_sixth() {
                 self.happen("differences accepted");
                 let accept = CommandBody::AcceptStock(AcceptStock::new(site, product, offset));
-                self.cluster
-                    .run(self.cluster.owner(site.position()), accept)?;
+                let before = self.all_programs()?;
+                // The answer to the first attempt is lost.
+                for _ in 0..2 {
+                    self.cluster
+                        .run(self.cluster.owner(site.position()), accept.clone())?;
+                }
+                if self.expects_seventh() {
+                    let booked = self
+                        .expect_corrections(&before)?
+                        .remove(&(site, product))
+                        .unwrap_or_default()
+                        .parts;
+                    let [whole, earlier] =
+                        [offset, stock.accepted.unwrap_or_default()].map(|it| it.sold - it.voided);
+                    self.expect(
+                        Check::Mark,
+                        ("lost less corrected", product),
+                        booked.lost - booked.corrected,
+                        Ok(whole - earlier),
+                    )?;
+                }
             }
         }
         Ok(())
@@ -163,16 +189,9 @@ impl World {
                 let found = verification
                     .stock
                     .get(&key)
-                    .map_or(0, |(stock, _)| -stock.on_hand());
-                let of =
-                    |sums: &BTreeMap<_, i64>| sums.get(&(site, product.name)).copied().unwrap_or(0);
-                moved.insert(
-                    (site, product.name),
-                    (
-                        product.thousandths(found),
-                        of(&expected) - of(&self.stock_missed),
-                    ),
-                );
+                    .map_or(0, |(stock, _)| Movements::of(stock).handed_over());
+                let expected = expected.get(&(site, product.name)).copied().unwrap_or(0);
+                moved.insert((site, product.name), (product.thousandths(found), expected));
             }
         }
         moved
@@ -216,7 +235,7 @@ impl World {
                 .filter(|it| it.recorded_ms > program.erasable_before_ms)
             {
                 let known = if sale.flag.may_differ_at_site {
-                    Err(Excuse::RepairedSite)
+                    Err(Excuse::RepairedList)
                 } else if sale.flag.is_in_doubt || sale.is_in_doubt {
                     Err(Excuse::UnknownFlag)
                 } else {
@@ -281,12 +300,7 @@ impl World {
 
     fn report_rows(&self, program: usize, sale: &Sale) -> Vec<ReportRow> {
         let rows = sale.kept_lines().enumerate().filter_map(|(index, line)| {
-            let over_by = sale.flag.lines.get(index).copied().unwrap_or(0);
-            // In a basket, only the lines without a ration are not entitled.
-            let irregularity = sale
-                .flag
-                .irregularity
-                .filter(|it| *it != Denial::NotEntitled || over_by >= line.steps.max(1));
+            let (over_by, irregularity) = sale.fault(index);
             let reason = irregularity.or((over_by > 0).then_some(Denial::OverLimit))?;
             let product = translate::product_id(self.scheme(program).products[line.product].name);
             Some((
@@ -322,7 +336,7 @@ impl World {
             .holders
             .iter()
             .flat_map(|it| &it.sales);
-        for sale in sales.filter(|it| it.day >= first_day) {
+        for sale in sales.filter(|it| it.reported_day() >= first_day) {
             let counted = [
                 !sale.is_paper,
                 sale.is_paper,
@@ -330,12 +344,12 @@ impl World {
                 sale.flag.over_by > 0,
                 sale.flag.irregularity.is_some(),
             ];
-            let counts = expected.entry(sale.day).or_default();
+            let counts = expected.entry(sale.reported_day()).or_default();
             counts
                 .iter_mut()
                 .zip(counted)
                 .for_each(|(count, counts)| *count += u64::from(counts));
-            in_doubt.extend(sale.flag.is_in_doubt.then_some(sale.day));
+            in_doubt.extend(sale.flag.is_in_doubt.then_some(sale.reported_day()));
         }
         for (day, expected) in expected {
             let it = found.remove(&date_number(date_of(day))).unwrap_or_default();

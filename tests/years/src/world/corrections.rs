@@ -70,7 +70,7 @@ impl World {
         let now_ms = self.now_ms();
         let sale = &mut self.holder_mut(who).sales[index];
         // A site's attempt at an unknown sale is kept under the sale's id.
-        sale.changed_ms = now_ms;
+        sale.changed_ms = sale.changed_ms.max(now_ms);
         if outcome.refused.is_none() {
             sale.voided = Some((at_ms, site.is_some()));
             self.hand_over(who, index);
@@ -173,14 +173,14 @@ impl World {
         let now_ms = self.now_ms();
         let sale = &mut self.holder_mut(who).sales[index];
         let is_raised = quantities[0] > sale.granted[0].steps;
-        (sale.settled, sale.changed_ms) = (Some(quantities), now_ms);
-        self.hand_over(who, index);
+        (sale.settled, sale.changed_ms) = (Some(quantities), sale.changed_ms.max(now_ms));
         if is_raised {
             self.model.measure(who, index, now_ms);
         } else {
             self.model.deduct_settlement(who, index);
             self.follow(who);
         }
+        self.hand_over(who, index);
     }
 
     fn follow(&mut self, who: Who) {

@@ -1,12 +1,13 @@
 //! A reader of the feed, which sums it up as another system would. Unless it was told of a gap, it knows what the model knows.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use quorate_proto::{
     command::CommandBody,
-    feed::{FeedEntry, FeedEvent, FeedPage},
+    feed::{FeedCursor, FeedEntry, FeedEvent, FeedPage},
     ids::{ProductId, ShardId, SiteCode},
     query::Query,
+    stock::{OutboxKind, OutboxRow},
 };
 use rand::RngExt as _;
 
@@ -27,25 +28,29 @@ type Sums = BTreeMap<(RequestNumber, SiteCode, ProductId), i64>;
 #[derive(Debug, Default)]
 pub(super) struct Reader {
     is_on: bool,
-    positions: BTreeMap<ShardId, u64>,
-    ids: BTreeSet<String>,
+    cursor: FeedCursor,
+    /// Each event by its id, with the number of restores before it was last read.
+    events: BTreeMap<String, (FeedEvent, u32)>,
+    restores: u32,
     sums: Sums,
+    /// The last that was said of each line of a sale.
+    lines: BTreeMap<(RequestNumber, usize), OutboxRow>,
     /// The reader has every event of the requests after this one.
     complete_after: RequestNumber,
-    /// Set by a restore, until the feed is read again.
-    may_repeat: bool,
-    /// When it last reached the end.
-    read_ms: i64,
+    /// Events with these times are erased as soon as they are the oldest.
+    wrong_times: Vec<RangeInclusive<i64>>,
 }
 
 impl Reader {
-    /// The new cluster cannot tell what the old one has erased unread.
-    pub(super) fn note_restore(&mut self, now_ms: i64, last_request: RequestNumber) {
-        self.positions.clear();
-        self.may_repeat = true;
-        if self.read_ms <= now_ms - KEPT_MS {
-            self.complete_after = last_request;
-        }
+    /// Does to the cursor what a gateway does.
+    pub(super) fn note_restore(&mut self) {
+        let complete_ms = std::mem::take(&mut self.cursor).complete_ms();
+        self.cursor.set_complete(complete_ms.unwrap_or(0));
+        self.restores += 1;
+    }
+
+    pub(super) fn note_wrong_times(&mut self, times: RangeInclusive<i64>) {
+        self.wrong_times.push(times);
     }
 }
 
@@ -57,8 +62,9 @@ impl World {
         for shard in self.cluster.ids() {
             while self.read_page(shard)? {}
         }
-        (self.feed.may_repeat, self.feed.read_ms) = (false, self.now_ms());
+        self.feed.cursor.set_complete(self.now_ms());
         self.compare_feed()?;
+        self.compare_last_events()?;
         if self.chance(if self.feed.is_on { 0.02 } else { 0.2 }) {
             self.feed.is_on = !self.feed.is_on;
             self.happen("switches of the feed");
@@ -76,6 +82,13 @@ impl World {
         }
     }
 
+    /// Before cluster version 7, a restore does not carry over what was erased unread.
+    pub(super) fn forgive_hidden_gap(&mut self) {
+        if self.feed.cursor.complete_ms() <= Some(self.now_ms() - KEPT_MS) {
+            self.feed.complete_after = self.last_request;
+        }
+    }
+
     fn switch_feed(&mut self) -> Checked {
         let is_on = self.feed.is_on;
         self.feed.complete_after = self.last_request;
@@ -86,7 +99,7 @@ impl World {
     /// Returns whether more follows.
     fn read_page(&mut self, shard: ShardId) -> Checked<bool> {
         let query = Query::Feed {
-            after: self.feed.positions.get(&shard).copied().unwrap_or(0),
+            after: self.feed.cursor.positions.get(&shard).copied().unwrap_or(0),
             events_max: self.random.random_range(1..60),
         };
         let page =
@@ -98,9 +111,14 @@ impl World {
             is_on,
             Ok(self.feed.is_on),
         )?;
-        if let Some(erased_ms) = page.erased_through_ms {
+        if let Some(erased_ms) = self.feed.cursor.gap_before(shard, &page) {
             self.happen("gaps in the feed");
-            let is_due = erased_ms <= self.now_ms() - KEPT_MS;
+            let is_due = erased_ms <= self.now_ms() - KEPT_MS
+                || self
+                    .feed
+                    .wrong_times
+                    .iter()
+                    .any(|it| it.contains(&erased_ms));
             self.expect(
                 Check::ErasedEarly,
                 "events of the feed were due",
@@ -109,7 +127,7 @@ impl World {
             )?;
             self.feed.complete_after = self.last_request;
         }
-        self.feed.positions.insert(shard, page.through);
+        self.feed.cursor.positions.insert(shard, page.through);
         page.events
             .iter()
             .try_for_each(|event| self.add_event(event))?;
@@ -117,13 +135,18 @@ impl World {
     }
 
     fn add_event(&mut self, event: &FeedEvent) -> Checked {
-        let is_new = self.feed.ids.insert(event.id());
-        let expected = (!self.feed.may_repeat).then_some(true);
+        let known = self
+            .feed
+            .events
+            .insert(event.id(), (event.clone(), self.feed.restores));
+        let is_new = known.is_none();
+        let is_right =
+            known.is_none_or(|(first, restores)| first == *event && restores < self.feed.restores);
         self.expect(
             Check::Feed,
-            ("this event is new", event),
-            is_new,
-            expected.ok_or(Excuse::RestoredFeed),
+            ("this event is new, or the same as before a restore", event),
+            is_right,
+            Ok(true),
         )?;
         if let (true, FeedEntry::Sale { lines, .. }) = (is_new, &event.entry) {
             for row in lines {
@@ -133,9 +156,66 @@ impl World {
                     .sums
                     .entry((number, row.site_code, row.sale.product));
                 *sum.or_default() += units.sold.cast_signed() - units.voided.cast_signed();
+                // The events of a sale can be in several shards.
+                let order = |it: &OutboxRow| {
+                    (
+                        it.kind == OutboxKind::Voided,
+                        it.sale.granted,
+                        it.sale.flag.map(|it| it.changes),
+                    )
+                };
+                let last = self
+                    .feed
+                    .lines
+                    .entry((number, row.sale.line.unwrap_or(0).into()))
+                    .or_insert(*row);
+                *last = std::cmp::max_by_key(*last, *row, order);
             }
         }
         Ok(())
+    }
+
+    /// The last event of each recent sale says whether it is open, and how much of it is irregular.
+    fn compare_last_events(&mut self) -> Checked {
+        let (after, mut lines) = (
+            self.feed.complete_after.max(self.columns.first_request),
+            Vec::new(),
+        );
+        for who in self
+            .everybody()
+            .into_iter()
+            .filter(|_| self.feed.is_on && self.expects_seventh())
+        {
+            for sale in self
+                .holder(who)
+                .sales
+                .iter()
+                .rev()
+                .take(10)
+                .filter(|it| it.number > after)
+            {
+                let is_known = !sale.flag.is_in_doubt;
+                lines.extend((0..sale.granted.len()).map(|line| {
+                    (
+                        (sale.number, line),
+                        is_known.then(|| (sale.is_open(), sale.irregular(line))),
+                    )
+                }));
+            }
+        }
+        lines.into_iter().try_for_each(|(line, expected)| {
+            let found = self
+                .feed
+                .lines
+                .get(&line)
+                .map(|it| (it.is_unsettled, it.sale.irregular()));
+            self.expect(
+                Check::Feed,
+                ("unsettled and irregular", line),
+                found,
+                expected.map(Some).ok_or(Excuse::UnknownFlag),
+            )
+        })
     }
 
     fn compare_feed(&mut self) -> Checked {

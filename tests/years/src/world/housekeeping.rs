@@ -48,7 +48,7 @@ impl World {
         }
         // A relay may be down for up to three days.
         if (days > 1 || self.model.zone.day(until_ms) % 3 == 0) && self.relays_run() {
-            self.cluster.drain()?;
+            self.deliver_and_compare()?;
         }
         let steps_max = if self.chance(0.2) { 1 } else { usize::MAX };
         self.advance_to(until_ms, steps_max)
@@ -63,7 +63,8 @@ impl World {
             .programs
             .iter_mut()
             .for_each(|it| it.grow_older(at_ms + DAY_MS, is_early));
-        self.cluster.sweep(steps_max)
+        self.erasing(|world| world.cluster.sweep(steps_max))?;
+        self.pay()
     }
 
     pub(super) fn deliver(&mut self) -> Checked {
@@ -214,17 +215,6 @@ impl World {
         Ok(())
     }
 
-    pub(super) fn restore(&mut self) -> Checked {
-        self.happen("restores");
-        // The backup has the writes that a repair would have lost.
-        self.loss = None;
-        self.cluster = self.cluster.restored(self.random.random_range(1..=4))?;
-        self.feed.note_restore(self.now_ms(), self.last_request);
-        self.statements.note_restore();
-        self.on_time_from_ms = self.now_ms() + PROBATION_MS;
-        self.send_zone_rules()
-    }
-
     /// Marks a record as set aside, as a contradiction would, and has an operator rebuild it.
     pub(super) fn rebuild(&mut self) -> Checked {
         let who = self.any_holder();
@@ -276,11 +266,24 @@ impl World {
     }
 
     pub(super) fn upgrade(&mut self) -> Checked {
-        if !self.is_early() {
+        if self.expects_seventh() || self.options.fifth {
             return Ok(());
         }
         self.happen("upgrades");
+        let was_early = self.is_early();
+        self.compare_statements()?;
         self.cluster.upgrade()?;
+        if was_early {
+            self.leave_fifth()?;
+        } else {
+            self.compare_statements()?;
+            self.cluster.drain()?;
+        }
+        self.hire_accountant()
+    }
+
+    /// Goes on from what the faults of cluster version 5 have left.
+    fn leave_fifth(&mut self) -> Checked {
         let now_ms = self.now_ms();
         let listed = self.cluster.gather::<RecordSlip>(Query::AwaitedSlips)?;
         for program in &mut self.model.programs {
@@ -311,8 +314,10 @@ impl World {
         self.counts_known_from_ms = now_ms;
         // Its repairs and restores may have left the stock wrong.
         self.cluster.drain()?;
-        self.excuse_sites(&Vec::from_iter(0..SITES), now_ms)?;
-        self.accept_differences()
+        let sites = Vec::from_iter(0..SITES);
+        self.doubt_lists(&sites, now_ms);
+        self.accept_differences()?;
+        self.forgive_earlier_version(&sites)
     }
 }
 

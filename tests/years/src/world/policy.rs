@@ -46,6 +46,7 @@ impl World {
                 .programs
                 .push(Program::new(scheme, HOLDERS, self.now_ms()));
             self.publish(number)?;
+            self.open_accounts(number)?;
         }
         Ok(())
     }

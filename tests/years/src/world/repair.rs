@@ -9,7 +9,7 @@ use quorate_core::{
 use quorate_proto::{
     audit::pseudonym,
     command::CommandBody,
-    ids::{ShardId, SiteKey},
+    ids::{ClusterVersion, ShardId, SiteKey},
     register::BlockCards,
 };
 use rand::seq::IndexedRandom as _;
@@ -33,8 +33,8 @@ pub(super) struct Loss {
     began_ms: i64,
     /// How many programs had begun by then.
     program_count: usize,
-    /// Whether the cluster version was an earlier one then.
-    is_early: bool,
+    /// The cluster version then.
+    version: ClusterVersion,
     /// If they do, they delete outbox rows that the shard's sites will miss.
     pub(super) relays_run: bool,
     /// The holders who will lose something, as they were before.
@@ -42,8 +42,8 @@ pub(super) struct Loss {
     pub(super) changed_programs: Vec<usize>,
     /// The blocks of cards among the lost writes.
     pub(super) blocks: Vec<(Who, BlockCards)>,
-    /// A record has left the shard with sales that the shard will forget.
-    is_entangled: bool,
+    /// Records that have left the shard with sales that the shard will forget: the program, and the holder before and after those.
+    entangled: Vec<(usize, [Holder; 2])>,
     /// A slip under the previous pepper was kept or decided, and is in two shards. The model cannot lose half of that.
     pub(super) has_old_slip: bool,
 }
@@ -59,8 +59,8 @@ impl Loss {
             self.holders.entry(who).or_insert_with(|| holder.clone());
         } else if let Some(before) = self.holders.remove(&who) {
             // After a new pepper, the record is copied to a shard that loses nothing.
-            self.is_entangled = true;
             self.has_old_slip |= holder.awaited != before.awaited;
+            self.entangled.push((who.0, [before, holder.clone()]));
         }
     }
 }
@@ -70,7 +70,7 @@ impl World {
         if self.loss.is_some() {
             return self.repair();
         }
-        self.cluster.drain()?;
+        self.deliver_and_compare()?;
         let shard = *self
             .cluster
             .ids()
@@ -82,12 +82,12 @@ impl World {
             copy: self.cluster.shards[&shard].rows.clone(),
             began_ms: self.now_ms(),
             program_count: self.model.programs.len(),
-            is_early: self.is_early(),
+            version: self.cluster.view.cluster_version,
             relays_run: self.chance(0.5),
             holders: BTreeMap::new(),
             changed_programs: Vec::new(),
             blocks: Vec::new(),
-            is_entangled: false,
+            entangled: Vec::new(),
             has_old_slip: false,
         });
         // By chance alone, hardly a block would be among the lost writes.
@@ -103,7 +103,7 @@ impl World {
         let Some(mut loss) = self
             .loss
             .take()
-            .filter(|it| !it.has_old_slip && it.is_early == self.is_early())
+            .filter(|it| !it.has_old_slip && it.version == self.cluster.view.cluster_version)
         else {
             self.happen("repairs left out");
             return Ok(());
@@ -113,7 +113,7 @@ impl World {
             .values_mut()
             .for_each(|it| it.may_be_lost = true);
         // The sites have counted what is lost.
-        self.cluster.drain()?;
+        self.deliver_and_compare()?;
         let (in_place, now_ms) = (self.chance(0.5), self.now_ms());
         // A replica that has fallen behind knows nothing of later blocks, but an archive does.
         if !in_place {
@@ -125,7 +125,7 @@ impl World {
         self.cluster
             .repair(&loss.shards, (loss.shards[0], &loss.copy), in_place)?;
         self.statements
-            .note_repair(self.model.zone.day(loss.began_ms));
+            .note_loss(self.model.zone.day(loss.began_ms));
         self.resume_feed_after_repair()?;
         self.on_time_from_ms = now_ms + PROBATION_MS;
         for program in &loss.changed_programs {
@@ -133,7 +133,7 @@ impl World {
                 .unknown_spans
                 .push(loss.began_ms..now_ms);
         }
-        if loss.is_entangled {
+        if !loss.entangled.is_empty() {
             self.counts_known_from_ms = now_ms;
         }
         let mut lost = Vec::new();
@@ -156,11 +156,49 @@ impl World {
 
         let sites: Vec<usize> = (0..SITES)
             .filter(|it| {
-                loss.is_early || ((loss.relays_run || loss.is_entangled) && lost_sites.contains(it))
+                self.is_early()
+                    || ((loss.relays_run || !loss.entangled.is_empty()) && lost_sites.contains(it))
             })
             .collect();
-        self.excuse_sites(&sites, loss.began_ms)?;
-        self.accept_differences()
+        self.doubt_lists(&sites, loss.began_ms);
+        for (program, [before, after]) in &loss.entangled {
+            self.uncount(*program, after, &lost_sites, 1);
+            self.uncount(*program, before, &lost_sites, -1);
+        }
+        self.accept_differences()?;
+        if !self.expects_seventh() {
+            self.forgive_earlier_version(&sites)?;
+        }
+        self.reread_columns()?;
+        self.expect_marks(&lost_sites, loss.began_ms)
+    }
+
+    /// The copy of a record does not count its sales. So those whose originals are lost together with their sites count nowhere.
+    fn uncount(&mut self, program: usize, holder: &Holder, sites: &[usize], sign: i64) {
+        let products = self.scheme(program).products.clone();
+        for sale in holder
+            .sales
+            .iter()
+            .filter(|it| sites.contains(&it.request.site))
+        {
+            for line in sale.counted_lines() {
+                let product = &products[line.product];
+                *self
+                    .model
+                    .uncounted
+                    .entry((sale.request.site, product.name))
+                    .or_default() += sign * product.thousandths(line.steps);
+            }
+        }
+    }
+
+    /// Whether the holder's record lacks this sale, or its settlement or void.
+    pub(super) fn has_lost_goods_of(&self, who: Who, sale: &Sale) -> bool {
+        let kept = self
+            .holder(who)
+            .sale(sale.number)
+            .map(|it| &self.holder(who).sales[it]);
+        kept.is_none_or(|it| (&it.settled, it.voided) != (&sale.settled, sale.voided))
     }
 
     /// Applies a program's lost blocks to the older copy, at its time. Only a pepper or a program that the copy lacks may
@@ -204,8 +242,7 @@ impl World {
             if kept == Some(sale) {
                 continue;
             }
-            let has_moved =
-                kept.is_none_or(|it| (&it.settled, it.voided) != (&sale.settled, sale.voided));
+            let has_moved = self.has_lost_goods_of(who, sale);
             // A site remembers for 35 days that it has counted a slip, so a lost confirmation is given again at once.
             let is_awaited = self.awaited(who).any(|it| it.number == sale.number);
             if has_moved && !is_removed && (is_awaited || self.chance(0.85)) {
@@ -234,7 +271,7 @@ impl World {
     }
 
     /// As the slip of what was granted or of what was handed over, and then its settlement and its void.
-    fn send_sale_again(&mut self, who: Who, sale: &Sale) -> Checked {
+    pub(super) fn send_sale_again(&mut self, who: Who, sale: &Sale) -> Checked {
         self.pause();
         let is_raised = sale
             .kept_lines()

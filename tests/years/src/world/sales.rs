@@ -146,6 +146,7 @@ impl World {
             is_in_doubt: false,
             is_disputed: false,
             is_early: self.is_early(),
+            misdated: None,
         }
     }
 
@@ -155,10 +156,10 @@ impl World {
         let sales = &mut self.holder_mut(who).sales;
         sales.push(sale);
         let index = sales.len() - 1;
-        self.hand_over(who, index);
         if may_exceed {
             self.model.measure(who, index, now_ms);
         }
+        self.hand_over(who, index);
         index
     }
 

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use quorate_core::{checkpoint, keys};
 use quorate_proto::{
     books::{BookedPeriod, StatementQuery, StatementScope, StockStatement},
-    ids::{ProductId, SiteKey},
+    ids::{ProductId, ProgramId, SiteKey},
     query::Query,
     time::LocalDay,
 };
@@ -18,13 +18,15 @@ use crate::{
     excuse::Excuse,
     failure::{Check, Checked},
     model::{HOUR_MS, date_of},
-    translate,
 };
 
 /// Days before today that are promised to be kept.
 const KEPT_DAYS: i64 = 400;
 
-type Stock = (SiteKey, ProductId);
+/// Days after today beyond which no wrong clock has booked anything.
+pub(super) const FAR_AHEAD_DAYS: i64 = 100;
+
+pub(super) type Stock = (SiteKey, ProductId);
 
 /// What earlier readings have shown.
 #[derive(Debug, Default)]
@@ -32,20 +34,12 @@ pub(super) struct Known {
     days: BTreeMap<(Stock, LocalDay), BookedPeriod>,
     /// `days` has all lines up to this day, and they are final.
     closed_through: i64,
-    /// What the statements and the model had of paper sales at the last audit, in thousandths of a unit.
-    paper: Option<(i64, i64)>,
 }
 
 impl Known {
-    /// A restore does not know how the sales were made that had yet to reach their sites.
-    pub(super) const fn note_restore(&mut self) {
-        self.paper = None;
-    }
-
-    /// A repair loses what was booked since this day.
-    pub(super) fn note_repair(&mut self, day: i64) {
+    /// A repair or a restore loses what was booked since this day.
+    pub(super) fn note_loss(&mut self, day: i64) {
         self.closed_through = self.closed_through.min(day - 2);
-        self.paper = None;
     }
 }
 
@@ -55,8 +49,7 @@ impl World {
             return Ok(());
         }
         let today = self.model.zone.day(self.now_ms());
-        // The day of a removed program can be ahead.
-        let (oldest, last) = (today - KEPT_DAYS, today + 2);
+        let (oldest, last) = (today - KEPT_DAYS, today + FAR_AHEAD_DAYS);
         let days = self.statements(oldest, last, true)?;
         let closed = local(oldest)..=local(self.statements.closed_through);
         let changed = days.iter().chain(&self.statements.days).find(|(key, _)| {
@@ -116,47 +109,11 @@ impl World {
         Ok(())
     }
 
-    /// Compares what was sold on paper since the last audit, and looks for days that are overdue. All outboxes are delivered.
-    pub(super) fn compare_paper(&mut self) -> Checked {
+    /// Looks for days that are overdue.
+    pub(super) fn compare_erased_days(&mut self) -> Checked {
         if !self.cluster.is_sixth() {
             return Ok(());
         }
-        let (mut booked, mut sold) = (0, 0);
-        let mut products = BTreeMap::new();
-        for program in &self.model.programs {
-            let own = &program.scheme().products;
-            products.extend(own.iter().map(|it| (translate::product_id(it.name), it)));
-            let sales = program.holders.iter().flat_map(|it| &it.sales);
-            for sale in sales.filter(|it| it.is_paper) {
-                let lines = sale.granted.iter().zip(sale.kept_lines());
-                sold += lines
-                    .map(|(granted, kept)| {
-                        own[kept.product].thousandths(granted.steps.max(kept.steps))
-                    })
-                    .sum::<i64>();
-            }
-        }
-        for (id, shard) in &self.cluster.shards {
-            for it in checkpoint::audit_sites(&shard.rows, *id)
-                .map_err(failed)?
-                .stock
-            {
-                let steps = it.stock.books.map_or(0, |books| books.parts.sold_on_paper);
-                booked += products[&it.product].thousandths(steps);
-            }
-        }
-        // The model and the books may differ by what a restore or a repair has left, but by no more.
-        let before = self
-            .statements
-            .paper
-            .replace((booked, sold))
-            .ok_or(Excuse::UnknownPaper);
-        self.expect(
-            Check::Statement,
-            "booked less sold on paper",
-            booked - sold,
-            before.map(|it| it.0 - it.1),
-        )?;
         let rows = self
             .cluster
             .shards
@@ -187,7 +144,35 @@ impl World {
             first: local(first),
             last: local(last),
             by_day,
+            program: None,
         };
+        self.lines_in(scope)
+    }
+
+    /// One line for each stock.
+    pub(super) fn period(
+        &self,
+        first: LocalDay,
+        last: LocalDay,
+        program: Option<ProgramId>,
+    ) -> Checked<BTreeMap<Stock, BookedPeriod>> {
+        let lines = self.lines_in(StatementScope {
+            site: None,
+            first,
+            last,
+            by_day: false,
+            program,
+        })?;
+        Ok(lines
+            .into_iter()
+            .map(|((stock, _), line)| (stock, line))
+            .collect())
+    }
+
+    fn lines_in(
+        &self,
+        scope: StatementScope,
+    ) -> Checked<BTreeMap<(Stock, LocalDay), BookedPeriod>> {
         let query = |page| Query::Statements(StatementQuery { scope, page });
         let statements = self.cluster.gather::<StockStatement>(query)?.into_iter();
         let lines = statements.flat_map(|it| {

@@ -1,6 +1,6 @@
 //! `quorate admin register guards`: what the cluster demands of imports.
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::{
     admin::{ImportGuards, ListImportsRequest, SetImportGuardsRequest},
@@ -11,6 +11,8 @@ use quorate_shell::{
     exit::{Exit, Failure},
     ui::output::facts,
 };
+
+use crate::commands::admin::Switch;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct GuardsArgs {
@@ -25,12 +27,6 @@ pub(crate) struct GuardsArgs {
     /// Whether an import that changes stored rows must be told the date of its file
     #[arg(long, value_name = "SWITCH")]
     require_date: Option<Switch>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Switch {
-    On,
-    Off,
 }
 
 pub(super) async fn run(args: GuardsArgs, context: &CliContext) -> Result<Exit, Failure> {

@@ -2,14 +2,18 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::{admin::ReportSitesRequest, ids::SiteCode, v1::StatementLine};
+use quorate_proto::{
+    admin::{ReportSitesRequest, ReportSitesResponse},
+    ids::SiteCode,
+    v1::StatementLine,
+};
 use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
 };
 
 use super::print;
-use crate::statement::StatementArgs;
+use crate::statement::{StatementArgs, Warnings};
 
 #[derive(Args, Debug)]
 pub(crate) struct SitesArgs {
@@ -42,13 +46,17 @@ pub(super) async fn run(args: SitesArgs, context: &CliContext) -> Result<Exit, F
         args.statement.nothing(),
         |_| "no site has sold as much on paper",
     );
-    print(
-        pages,
-        |page| page.lines.into_iter().filter(is_listed).collect(),
-        args.statement.output(context),
-        nothing,
-    )
-    .await
+    let mut warnings = Warnings::default();
+    let lines = |page: ReportSitesResponse| {
+        page.lines
+            .into_iter()
+            .filter(is_listed)
+            .inspect(|it| warnings.note(it))
+            .collect()
+    };
+    let exit = print(pages, lines, args.statement.output(context), nothing).await;
+    warnings.print();
+    exit
 }
 
 /// Of what was handed over. A pump's authorisation is in `sold` in full, while its slip has only what was pumped.

@@ -22,6 +22,7 @@ fn finish(backup: BackupId) -> SystemCommand {
         approval_required: true,
         peppers: Some(Peppers::first(PepperName(1))),
         chosen_default: None,
+        desk_guards: None,
     };
     SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
 }

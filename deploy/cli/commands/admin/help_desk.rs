@@ -1,0 +1,105 @@
+//! `quorate admin help-desk guards`: how much each operator may do in a day.
+
+use clap::{Args, Subcommand};
+use quorate_client::AdminClient;
+use quorate_proto::admin::{GetHelpDeskGuardsRequest, HelpDeskGuards, SetHelpDeskGuardsRequest};
+use quorate_shell::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::output::facts,
+};
+
+use super::Switch;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum HelpDeskCommand {
+    /// Show or change the daily budgets of each operator: a number, or "unlimited". What is not named stays as it is
+    #[command(after_help = EXIT_CODES_HELP)]
+    Guards(GuardsArgs),
+}
+
+#[derive(Args, Debug, Default, PartialEq)]
+pub(crate) struct GuardsArgs {
+    /// Grants
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    grants: Option<Budget>,
+
+    /// Holders whose row of the register is added or changed
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    rows: Option<Budget>,
+
+    /// Cards that are issued or replaced, apart from print runs
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    cards: Option<Budget>,
+
+    /// Holds that are released
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    releases: Option<Budget>,
+
+    /// Holders who are looked up
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    lookups: Option<Budget>,
+
+    /// Whether only registrars may add holders to the register and release holds
+    #[arg(long, value_name = "SWITCH")]
+    registrars_only: Option<Switch>,
+}
+
+/// `None`: unlimited.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Budget(Option<u32>);
+
+pub(crate) async fn run(command: HelpDeskCommand, context: &CliContext) -> Result<Exit, Failure> {
+    let HelpDeskCommand::Guards(args) = command;
+    let stored = context.admin(
+        GetHelpDeskGuardsRequest::default(),
+        AdminClient::get_help_desk_guards,
+    );
+    let mut guards = stored.await?.guards.unwrap_or_default();
+    if args != GuardsArgs::default() {
+        guards.grants = args.grants.map_or(guards.grants, |it| it.0);
+        guards.rows = args.rows.map_or(guards.rows, |it| it.0);
+        guards.cards = args.cards.map_or(guards.cards, |it| it.0);
+        guards.releases = args.releases.map_or(guards.releases, |it| it.0);
+        guards.lookups = args.lookups.map_or(guards.lookups, |it| it.0);
+        guards.registrars_only = args
+            .registrars_only
+            .map_or(guards.registrars_only, |it| it == Switch::On);
+        let mut request = SetHelpDeskGuardsRequest::default();
+        request.guards = Some(guards);
+        context
+            .change(request, AdminClient::set_help_desk_guards)
+            .await?;
+    }
+    context.output.print_message(&guards, |_| render(&guards))?;
+    Ok(Exit::Ok)
+}
+
+fn parse_budget(text: &str) -> Result<Budget, &'static str> {
+    let number = (text != "unlimited").then(|| text.parse()).transpose();
+    number
+        .map(Budget)
+        .map_err(|_| "a budget is a whole number, or \"unlimited\"")
+}
+
+fn render(guards: &HelpDeskGuards) -> String {
+    let budget =
+        |most: Option<u32>| most.map_or_else(|| "unlimited".to_owned(), |it| format!("{it} a day"));
+    let reserved = if guards.registrars_only {
+        "only by registrars"
+    } else {
+        "by registrars and support"
+    };
+    let about = [
+        ("grants", budget(guards.grants)),
+        ("rows", budget(guards.rows)),
+        ("cards", budget(guards.cards)),
+        ("releases", budget(guards.releases)),
+        ("lookups", budget(guards.lookups)),
+        ("new rows, releases", reserved.to_owned()),
+    ];
+    format!(
+        "the guards of the help desk, for each operator\n{}",
+        facts(about)
+    )
+}

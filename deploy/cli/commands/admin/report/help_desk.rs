@@ -1,0 +1,78 @@
+//! `quorate admin report help-desk`: what each operator has done on each day.
+
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
+use quorate_proto::admin::{HelpDeskDay, ReportHelpDeskRequest};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
+
+use super::{ReportArgs, print};
+use crate::rows::{Column, Row, number, text};
+
+pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
+    args.check()?;
+    let mut request = ReportHelpDeskRequest::default();
+    [request.first_date, request.last_date] =
+        [args.from, args.to].map(|date| date.map(|it| it.to_string()).unwrap_or_default());
+    let operator = context.operator()?;
+    let pages = operator.pages(
+        request,
+        AdminClient::report_help_desk,
+        context.full_read_time_limit(),
+    );
+    print(
+        pages.await?,
+        |page| page.days,
+        args.output(context),
+        "the help desk has done nothing on these days",
+    )
+    .await
+}
+
+impl Row for HelpDeskDay {
+    const COLUMNS: &'static [Column] = &[
+        text("date", 10),
+        text("operator", 24),
+        number("lookups", 7),
+        number("new rows", 8),
+        number("changed rows", 12),
+        number("cards", 5),
+        number("printed", 7),
+        number("releases", 8),
+        number("refused", 7),
+        number("grants", 6),
+        text("granted", 0),
+    ];
+
+    fn csv_header() -> String {
+        "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,refused,grants,granted".to_owned()
+    }
+
+    fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        self.csv(zone)
+    }
+
+    fn csv(&self, _: &TimeZone) -> Vec<String> {
+        let counts = [
+            self.lookups,
+            self.new_rows,
+            self.changed_rows,
+            self.cards,
+            self.printed_cards,
+            self.releases,
+            self.refused,
+            self.grants,
+        ];
+        let granted: Vec<_> = self
+            .granted
+            .iter()
+            .map(|it| format!("{}={}", it.product, it.quantity))
+            .collect();
+        let mut cells = vec![self.date.clone(), self.operator.clone()];
+        cells.extend(counts.map(|it| it.to_string()));
+        cells.push(granted.join(" "));
+        cells
+    }
+}

@@ -1,0 +1,83 @@
+//! `quorate admin report unsettled`: lists the authorisations at pumps that were neither settled nor undone.
+
+use clap::Args;
+use jiff::tz::TimeZone;
+use quorate_client::AdminClient;
+use quorate_proto::{
+    admin::{ReportUnsettledRequest, UnsettledSale},
+    ids::SiteCode,
+};
+use quorate_shell::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::time,
+};
+
+use super::{flagged, print};
+use crate::rows::{Column, Row, RowFormat, Rows, number, text};
+
+#[derive(Args, Debug)]
+pub(crate) struct UnsettledArgs {
+    /// Only this site [default: all]
+    #[arg(long, value_name = "CODE")]
+    site: Option<SiteCode>,
+
+    /// How rows are printed [default: as -o says]
+    #[arg(long, value_name = "FORMAT", value_enum)]
+    format: Option<RowFormat>,
+}
+
+pub(super) async fn run(args: UnsettledArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let mut request = ReportUnsettledRequest::default();
+    request.site_code = args.site.map(|it| it.to_string()).unwrap_or_default();
+    let operator = context.operator()?;
+    flagged::catch_up(&operator, context).await?;
+    let pages = operator.pages(
+        request,
+        AdminClient::report_unsettled,
+        context.full_read_time_limit(),
+    );
+    let out = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    print(
+        pages.await?,
+        |page| page.sales,
+        out,
+        "no authorisation awaits its settlement",
+    )
+    .await
+}
+
+impl Row for UnsettledSale {
+    const COLUMNS: &'static [Column] = &[
+        text("sold", 24),
+        text("site", 10),
+        text("name", 24),
+        text("program", 18),
+        text("product", 10),
+        number("quantity", 8),
+        text("request", 0),
+    ];
+
+    fn csv_header() -> String {
+        "sold_at,site_code,site_name,program,product,quantity,request_id".to_owned()
+    }
+
+    fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        let mut cells = self.csv(zone);
+        cells[0] = time::short(self.sold_at, zone);
+        cells
+    }
+
+    fn csv(&self, zone: &TimeZone) -> Vec<String> {
+        let cells = [
+            &time::rfc3339(self.sold_at, zone),
+            &self.site_code,
+            &self.site_name,
+            &self.program,
+            &self.product,
+            &self.quantity,
+            &self.request_id,
+        ];
+        cells.map(String::clone).into()
+    }
+}

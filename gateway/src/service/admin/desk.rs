@@ -1,0 +1,204 @@
+//! The guards of the help desk: counts what an operator is about to do, and stops what they may not.
+
+use quorate_proto::{
+    admin::HelpDeskGuards,
+    audit::POSITION,
+    cluster::SettingChange,
+    command::GatewayCommand,
+    desk::{CountDeskWork, DeskAction, DeskGuards, DeskOutcome},
+    ids::{ClusterVersion, ProductId},
+    shard_map::ShardMap,
+    status::{ErrorReason, to_status},
+};
+use sha2::{Digest as _, Sha256};
+use tonic::Status;
+
+use super::{Admitted, Unrecorded, deferred, program};
+use crate::{directory::Target, limits, parse, service::Shared};
+
+/// One piece of work.
+pub(super) struct Work<'w> {
+    pub(super) action: DeskAction,
+    /// The same for each attempt at it, and different for any other work of its kind.
+    pub(super) subject: &'w str,
+    pub(super) count: u32,
+    pub(super) granted: &'w [(ProductId, u32)],
+}
+
+impl<'w> Work<'w> {
+    pub(super) const fn new(action: DeskAction, subject: &'w str) -> Self {
+        Self {
+            action,
+            subject,
+            count: 1,
+            granted: &[],
+        }
+    }
+
+    /// Counts the work. Fails if a guard forbids it, or if a budget applies and the count cannot be made.
+    pub(super) async fn begin(&self, shared: &Shared, admitted: &Admitted) -> Result<(), Status> {
+        let map = shared.shard_map(admitted.deadline).await?;
+        let Some(command) = self.command(&map, admitted) else {
+            return Ok(());
+        };
+        let guards = map.view().desk_guards.unwrap_or_default();
+        let is_reserved = guards.reserves(self.action) && !admitted.is_registrar;
+        let budget = if is_reserved {
+            Some(0)
+        } else {
+            guards.budget(self.action)
+        };
+        let Some(most) = budget else {
+            send_if_possible(shared, &map, command, admitted).await;
+            return Ok(());
+        };
+        let command = GatewayCommand::CountDeskWork(CountDeskWork { budget, ..command });
+        let counted = shared.write(Target::Position(POSITION), command, None, admitted.deadline);
+        let why = match counted.await?.answer {
+            DeskOutcome::Allowed => return Ok(()),
+            DeskOutcome::OverBudget if is_reserved => "in this cluster, only a registrar may add a holder to the register or release a hold".to_owned(),
+            DeskOutcome::OverBudget => {
+                let name = self.action.budget_name();
+                format!("your daily budget for {name} is {most}, and it is used up: ask a colleague, or continue tomorrow")
+            }
+        };
+        Err(to_status(ErrorReason::RoleRequired, why, &[], None))
+    }
+
+    /// Takes the count back after the ledger has refused the work.
+    pub(super) async fn withdraw(&self, shared: &Shared, map: &ShardMap, admitted: &Admitted) {
+        if let Some(command) = self.command(map, admitted) {
+            send_if_possible(
+                shared,
+                map,
+                CountDeskWork {
+                    is_withdrawn: true,
+                    ..command
+                },
+                admitted,
+            )
+            .await;
+        }
+    }
+
+    /// `None` before cluster version 7.
+    fn command(&self, map: &ShardMap, admitted: &Admitted) -> Option<CountDeskWork> {
+        let calendar = map
+            .view()
+            .default_program()
+            .filter(|_| is_counted(map))?
+            .id();
+        let hash = Sha256::digest(
+            [&admitted.operator, self.action.budget_name(), self.subject].join("\t"),
+        );
+        Some(CountDeskWork {
+            operator: admitted.operator.clone(),
+            action: self.action,
+            count: self.count,
+            granted: self.granted.to_vec(),
+            fingerprint: u64::from_be_bytes(*hash.first_chunk()?),
+            budget: None,
+            calendar,
+            is_withdrawn: false,
+        })
+    }
+}
+
+/// Whether the cluster counts the work of its help desk.
+pub(super) fn is_counted(map: &ShardMap) -> bool {
+    map.view().cluster_version >= ClusterVersion::SEVENTH
+}
+
+/// The guards of the cluster, as a message.
+pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
+    let (guards, mut message) = (
+        map.view().desk_guards.unwrap_or_default(),
+        HelpDeskGuards::default(),
+    );
+    message.grants = guards.grants;
+    message.rows = guards.rows;
+    message.cards = guards.cards;
+    message.releases = guards.releases;
+    message.lookups = guards.lookups;
+    message.registrars_only = guards.registrars_only;
+    message
+}
+
+/// Records new guards in the audit log, and sets them.
+pub(super) async fn set_guards(
+    shared: &Shared,
+    message: HelpDeskGuards,
+    call: Unrecorded,
+) -> Result<(), Status> {
+    let HelpDeskGuards {
+        grants,
+        rows,
+        cards,
+        releases,
+        lookups,
+        registrars_only,
+        ..
+    } = message;
+    let guards = DeskGuards {
+        grants,
+        rows,
+        cards,
+        releases,
+        lookups,
+        registrars_only,
+    };
+    let limited = [
+        DeskAction::Grant,
+        DeskAction::NewRow,
+        DeskAction::Card,
+        DeskAction::Release,
+        DeskAction::Lookup,
+    ];
+    let budgets = limited.map(|action| {
+        let budget = guards
+            .budget(action)
+            .map_or_else(|| "unlimited".to_owned(), |it| it.to_string());
+        format!("{} {budget}", action.budget_name())
+    });
+    let subject = format!("{}, registrars only: {registrars_only}", budgets.join(", "));
+    let admitted = call.record(shared, &subject).await?;
+    let map = shared.shard_map(admitted.deadline).await?;
+    parse::require_version(&map, ClusterVersion::SEVENTH, "guards")?;
+    program::propose(
+        shared,
+        &SettingChange::GuardDesk(guards),
+        "guards",
+        admitted.deadline,
+    )
+    .await
+    .map(drop)
+}
+
+/// The loss of the counting shard must not stop work that has no budget. The audit log has that work in any case.
+async fn send_if_possible(
+    shared: &Shared,
+    map: &ShardMap,
+    command: CountDeskWork,
+    admitted: &Admitted,
+) {
+    let is_lost = map
+        .shard_at(POSITION)
+        .is_some_and(|it| map.view().lacks_majority(it));
+    let timeout = if is_lost {
+        limits::LOST_SHARD_WAIT
+    } else {
+        limits::DEFER_AFTER
+    };
+    let deadline = deferred::step_deadline(shared, timeout, admitted.deadline);
+    let command = GatewayCommand::CountDeskWork(command);
+    if let Err(status) = shared
+        .write::<DeskOutcome>(Target::Position(POSITION), command, None, deadline)
+        .await
+    {
+        tracing::warn!(
+            operator = admitted.operator,
+            why = status.message(),
+            "the report of the help desk may lack this call"
+        );
+    }
+}

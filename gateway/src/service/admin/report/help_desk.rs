@@ -1,0 +1,91 @@
+//! The work of the help desk, by day and operator.
+
+use std::sync::Arc;
+
+use futures_util::{
+    StreamExt as _,
+    stream::{self, BoxStream},
+};
+use quorate_proto::{
+    admin::{HelpDeskDay, ReportHelpDeskRequest, ReportHelpDeskResponse},
+    audit::POSITION,
+    desk::{DeskAction, DeskDay},
+    limits::{PAGE_ROWS_MAX, TIME_MS_MAX},
+    query::{Page, PageRequest, Query},
+    shard_map::ShardMap,
+    time::LocalDay,
+    v1::Line,
+};
+use tonic::Status;
+
+use super::Report;
+use crate::{directory::Target, errors, parse::dates};
+
+/// Ends with the last day, or with the first error.
+pub(in crate::service::admin) fn help_desk(
+    report: Arc<Report>,
+    request: &ReportHelpDeskRequest,
+) -> Result<BoxStream<'static, Result<ReportHelpDeskResponse, Status>>, Status> {
+    let day = |field, text: &str, default_ms| match text {
+        "" => Ok(LocalDay::of_utc(default_ms)),
+        text => dates::date(field, text).map(LocalDay::from),
+    };
+    let (first, last) = (
+        day("first_date", &request.first_date, 0)?,
+        day("last_date", &request.last_date, TIME_MS_MAX)?,
+    );
+    if first > last {
+        return Err(errors::invalid(
+            "first_date",
+            "the first day must not be after the last",
+        ));
+    }
+    let pages = stream::try_unfold(
+        (report, Some(Vec::new())),
+        move |(report, after)| async move {
+            let Some(after) = after else {
+                return Ok(None);
+            };
+            let page = PageRequest {
+                after,
+                rows_max: PAGE_ROWS_MAX,
+            };
+            let read = report.shared.read(
+                Target::Position(POSITION),
+                Query::DeskDays { first, last, page },
+                report.deadline(),
+            );
+            let page: Page<DeskDay> = read.await?.answer;
+            let days = page
+                .rows
+                .iter()
+                .map(|it| message(it, &report.map))
+                .collect();
+            let next = Some(page.next).filter(|next| !next.is_empty());
+            Ok(Some((ReportHelpDeskResponse { days }, (report, next))))
+        },
+    );
+    Ok(pages.boxed())
+}
+
+fn message(done: &DeskDay, map: &ShardMap) -> HelpDeskDay {
+    let narrow = |count: u64| u32::try_from(count).unwrap_or(u32::MAX);
+    let count = |action| done.counts.get(&action).copied().map_or(0, narrow);
+    let granted = done.granted.iter().map(|(product, steps)| Line {
+        product: product.to_string(),
+        quantity: map.decimals(*product).text(*steps),
+    });
+    HelpDeskDay {
+        date: done.day.date().to_string(),
+        operator: done.operator.clone(),
+        grants: count(DeskAction::Grant),
+        granted: granted.collect(),
+        new_rows: count(DeskAction::NewRow),
+        changed_rows: count(DeskAction::ChangedRow),
+        cards: count(DeskAction::Card),
+        printed_cards: count(DeskAction::PrintedCard),
+        releases: count(DeskAction::Release),
+        lookups: count(DeskAction::Lookup),
+        refused: narrow(done.refused),
+    }
+}

@@ -6,7 +6,8 @@
 use std::{
     collections::HashSet,
     fs::{self, File, TryLockError},
-    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    hash::{DefaultHasher, Hash as _, Hasher as _},
+    io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Write as _},
     path::{Path, PathBuf},
 };
 
@@ -23,6 +24,9 @@ use serde::{Deserialize, Serialize};
 
 /// What a file may have beyond its cursor, bytes: many pages. With more, the cursor is that of another file.
 const AHEAD_BYTES_MAX: u64 = 64 << 20;
+
+/// The longest line that is read, bytes. An event has about 500.
+const LINE_BYTES_MAX: u64 = 1 << 20;
 
 /// The content of a cursor file.
 #[derive(Default, Deserialize, Serialize)]
@@ -45,8 +49,8 @@ pub(super) struct Sink {
     /// `None`: the cursor is not kept.
     progress_file: Option<PathBuf>,
     progress: Progress,
-    /// The ids of the events that the file has beyond the cursor.
-    ahead: HashSet<String>,
+    /// The [`fingerprint`] of each event that the file has beyond the cursor.
+    ahead: HashSet<[u64; 2]>,
     _lock: Option<File>,
 }
 
@@ -75,11 +79,14 @@ impl Sink {
 
     /// Stores the events of a page, and then its cursor. Returns how many were new; `None`: the reader has closed the pipe.
     pub(super) fn store(&mut self, page: &ReadFeedResponse) -> Result<Option<usize>, Failure> {
-        let new = page.events.iter().filter(|it| !self.ahead.remove(&it.id));
+        let new = page
+            .events
+            .iter()
+            .filter(|it| !self.ahead.remove(&fingerprint(&it.id)));
         let lines: Vec<String> = new.map(|event| json::text(event) + "\n").collect();
         if !page.has_more && page.shards_unavailable.is_empty() {
             // The rest has left the feed meanwhile.
-            self.ahead.clear();
+            self.ahead = HashSet::new();
         }
         if lines.is_empty() && page.cursor == self.progress.cursor {
             return Ok(Some(0));
@@ -190,44 +197,65 @@ fn check_length(out: &Path, bytes: u64, expected_bytes: u64) -> Result<(), Failu
     Ok(())
 }
 
-/// Returns the ids of the events after so many bytes, and removes a last line that a crash has cut off.
-fn recover(out: &Path, bytes: u64) -> Result<HashSet<String>, Failure> {
+/// Returns the fingerprints of the events after so many bytes, and removes a last line that a crash has cut off.
+fn recover(out: &Path, bytes: u64) -> Result<HashSet<[u64; 2]>, Failure> {
     let mut file = match File::options().read(true).write(true).open(out) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(HashSet::new()),
         opened => opened.map_err(|error| cannot_write(out, &error))?,
     };
     let metadata = file.metadata().map_err(|error| cannot_read(out, &error))?;
     check_length(out, metadata.len(), bytes)?;
-    let mut rest = Vec::new();
-    let sought = file.seek(SeekFrom::Start(bytes));
-    let read = sought.and_then(|_| (&file).take(AHEAD_BYTES_MAX).read_to_end(&mut rest));
-    read.map_err(|error| cannot_read(out, &error))?;
-    let whole = rest
+    // A new cursor stays at 0 until it has caught up with the file, which may have any length.
+    if bytes > 0 && metadata.len().saturating_sub(bytes) >= AHEAD_BYTES_MAX {
+        return Err(unaccounted(out));
+    }
+    file.seek(SeekFrom::Start(bytes))
+        .map_err(|error| cannot_read(out, &error))?;
+    let (mut reader, mut line) = (BufReader::new(&file), Vec::new());
+    let (mut events, mut whole_bytes) = (HashSet::new(), bytes);
+    loop {
+        line.clear();
+        let read = reader
+            .by_ref()
+            .take(LINE_BYTES_MAX)
+            .read_until(b'\n', &mut line);
+        read.map_err(|error| cannot_read(out, &error))?;
+        if !line.ends_with(b"\n") {
+            break;
+        }
+        let Line { id } = serde_json::from_slice(&line).map_err(|_| unaccounted(out))?;
+        events.insert(fingerprint(&id));
+        whole_bytes += line.len() as u64;
+    }
+    let starts_as_event = line
         .iter()
-        .rposition(|byte| *byte == b'\n')
-        .map_or(0, |at| at + 1);
-    let (lines, cut_off) = rest.split_at(whole);
-    let lines = lines.split_inclusive(|byte| *byte == b'\n');
-    let ids = lines.map(|line| serde_json::from_slice(line).ok().map(|it: Line| it.id));
-    let is_ours = (rest.len() as u64) < AHEAD_BYTES_MAX
-        && cut_off
-            .iter()
-            .zip(b"{\"id\":\"")
-            .all(|(found, expected)| found == expected);
-    let Some(ids) = ids.collect::<Option<HashSet<_>>>().filter(|_| is_ours) else {
-        let what = format!(
-            "{} has content that its cursor does not account for",
-            out.display()
-        );
-        return Err(
-            Failure::usage(what).next("name a new file, or the cursor that belongs to this one")
-        );
-    };
-    if !cut_off.is_empty() {
-        file.set_len(bytes + whole as u64)
+        .zip(b"{\"id\":\"")
+        .all(|(found, expected)| found == expected);
+    if !starts_as_event || line.len() as u64 == LINE_BYTES_MAX {
+        return Err(unaccounted(out));
+    }
+    if !line.is_empty() {
+        file.set_len(whole_bytes)
             .map_err(|error| cannot_write(out, &error))?;
     }
-    Ok(ids)
+    Ok(events)
+}
+
+/// 128 bits that stand for an event's id, in a quarter of the memory. A file without a cursor may have millions of events.
+fn fingerprint(id: &str) -> [u64; 2] {
+    [0_u8, 1].map(|half| {
+        let mut hasher = DefaultHasher::new();
+        (half, id).hash(&mut hasher);
+        hasher.finish()
+    })
+}
+
+fn unaccounted(out: &Path) -> Failure {
+    let what = format!(
+        "{} has content that its cursor does not account for",
+        out.display()
+    );
+    Failure::usage(what).next("name a new file, or the cursor that belongs to this one")
 }
 
 #[cfg(test)]
@@ -320,6 +348,24 @@ mod tests {
         assert!(open().err().unwrap().what.contains("but its cursor is at"));
         fs::remove_file(out.with_added_extension("cursor")).unwrap();
         open().unwrap().store(&page("abc")).unwrap();
+        assert_eq!(ids(&out), "abc");
+    }
+
+    #[test]
+    fn a_long_file_is_continued_without_its_cursor_but_not_with_that_of_another() {
+        let dir = tempfile::tempdir().unwrap();
+        let out = dir.path().join("feed.jsonl");
+        let open = || Sink::open(Some(out.clone()), None);
+        open().unwrap().store(&page("a")).unwrap();
+        let old = format!("{{\"id\":\"\",\"note\":\"{}\"}}\n", "x".repeat(1 << 16));
+        let text =
+            fs::read_to_string(&out).unwrap() + &old.repeat((AHEAD_BYTES_MAX >> 16) as usize);
+        fs::write(&out, text + "{\"id\":\"b\"}\n{\"id").unwrap();
+        assert!(open().err().unwrap().what.contains("does not account for"));
+        fs::remove_file(out.with_added_extension("cursor")).unwrap();
+        // It is interrupted before it has caught up.
+        open().unwrap().store(&page("a")).unwrap();
+        open().unwrap().store(&page("bc")).unwrap();
         assert_eq!(ids(&out), "abc");
     }
 

@@ -135,7 +135,6 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
         return undo::run(sale_id, request_id, context).await;
     }
     let terminal = context.terminal()?;
-    let slip = slips.find(sale_id).map(|entry| entry.slip.message());
     let named = named.or_else(|| slips.program_of(sale_id));
     let program = goods::program(named, &terminal, context).await?;
     let is_open = slips.open_sales().iter().any(|it| it.sale == sale_id);
@@ -153,12 +152,8 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
     };
     let answer = terminal.void(request_id, &sale, context.time_limit);
     let answer = answer.await?;
-    if slip.is_some() && answer.voided {
-        undo::note(sale_id, request_id, &answer, context);
-    } else if answer.voided && slips.program_of(sale_id).is_some() {
-        terminal::note_void_of_sale(sale_id, context);
-    } else if answer.voided {
-        terminal::note_void_of_line(sale_id, request_id, &answer, context);
+    if answer.voided {
+        terminal::note_void(&sale, request_id, &answer, &slips, &terminal, context);
     }
     let goods = Goods::of_program(program);
     context.output.print(&goods.with(&answer), |painter| {

@@ -31,6 +31,9 @@ pub(crate) async fn run(args: SettleArgs, context: &CliContext) -> Result<Exit, 
     let (request_id, lines) = (args.request.id(&context.env), args.lines());
     let answer = terminal.settle(request_id, &sale, &lines, context.time_limit);
     let answer = answer.await?;
+    if answer.settled {
+        terminal::note_settlement(&sale, request_id, &lines, &terminal, context);
+    }
     let value = Goods::of_program(program).with(&answer);
     settlement::print(&answer, &value, &summary, context)
 }

@@ -2,10 +2,12 @@
 
 mod answers;
 mod correct_time;
+mod corrections;
 mod hand_in;
 mod list_journal;
 mod open;
 mod peek;
+mod problems;
 mod resend;
 mod saved_file;
 mod sell;
@@ -16,10 +18,10 @@ pub(crate) mod undo;
 mod upload;
 mod uploaded_lines;
 
-pub(crate) use list_journal::note_void as note_void_of_line;
+pub(crate) use corrections::{note_settlement, note_void};
 pub(crate) use open::note_verdict;
 pub(crate) use peek::{peek_at_slips, read_slips, review};
-pub(crate) use settle::{note_void as note_void_of_sale, run as settle};
+pub(crate) use settle::run as settle;
 pub(crate) use slip_text::{WrittenIn, outcome as slip_outcome};
 
 use clap::Subcommand;

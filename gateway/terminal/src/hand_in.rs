@@ -37,6 +37,9 @@ pub struct HandInReport {
     pub stopped_by: Option<ReadError>,
     /// Why an outcome could not be stored; the slip will be uploaded again.
     pub not_stored: Option<JournalError>,
+    /// The sales of which a settlement, or the void of an online sale, had to be sent: for the first time, or because the cluster may
+    /// have lost it. [`Slips::problems`](crate::Slips::problems) has those that the ledger has refused.
+    pub corrections: BTreeSet<RequestId>,
 }
 
 /// Uploads every waiting slip once, and then voids those that were undone. Calls `answered` for each answer to a slip.
@@ -44,7 +47,7 @@ pub struct HandInReport {
 /// [`Slips::settlement`](crate::Slips::settlement) those of the settlements. Both go before the customer's later slips. A slip
 /// that is [held](crate::Slips::is_held) stays.
 ///
-/// Call it regularly, also while nothing waits: it notices if the cluster may have lost settled slips, and sends them again.
+/// Call it regularly, also while nothing waits: it notices if the cluster may have lost slips, settlements or voids, and sends them again.
 pub async fn hand_in<O: Online>(
     online: &O,
     journal: &SharedJournal,
@@ -116,7 +119,7 @@ impl<O: Online> Round<'_, O> {
         }
         let open = journal.slips().open().map(SignedSlip::request_id);
         let open: Vec<_> = open.filter(|sale| self.includes(*sale)).collect();
-        report.resent.extend(self.resending(&journal));
+        self.list_waiting(&journal, report);
         journal.failed(open, &error.to_string());
         report.stopped_by = Some(error);
         false
@@ -124,7 +127,7 @@ impl<O: Online> Round<'_, O> {
 
     /// Sends each slip once, and whatever lowers or undoes a sale before the customer's next slip. True if an answer is not durable yet.
     async fn send(&self, report: &mut HandInReport, mut answered: impl FnMut() + Send) -> bool {
-        report.resent.extend(self.resending(&self.journal.lock()));
+        self.list_waiting(&self.journal.lock(), report);
         let due = self.due_slips();
         let (mut now, mut later) = self.journal.lock().slips().in_turn(due);
         let mut is_answered = false;
@@ -158,9 +161,12 @@ impl<O: Online> Round<'_, O> {
         is_answered
     }
 
-    fn resending(&self, journal: &Journal) -> Vec<RequestId> {
-        let resending = journal.slips().resending();
-        resending.filter(|sale| self.includes(*sale)).collect()
+    fn list_waiting(&self, journal: &Journal, report: &mut HandInReport) {
+        let (slips, is_included) = (journal.slips(), |sale: &RequestId| self.includes(*sale));
+        report.resent.extend(slips.resending().filter(is_included));
+        report
+            .corrections
+            .extend(slips.waiting_corrections().filter(is_included));
     }
 
     fn includes(&self, sale: RequestId) -> bool {
@@ -287,7 +293,10 @@ impl<O: Online> Round<'_, O> {
                         if journal.generation() != generation {
                             break;
                         }
-                        journal.keep_settlement(answered, self.online.identity())
+                        match journal.confirm_settlement(&answered) {
+                            Ok(false) => journal.keep_settlement(answered, self.online.identity()),
+                            confirmed => confirmed.map(|_| false),
+                        }
                     };
                     match stored {
                         // A slip has taken its place.
@@ -316,6 +325,7 @@ impl<O: Online> Round<'_, O> {
     }
 
     async fn void_online_sales(&self, report: &mut HandInReport) {
+        let generation = self.journal.lock().generation();
         let due: Vec<_> = {
             let journal = self.journal.lock();
             let voids = journal.slips().stored_voids();
@@ -333,11 +343,11 @@ impl<O: Online> Round<'_, O> {
                 .await
             {
                 Ok(answer) => {
-                    let (mut journal, void) = (self.journal.lock(), void.answered(&answer));
-                    if void.request.is_none() {
-                        journal.note_handed_over(sale, &[]);
+                    let mut journal = self.journal.lock();
+                    if journal.generation() != generation {
+                        break;
                     }
-                    let stored = journal.keep_void(sale, void);
+                    let stored = journal.note_online_void(sale, void, &answer, self.env.unix_ms());
                     report.not_stored = report.not_stored.take().or(stored.err());
                 }
                 Err(error) => {

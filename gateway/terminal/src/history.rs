@@ -1,12 +1,15 @@
-//! Keeps a journal in step with the cluster's history: its settled slips wait again when the cluster may have lost them, and are
-//! removed when it can no longer record them.
+//! Keeps a journal in step with the cluster's history: its settled slips, settlements and voids wait again when the cluster may have
+//! lost them, and are removed when they are old.
 
 use std::time::Duration;
 
 use quorate_client::ReadError;
 use quorate_link::Env;
 
-use crate::{journal::SharedJournal, online::Online};
+use crate::{
+    journal::{Journal, JournalError, SharedJournal},
+    online::Online,
+};
 
 /// Asks whether the cluster may have lost the settled slips of a journal; then they wait again. Also removes those that are too
 /// old. [`hand_in`](crate::hand_in) does this, and so does [`PointOfSale::sell`](crate::PointOfSale::sell) after an online sale.
@@ -19,17 +22,19 @@ pub async fn watch_history<O: Online>(
     env: &Env,
     patience: Duration,
 ) -> Result<(), ReadError> {
-    let has_slips = {
-        let journal = journal.lock();
-        !journal.slips().entries().is_empty() || journal.slips().settlements().next().is_some()
-    };
-    let watched = if has_slips {
+    let is_concerned = journal.lock().slips().has_anything_to_resend();
+    let watched = if is_concerned {
         online.watch_history(patience).await
     } else {
         Ok(())
     };
-    expire(online, journal, env);
+    expire(online, journal, env, Journal::expire);
     note(online, journal);
+    // A terminal that was switched off for days must first learn of a restore in that time.
+    let stored = journal.lock().slips().history();
+    if watched.is_ok() && online.history().id.is_none_or(|id| stored == Some(id)) {
+        expire(online, journal, env, Journal::expire_corrections);
+    }
     watched
 }
 
@@ -46,14 +51,19 @@ pub(crate) fn note(online: &impl Online, journal: &SharedJournal) -> bool {
 }
 
 /// Goes by this machine's clock only as far as a clock of the cluster agrees: a removed slip cannot be uploaded again.
-fn expire(online: &impl Online, journal: &SharedJournal, env: &Env) {
+fn expire(
+    online: &impl Online,
+    journal: &SharedJournal,
+    env: &Env,
+    remove: fn(&mut Journal, i64) -> Result<(), JournalError>,
+) {
     let mut journal = journal.lock();
     let answered_at_ms = journal.slips().clock().map(|clock| clock.answered_at_ms);
     let Some(cluster_ms) = online.history().gateway_time_ms.max(answered_at_ms) else {
         return;
     };
     let now_ms = journal.slips().ledger_time_ms(env.unix_ms());
-    if let Err(error) = journal.expire(now_ms.min(cluster_ms)) {
-        tracing::warn!(%error, "cannot remove old slips");
+    if let Err(error) = remove(&mut journal, now_ms.min(cluster_ms)) {
+        tracing::warn!(%error, "cannot remove old slips or corrections");
     }
 }

@@ -6,6 +6,7 @@
 //! answered as a duplicate. Only a final outcome settles a slip; with any other it waits and is uploaded again. One record
 //! lets all settled slips wait again, and it precedes the new history, so no crash leaves a part of them out.
 
+mod corrections;
 mod shared;
 
 use std::{io, mem, time::Duration};
@@ -383,7 +384,7 @@ impl Journal {
         self.write(Record::Summary(id, summary), true)
     }
 
-    /// Lets the settled slips wait again, durably, as if the cluster's history had changed.
+    /// Lets the settled slips, settlements and voids wait again, durably, as if the cluster's history had changed.
     ///
     /// # Errors
     /// See [`JournalError`]: they are as they were.
@@ -399,7 +400,7 @@ impl Journal {
         if self.slips.history() == Some(history) {
             return Ok(false);
         }
-        if !self.slips.entries().is_empty() || self.slips.settlements().next().is_some() {
+        if self.slips.has_anything_to_resend() {
             self.resend_all()?;
         }
         self.write(Record::History(history), false)?;

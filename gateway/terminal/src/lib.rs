@@ -40,6 +40,7 @@
 
 mod allowance;
 mod clock;
+mod correction;
 #[doc(hidden)]
 pub mod decoders;
 pub mod file;

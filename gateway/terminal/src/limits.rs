@@ -44,7 +44,11 @@ pub const SETTLED_KEPT: usize = 35_000;
 /// How long after its sale a settled slip is kept, milliseconds: as long as a cluster that has lost it can record it again.
 pub const SETTLED_KEPT_MS: i64 = quorate_proto::limits::RETENTION_MS;
 
-/// The most by which a slip is kept longer than that, milliseconds. Removing one rewrites the journal.
+/// How long an acknowledged settlement or void of an online sale is kept with its sealed ID, milliseconds: enough for a restore from
+/// the daily backup before the last one.
+pub const CORRECTION_KEPT_MS: i64 = 2 * 86_400_000;
+
+/// The most by which a slip or a correction is kept longer than that, milliseconds. Removing one rewrites the journal.
 pub const EXPIRY_DELAY_MS: i64 = 3_600_000;
 
 /// Largest record of a journal, bytes: a slip has about 400. A longer length is damage.

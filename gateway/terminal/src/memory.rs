@@ -80,13 +80,7 @@ impl<'a> Memory<'a> {
     /// The sales of which a slip, a settlement or a void waits.
     pub(crate) fn waiting(&self) -> Vec<RequestId> {
         let slips = self.slips;
-        let waits = |sale: &RequestId| {
-            slips.waits(*sale)
-                || slips
-                    .settlement(*sale)
-                    .is_some_and(|it| it.answer.is_none())
-                || slips.stored_void(*sale).is_some_and(|it| it.waits())
-        };
+        let waits = |sale: &RequestId| slips.waits(*sale) || slips.orders().waits(*sale);
         self.visits
             .iter()
             .map(|(id, _)| *id)

@@ -8,7 +8,8 @@ use quorate_proto::{
 };
 
 use crate::{
-    limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
+    correction::Correction,
+    limits::{CORRECTION_KEPT_MS, SETTLED_KEPT, SETTLED_KEPT_MS},
     own_sale::OwnSale,
     record::Record,
     settlement::Settlement,
@@ -29,6 +30,8 @@ pub(crate) struct Orders {
     pub(crate) visits: BTreeMap<RequestId, Visit>,
     /// By the request id of the sale.
     pub(crate) voids: BTreeMap<RequestId, StoredVoid>,
+    /// What the ledger has acknowledged, by the request id of the sale.
+    pub(crate) corrections: BTreeMap<RequestId, Correction>,
 }
 
 impl Orders {
@@ -40,6 +43,71 @@ impl Orders {
         self.sales.insert(id, sale);
     }
 
+    pub(crate) fn keep_correction(&mut self, sale: RequestId, correction: Correction) {
+        self.corrections.insert(sale, correction);
+        if self
+            .settlements
+            .get(&sale)
+            .is_some_and(|it| self.correction_of(it).is_some())
+        {
+            self.settlements.remove(&sale);
+        }
+    }
+
+    /// The acknowledged correction that this settlement sends again.
+    pub(crate) fn correction_of(&self, settlement: &Settlement) -> Option<&Correction> {
+        let kept = self.corrections.get(&settlement.sale);
+        kept.filter(|it| it.request_id == settlement.request.request_id)
+    }
+
+    /// Whether a settlement or a void of this sale waits.
+    pub(crate) fn waits(&self, sale: RequestId) -> bool {
+        self.settlements
+            .get(&sale)
+            .is_some_and(|it| it.answer.is_none())
+            || self.voids.get(&sale).is_some_and(StoredVoid::waits)
+    }
+
+    /// The sales whose acknowledged correction need not be kept at this time of the ledger.
+    pub(crate) fn old_corrections(&self, now_ms: i64) -> Vec<RequestId> {
+        let old = self.corrections.iter().filter(|(sale, it)| {
+            now_ms.saturating_sub(it.at_ms) >= CORRECTION_KEPT_MS && !self.waits(**sale)
+        });
+        old.map(|(sale, _)| *sale).collect()
+    }
+
+    /// Lets every settlement and void that the ledger has acknowledged wait again.
+    pub(crate) fn resend_all(&mut self) {
+        let mut resent = Vec::new();
+        for (sale, correction) in &self.corrections {
+            if let Some(void) = correction.as_void(*sale) {
+                // A settlement could bring the sale back on a slip.
+                self.settlements.remove(sale);
+                self.voids.insert(*sale, void);
+            } else if self
+                .settlements
+                .get(sale)
+                .is_none_or(|it| it.answer.is_some())
+            {
+                resent.extend(correction.as_settlement(*sale));
+            }
+        }
+        let answered = self.settlements.values().filter(|it| it.answer.is_some());
+        resent.extend(answered.filter(|it| !it.is_refused()).cloned());
+        for mut settlement in resent {
+            // The ledger has found the sale under this ID, so a slip may use it if the sale is lost too.
+            if let Some(own) = self
+                .sales
+                .get_mut(&settlement.sale)
+                .filter(|it| !it.lines.is_empty())
+            {
+                own.sealed.clone_from(&settlement.request.sealed_citizen);
+            }
+            settlement.answer = None;
+            self.settlements.insert(settlement.sale, settlement);
+        }
+    }
+
     /// Whether a sale, a visit, or an answered settlement or void is of no more use at this time of the ledger.
     pub(crate) fn has_expired(&self, now_ms: i64) -> bool {
         let answered = self.settlements.values().filter(|it| it.answer.is_some());
@@ -48,7 +116,8 @@ impl Orders {
         let answered = answered
             .map(|it| it.at_ms)
             .chain(refused.map(|it| it.at_ms));
-        let oldest_ms = sales.chain(answered).min();
+        let acknowledged = self.corrections.values().map(|it| it.at_ms);
+        let oldest_ms = sales.chain(answered).chain(acknowledged).min();
         oldest_ms.is_some_and(|at_ms| now_ms.saturating_sub(at_ms) >= SETTLED_KEPT_MS)
             || self.visits.values().any(|visit| visit.until_ms <= now_ms)
     }
@@ -62,6 +131,14 @@ impl Orders {
         if !self.card_keys.is_empty() {
             records.push(Record::CardKeys(self.card_keys.clone()));
         }
+        // Before the settlements, because each would end the one that sends it again.
+        let corrections = self
+            .corrections
+            .iter()
+            .filter(|(_, it)| is_current(it.at_ms));
+        let corrections =
+            corrections.map(|(id, it)| (it.at_ms, Record::Correction(*id, it.clone())));
+        records.extend(newest(corrections.collect()));
         let mut spare = Vec::new();
         for (id, sale) in &self.sales {
             spare.push((sale.at_ms, Record::OwnSale(*id, sale.clone())));

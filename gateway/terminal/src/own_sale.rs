@@ -1,7 +1,8 @@
 //! What a terminal keeps of a sale with `or_less`, so that it can be settled. Pure.
 //!
 //! Invariant: the record is on disk before a gateway is asked, so no power cut leaves a grant in the ledger that the terminal does not
-//! list. It has the ID in sealed form only, and only until the ledger or a slip says what was handed over.
+//! list. It has the ID in sealed form only, and only until the ledger or a slip says what was handed over. It gets the ID
+//! back while its settlement is sent again.
 
 use quorate_client::SaleLine;
 use quorate_proto::{

@@ -7,7 +7,7 @@
 //! releases before it can still use the journal. Format 3 is for extended programs. Earlier releases must refuse it, because they
 //! would drop its settlements and the lines of its slips, so a journal gets it only with the first record that needs it. Format 4
 //! is for open sales with their sealed ID and for voids of online sales, in the same way. Visits, a ban and the round trip raise no
-//! format: a release that drops them loses only advice.
+//! format: a release that drops them loses only advice. Nor do acknowledged corrections, which the ledger has.
 
 mod format1;
 
@@ -22,8 +22,9 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::KnownClock, own_sale::OwnSale, programs::KnownProgram, resend::Resend,
-    rules::KnownRules, settlement::Settlement, stored_void::StoredVoid, undo::Undo, visit::Visit,
+    clock::KnownClock, correction::Correction, own_sale::OwnSale, programs::KnownProgram,
+    resend::Resend, rules::KnownRules, settlement::Settlement, stored_void::StoredVoid, undo::Undo,
+    visit::Visit,
 };
 
 /// The format that this release writes for programs that are not extended.
@@ -85,7 +86,7 @@ pub(crate) enum Record {
     Settlement(Settlement),
     /// A sale or a refusal, as it counts in an outage from now on.
     Visit(RequestId, Visit),
-    /// The [`Record::OwnSale`] and the [`Record::Settlement`] of this sale no longer hold.
+    /// The [`Record::OwnSale`], [`Record::Settlement`] and [`Record::Correction`] of this sale no longer hold.
     Forgotten(RequestId),
     /// The void of this online sale from now on.
     Void(RequestId, StoredVoid),
@@ -95,6 +96,8 @@ pub(crate) enum Record {
     Suspended(bool),
     /// How slow the line is.
     RoundTrip(Duration),
+    /// The ledger has acknowledged this settlement or void of an online sale. A [`Record::Settlement`] of the same request ends.
+    Correction(RequestId, Correction),
 }
 
 const SLIP: u8 = 1;
@@ -129,6 +132,8 @@ const REVOKED: u8 = 22;
 const SUSPENDED: u8 = 23;
 /// Milliseconds (2 bytes, big-endian).
 const ROUND_TRIP: u8 = 24;
+/// The request id of the sale (16 bytes), then the message.
+const CORRECTION: u8 = 25;
 
 /// Longest detail of an answer that is kept, bytes.
 const DETAIL_BYTES_MAX: usize = 500;
@@ -201,6 +206,9 @@ impl Record {
             Self::Settlement(settlement) => [&[SETTLEMENT][..], &settlement.to_bytes()].concat(),
             Self::Visit(id, visit) => [&[VISIT][..], &id.get(), &visit.encode_to_vec()].concat(),
             Self::Void(sale, void) => [&[VOID][..], &sale.get(), &void.encode_to_vec()].concat(),
+            Self::Correction(sale, it) => {
+                [&[CORRECTION][..], &sale.get(), &it.encode_to_vec()].concat()
+            }
             Self::Revoked(None) => vec![REVOKED],
             Self::Revoked(Some(key)) => [&[REVOKED][..], key].concat(),
             Self::Suspended(is_suspended) => vec![SUSPENDED, (*is_suspended).into()],
@@ -259,6 +267,7 @@ impl Record {
             OWN_SALE => of_sale(rest, Self::OwnSale)?,
             SETTLEMENT => Self::Settlement(Settlement::from_bytes(rest)?),
             VISIT => of_sale(rest, Self::Visit)?,
+            CORRECTION => of_sale(rest, Self::Correction)?,
             VOID => of_sale(rest, Self::Void)?,
             REVOKED if rest.is_empty() => Self::Revoked(None),
             REVOKED => Self::Revoked(Some(rest.try_into().ok()?)),

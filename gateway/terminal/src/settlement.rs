@@ -102,6 +102,13 @@ impl Settlement {
         }
     }
 
+    /// Whether the answer to a settlement that was sent again leaves nothing to do. One that is too late leaves the sale open.
+    pub(crate) fn is_confirmed(&self) -> bool {
+        self.answer.as_ref().is_some_and(|answer| {
+            answer.settled || (answer.refusal() != SettleRefusal::TooLate && self.is_needless(true))
+        })
+    }
+
     fn is_nothing(&self) -> bool {
         self.lines().iter().all(|it| it.quantity == Amount::ZERO)
     }

@@ -138,6 +138,42 @@ impl Slips {
         sales.filter(|sale| self.is_resending(*sale))
     }
 
+    /// The online sales whose settlement or void waits to be sent again.
+    pub fn resending_corrections(&self) -> impl Iterator<Item = RequestId> {
+        let sales = self.orders.corrections.keys().copied();
+        sales.filter(|sale| self.orders.waits(*sale))
+    }
+
+    /// The sales of which a settlement, or the void of an online sale, waits.
+    pub fn waiting_corrections(&self) -> impl Iterator<Item = RequestId> {
+        let sales = self
+            .orders
+            .settlements
+            .keys()
+            .chain(self.orders.voids.keys());
+        sales.copied().filter(|sale| self.orders.waits(*sale))
+    }
+
+    pub(crate) fn has_anything_to_resend(&self) -> bool {
+        let Orders {
+            settlements,
+            voids,
+            corrections,
+            ..
+        } = &self.orders;
+        self.entries.len() + settlements.len() + voids.len() + corrections.len() > 0
+    }
+
+    pub(crate) const fn orders(&self) -> &Orders {
+        &self.orders
+    }
+
+    pub(crate) fn drop_old_corrections(&mut self, now_ms: i64) {
+        for sale in self.orders.old_corrections(now_ms) {
+            self.orders.corrections.remove(&sale);
+        }
+    }
+
     fn is_resending(&self, sale: RequestId) -> bool {
         matches!(self.resend(sale), Some(Resend::Waiting | Resend::VoidOnly)) && self.waits(sale)
     }
@@ -507,7 +543,9 @@ impl Slips {
             Record::Forgotten(sale) => {
                 self.orders.sales.remove(&sale);
                 self.orders.settlements.remove(&sale);
+                self.orders.corrections.remove(&sale);
             }
+            Record::Correction(sale, correction) => self.orders.keep_correction(sale, correction),
             Record::Settlement(settlement) => {
                 self.orders.settlements.insert(settlement.sale, settlement);
             }
@@ -540,11 +578,9 @@ impl Slips {
         entry.filter(|entry| is_resent || entry.settled.is_none())
     }
 
-    /// Lets every slip that the cluster has accepted wait again, and every void and stored settlement that it has carried out.
+    /// Lets every slip that the cluster has accepted wait again, and every void and settlement that it has carried out.
     fn resend_all(&mut self) {
-        for settlement in self.orders.settlements.values_mut() {
-            settlement.answer.take_if(|answer| answer.settled);
-        }
+        self.orders.resend_all();
         for entry in &self.entries {
             let sale = entry.slip.request_id();
             // An upload of it may be under way, so a void must not overtake it.

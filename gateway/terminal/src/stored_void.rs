@@ -16,16 +16,16 @@ pub(crate) struct StoredVoid {
     /// Why the ledger keeps the sale. Without one, the void waits.
     #[prost(enumeration = "VoidRefusal", optional, tag = "3")]
     pub(crate) refusal: Option<i32>,
-    /// The sale had no answer, so the ledger need not have it.
+    /// The sale had no answer, or the cluster may have lost it, so the ledger need not have it.
     #[prost(bool, tag = "4")]
-    pub(crate) is_of_unanswered: bool,
+    pub(crate) may_lack_sale: bool,
 }
 
 impl StoredVoid {
     /// What the journal keeps after this answer: nothing, unless the ledger keeps the sale.
     pub(crate) fn answered(self, answer: &VoidResponse) -> Self {
-        let was_never_made = self.is_of_unanswered && answer.refusal() == VoidRefusal::SaleNotFound;
-        if answer.voided || was_never_made || answer.refusal() == VoidRefusal::AlreadyVoided {
+        let is_absent = self.may_lack_sale && answer.refusal() == VoidRefusal::SaleNotFound;
+        if answer.voided || is_absent || answer.refusal() == VoidRefusal::AlreadyVoided {
             return Self::default();
         }
         Self {

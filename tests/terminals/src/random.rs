@@ -152,7 +152,7 @@ impl Draw {
         (at, events)
     }
 
-    /// Only slips come after the backup, because terminals send nothing else again.
+    /// Only slips come after the backup, because terminals do not send online sales again.
     fn restore(&mut self) {
         let link = |state| Event::Link { state };
         for at in [1, 2] {

@@ -15,13 +15,14 @@ use quorate_shell::{
     },
 };
 use quorate_terminal::{
-    Entry, HandInReport, PointOfSale, Settlement, SharedJournal, UndoState,
+    Entry, HandInReport, PointOfSale, Problem, ProblemKind, Settlement, SharedJournal, Slips,
+    UndoState,
     limits::{HAND_IN_PATIENCE, PUMPING_MS},
 };
 use serde_json::json;
 
 use super::{
-    answers, list_journal, open,
+    answers, list_journal, open, problems,
     resend::Resent,
     saved_file, settle,
     slip_text::{self, WrittenIn},
@@ -32,18 +33,48 @@ use crate::counter::goods;
 /// A slip that was undone before this upload, and how far that has come.
 type Undone = (Entry, UndoState);
 
-/// What an upload has done about sales that are settled afterwards.
+/// What an upload has done about sales that are settled or undone afterwards.
 #[derive(Default)]
-struct Pumps {
-    /// Those that waited before it.
+struct Corrections {
+    /// The stored settlements that it had to send.
     settlements: Vec<Settlement>,
     /// Slips that it has left, because their settlement is still to come.
     held: usize,
-    /// Whether the ledger counts something else than one of the settlements says.
-    has_failed: bool,
+    /// How many other settlements and voids it has sent that the ledger now has.
+    confirmed: usize,
+    /// The sales of which the ledger counts something else than their settlement or void says.
+    problems: Vec<Problem>,
 }
 
-impl Pumps {
+impl Corrections {
+    fn of(report: &HandInReport, slips: &Slips, now_ms: i64) -> Self {
+        let settlements = settle::listed(slips, |it| report.corrections.contains(&it.sale));
+        let mut problems = slips.problems();
+        problems.retain(|it| {
+            matches!(
+                it.kind,
+                ProblemKind::NotSettled(_) | ProblemKind::NotUndone(_)
+            ) && report.corrections.contains(&it.sale)
+        });
+        let mut confirmed = report.corrections.clone();
+        confirmed.retain(|sale| slips.settlement(*sale).is_none() && slips.find(*sale).is_none());
+        for sale in slips
+            .waiting_corrections()
+            .chain(problems.iter().map(|it| it.sale))
+        {
+            confirmed.remove(&sale);
+        }
+        let held = slips
+            .open()
+            .filter(|slip| slips.is_held(slip.request_id(), now_ms));
+        Self {
+            settlements,
+            held: held.count(),
+            confirmed: confirmed.len(),
+            problems,
+        }
+    }
+
     fn after(&self, mut text: String) -> String {
         if self.held > 0 {
             let (held, minutes) = (counted(self.held, "slip"), PUMPING_MS / 60_000);
@@ -52,7 +83,14 @@ impl Pumps {
                 text.trim_end()
             );
         }
-        text + &settle::in_words(&self.settlements)
+        if self.confirmed > 0 {
+            let sales = counted(self.confirmed, "sale");
+            text = format!(
+                "{}\n\nthe cluster has confirmed the settlement or void of {sales}",
+                text.trim_end()
+            );
+        }
+        text + &settle::in_words(&self.settlements) + &problems::in_words(&self.problems)
     }
 }
 
@@ -62,13 +100,13 @@ pub(crate) struct HandInArgs {
     #[arg(long, value_name = "FILE")]
     file: Option<PathBuf>,
 
-    /// Send the settled slips of the last 35 days again. After a restore or a repair of the cluster, this happens by itself
+    /// Send the slips, settlements and voids that this terminal has kept again. After a restore or a repair of the cluster, this happens by itself
     #[arg(long, conflicts_with = "file")]
     again: bool,
 }
 
 pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (mut resent, mut pumps) = (Resent::default(), Pumps::default());
+    let (mut resent, mut corrections) = (Resent::default(), Corrections::default());
     let ((report, undone), corrected) = match args.file {
         Some(path) => {
             let (report, corrected) = saved_file::hand_in(&path, context).await?;
@@ -76,7 +114,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         }
         None => (
             open::with_terminal(context, async |it| {
-                own(it, args.again, &mut resent, &mut pumps, context).await
+                own(it, args.again, &mut resent, &mut corrections, context).await
             })
             .await?,
             Vec::new(),
@@ -95,18 +133,26 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
         "waiting": report.waiting,
         "stopped_by": report.stopped_by.as_ref().map(ToString::to_string),
     });
-    if !pumps.settlements.is_empty() || pumps.held > 0 {
-        (value["settlements"], value["held"]) =
-            (settle::to_json(&pumps.settlements), json!(pumps.held));
+    if !corrections.settlements.is_empty() || corrections.held > 0 {
+        (value["settlements"], value["held"]) = (
+            settle::to_json(&corrections.settlements),
+            json!(corrections.held),
+        );
+    }
+    if corrections.confirmed > 0 || !corrections.problems.is_empty() {
+        value["corrections_confirmed"] = json!(corrections.confirmed);
+        value["problems"] = problems::to_json(&corrections.problems);
     }
     if !corrected.is_empty() {
         value["corrections"] = json!(corrected);
     }
     context.output.print(&value, |painter| {
-        let first_time =
-            pumps.after(in_words(&report, &undone, painter)) + &saved_file::in_words(&corrected);
+        let first_time = corrections.after(in_words(&report, &undone, painter))
+            + &saved_file::in_words(&corrected);
         match resent.in_words(painter) {
-            Some(resent) if report.answers.is_empty() && undone.is_empty() => resent,
+            Some(resent) if report.answers.is_empty() && undone.is_empty() => {
+                corrections.after(resent)
+            }
             Some(resent) => format!("{}\n\n{resent}", first_time.trim_end()),
             None => first_time,
         }
@@ -129,7 +175,7 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
     Ok(match answers::exit(counting(&report, &undone)) {
         Exit::Ok if undone.iter().any(is_refused) => Exit::Denied,
-        Exit::Ok if pumps.has_failed => Exit::Denied,
+        Exit::Ok if !corrections.problems.is_empty() => Exit::Denied,
         Exit::Ok if corrected.iter().any(|it| it.refusal.is_some()) => Exit::Denied,
         Exit::Ok => resent.exit(),
         exit => exit,
@@ -154,7 +200,7 @@ async fn own(
     terminal: &PointOfSale<Terminal>,
     again: bool,
     resent: &mut Resent,
-    pumps: &mut Pumps,
+    corrections: &mut Corrections,
     context: &CliContext,
 ) -> Result<(HandInReport, Vec<Undone>), Failure> {
     let lines = list_journal::open_existing(context);
@@ -171,7 +217,6 @@ async fn own(
         let to_undo = sales.filter(|sale| slips.undo_state(*sale) == Some(UndoState::Waiting));
         to_undo.collect()
     };
-    let to_settle = settle::listed(terminal.journal().lock().slips(), |it| it.answer.is_none());
     let mut report = send(terminal.online(), terminal.journal(), resent, context).await;
     match &lines {
         Some(lines) if report.stopped_by.is_some() => {
@@ -192,15 +237,7 @@ async fn own(
     }
     let journal = terminal.journal().lock();
     let slips = journal.slips();
-    pumps.settlements = settle::listed(slips, |it| {
-        to_settle.iter().any(|waited| waited.sale == it.sale)
-    });
-    pumps.has_failed = pumps.settlements.iter().any(|it| slips.has_failed(it));
-    let now_ms = open::env(context).unix_ms();
-    pumps.held = slips
-        .open()
-        .filter(|slip| slips.is_held(slip.request_id(), now_ms))
-        .count();
+    *corrections = Corrections::of(&report, slips, open::env(context).unix_ms());
     let undone = to_undo
         .into_iter()
         .filter(|sale| !report.resent.contains(sale));

@@ -31,17 +31,18 @@ pub(super) fn read(context: &CliContext) -> Result<Slips, Failure> {
     peek::read_journal(&path(context)?)
 }
 
-/// Notes that a sale was undone, if it is a line of a list, so that it does not come back.
-pub(crate) fn note_void(
+/// Notes that a sale was undone, if it is a line of a list, so that it does not come back. Returns whether it is one.
+pub(super) fn note_void(
     sale: RequestId,
     request_id: RequestId,
     answer: &VoidResponse,
     context: &CliContext,
-) {
+) -> bool {
     let is_line = read(context).is_ok_and(|lines| lines.find(sale).is_some());
     if is_line && let Some(journal) = open(context) {
         undo::note_in(Ok(journal), sale, request_id, answer);
     }
+    is_line
 }
 
 fn path(context: &CliContext) -> Result<PathBuf, Failure> {

@@ -28,6 +28,14 @@ pub(super) fn journal(context: &CliContext) -> Result<SharedJournal, Failure> {
     )
 }
 
+/// The same for a command that can do without it. `None`: the terminal has none, or it cannot be opened now.
+pub(super) fn journal_if_free(context: &CliContext) -> Option<SharedJournal> {
+    let path = context.file.journal().ok().filter(|it| it.exists())?;
+    SharedJournal::open_within(path, NOTE_WAIT_MAX, sleep)
+        .inspect_err(|error| tracing::info!(%error, "this answer is not remembered for an outage or a restore"))
+        .ok()
+}
+
 /// Runs `work` with the context's terminal and its journal. While it waits for a gateway, other commands can use the journal.
 pub(super) async fn with_terminal<T>(
     context: &CliContext,
@@ -49,12 +57,8 @@ pub(crate) fn note_verdict(
     by: &Terminal,
     context: &CliContext,
 ) {
-    let Some(path) = context.file.journal().ok().filter(|it| it.exists()) else {
+    let Some(journal) = journal_if_free(context) else {
         return;
-    };
-    let journal = match SharedJournal::open_within(path, NOTE_WAIT_MAX, sleep) {
-        Ok(journal) => journal,
-        Err(error) => return tracing::info!(%error, "this answer is not remembered for an outage"),
     };
     let mut journal = journal.lock();
     // An open sale counts as another terminal's, until `terminal settle` takes it over with its ID.

@@ -59,7 +59,7 @@ pub(super) async fn after_sale(
 ) {
     if was_resending {
         tracing::warn!(
-            "the cluster may have lost slips of this terminal: run `quorate terminal hand-in`"
+            "the cluster may have lost slips, settlements or voids of this terminal: run `quorate terminal hand-in`"
         );
     } else {
         send_and_log(terminal, journal, context).await;
@@ -83,9 +83,15 @@ pub(super) async fn catch_up(terminal: &Terminal, journal: &SharedJournal, conte
     }
 }
 
-/// Whether a slip of the journal waits to be sent again.
+/// Whether a slip, a settlement or a void of the journal waits to be sent again.
 pub(super) fn is_resending(journal: &SharedJournal) -> bool {
-    journal.lock().slips().resending().next().is_some()
+    let journal = journal.lock();
+    let slips = journal.slips();
+    slips
+        .resending()
+        .chain(slips.resending_corrections())
+        .next()
+        .is_some()
 }
 
 /// For commands whose output is about something else.
@@ -98,6 +104,13 @@ async fn send_and_log(terminal: &Terminal, journal: &SharedJournal, context: &Cl
     resent.add(&report, journal.lock().slips(), &context.time_zone);
     if !resent.slips.is_empty() {
         tracing::warn!("{}; `quorate terminal slips` lists them", resent.summary());
+    }
+    let problems = journal.lock().slips().problems();
+    for problem in problems
+        .iter()
+        .filter(|it| report.corrections.contains(&it.sale))
+    {
+        tracing::warn!("sale {}: {problem}", problem.sale);
     }
 }
 

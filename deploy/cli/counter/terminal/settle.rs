@@ -244,17 +244,6 @@ fn handed_over(slips: &Slips, sale: RequestId) -> Vec<SaleLine> {
     lines
 }
 
-/// Notes in the journal that a sale was undone, so that it is not open, and does not count in an outage.
-pub(crate) fn note_void(sale: RequestId, context: &CliContext) {
-    match open::journal(context) {
-        Ok(journal) => journal.lock().note_handed_over(sale, &[]),
-        Err(failure) => tracing::warn!(
-            error = failure.what,
-            "in an outage, the sale still counts against its customer"
-        ),
-    }
-}
-
 /// Stored settlements, the oldest first.
 pub(super) fn listed(slips: &Slips, is_listed: impl Fn(&Settlement) -> bool) -> Vec<Settlement> {
     let mut listed: Vec<_> = slips

@@ -10,10 +10,10 @@ use quorate_shell::{
         show, time,
     },
 };
-use quorate_terminal::{Entry, Slips};
+use quorate_terminal::{Entry, ProblemKind, Slips};
 use serde_json::{Value, json};
 
-use super::{list_journal, open, resend, settle, slip_text, undo};
+use super::{list_journal, open, problems, resend, settle, slip_text, undo};
 use crate::counter::goods::Goods;
 
 pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
@@ -22,13 +22,10 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     let slips = journal.slips();
     let lines = list_journal::read(context)?;
     let notable_lines = notable(&lines).map(|entry| to_json(entry, &lines));
-    let (open_sales, problems) = (slips.open_sales(), slips.problems());
-    let problems = problems.iter();
-    let problems =
-        problems.map(|it| json!({ "request_id": it.sale.to_string(), "text": it.to_string() }));
+    let (open_sales, mut problems) = (slips.open_sales(), slips.problems());
     let mut value = json!({
         "open_sales": settle::open_to_json(&open_sales),
-        "problems": problems.collect::<Vec<_>>(),
+        "problems": problems::to_json(&problems),
         "waiting": slips.all_waiting() + lines.waiting(),
         "history_id": slips.history().map(|history| history.to_string()),
         "list_lines": notable_lines.collect::<Vec<_>>(),
@@ -38,10 +35,14 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     if !settlements.is_empty() {
         value["settlements"] = settle::to_json(&settlements);
     }
+    // The tables of slips and settlements show their own problems.
+    problems
+        .retain(|it| slips.find(it.sale).is_none() && matches!(it.kind, ProblemKind::NotUndone(_)));
     context.output.print(&value, |painter| {
         in_words(slips, &lines, &context.time_zone, painter)
             + &settle::in_words(&settlements)
             + &settle::open_in_words(&open_sales, &context.time_zone)
+            + &problems::in_words(&problems)
     })?;
     Ok(Exit::Ok)
 }

@@ -100,16 +100,6 @@ async fn undo(
 }
 
 /// Notes for `quorate terminal slips` that a recorded slip was undone. The void stands even if that fails.
-pub(crate) fn note(
-    sale: RequestId,
-    request_id: RequestId,
-    answer: &VoidResponse,
-    context: &CliContext,
-) {
-    note_in(open::journal(context), sale, request_id, answer);
-}
-
-/// The same in any journal.
 pub(super) fn note_in(
     journal: Result<SharedJournal, Failure>,
     sale: RequestId,

@@ -105,12 +105,17 @@ impl<O: Online> PointOfSale<O> {
             (handed, is_stored)
         };
         if !is_stored {
+            let generation = self.journal.lock().generation();
             let answer = self.settle_online(request_id, &handed, patience).await?;
             let mut journal = self.journal.lock();
             let is_answered = answer.is_some();
             match answer {
                 Some(answer) if !self.ends_open_sale(&answer, &handed, journal.slips()) => {
-                    if answer.settled {
+                    if answer.settled
+                        && let Err(error) =
+                            self.keep_settled(&mut journal, request_id, &handed, generation)
+                    {
+                        tracing::warn!(%error, "this settlement is not sent again if the cluster loses it");
                         journal.note_handed_over(handed.sale, &handed.lines);
                     }
                     return Ok(Settling::Answered(answer));
@@ -125,6 +130,34 @@ impl<O: Online> PointOfSale<O> {
         }
         self.send_now(handed.sale, patience).await;
         Ok(state(self.journal.lock().slips(), handed.sale))
+    }
+
+    /// Keeps a settlement that the ledger has acknowledged. It was sent in this `generation` of the journal.
+    fn keep_settled(
+        &self,
+        journal: &mut Journal,
+        request_id: RequestId,
+        handed: &HandedOver,
+        generation: u64,
+    ) -> Result<(), SellError> {
+        let (slips, sale, now_ms) = (journal.slips(), handed.sale, self.env.unix_ms());
+        let sealed = match &handed.citizen {
+            Some(citizen) => citizen.sealed(&self.sealing_key(slips)?, sale, &self.env)?,
+            None => self.sealed(handed, slips)?,
+        };
+        journal.note_correction(
+            sale,
+            request_id,
+            handed.program,
+            sealed,
+            &handed.lines,
+            now_ms,
+        )?;
+        // The history has changed meanwhile, so this answer may be among the lost ones.
+        if journal.generation() != generation {
+            journal.resend_all()?;
+        }
+        Ok(())
     }
 
     /// True if the journal has the sale's slip, or a settlement that waits, and now says what was handed over.

@@ -55,7 +55,7 @@ impl<O: Online> PointOfSale<O> {
         &self,
         sale: &RecordedSale,
         request_id: RequestId,
-        is_of_unanswered: bool,
+        may_lack_sale: bool,
     ) -> Result<(), SellError> {
         let mut journal = self.journal.lock();
         let (slips, id) = (journal.slips(), sale.request_id);
@@ -80,7 +80,7 @@ impl<O: Online> PointOfSale<O> {
             request: Some(request),
             at_ms,
             refusal: None,
-            is_of_unanswered,
+            may_lack_sale,
         };
         Ok(journal.keep_void(id, void)?)
     }

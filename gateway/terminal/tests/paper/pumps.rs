@@ -10,8 +10,8 @@ use quorate_proto::{
     },
 };
 use quorate_terminal::{
-    HandedOver, Journal, Objection, PointOfSale, ProblemKind, Recovery, SellError, Settling,
-    SharedJournal, Slips, Sold, UndoState, file::JournalFile as _, hand_in, limits,
+    HandInReport, HandedOver, Journal, Objection, PointOfSale, ProblemKind, Recovery, SellError,
+    Settling, SharedJournal, Slips, Sold, UndoState, file::JournalFile as _, hand_in, limits,
 };
 
 use crate::{
@@ -705,5 +705,76 @@ fn a_request_id_that_another_customer_uses_again_does_not_erase_the_first_sale()
                 lines("petrol=9")
             );
         }
+    }
+}
+
+/// A terminal that has settled sale 2 and undone sale 4 online, and has then lost power.
+fn corrected() -> (Ledger, Disk, Pump) {
+    let (ledger, disk, pump) = prepared();
+    ledger.restore("first", &[]);
+    for sale in [2, 4] {
+        authorise(&pump, sale, car(sale), "petrol=10").unwrap();
+    }
+    undo(&pump, 4, car(4)).unwrap();
+    settle(&pump, 2, None, "=4").unwrap();
+    disk.power_on(0);
+    let pump = point_of_sale(&ledger, &disk);
+    (ledger, disk, pump)
+}
+
+fn hand_in_after(later_ms: i64, ledger: &Ledger, pump: &Pump) -> HandInReport {
+    let now_ms = env().unix_ms() + later_ms;
+    ledger.history.lock().unwrap().gateway_time_ms = Some(now_ms);
+    run(hand_in(ledger, pump.journal(), &env_at(now_ms), || {}))
+}
+
+const CORRECTION_GONE_MS: i64 = limits::CORRECTION_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
+
+#[test]
+fn acknowledged_corrections_are_sent_again_after_each_restore_until_they_expire() {
+    let (ledger, disk, pump) = corrected();
+    let first = ledger.settled.lock().unwrap().remove(0);
+    for history in ["second", "third"] {
+        ledger.restore(history, &[]);
+        ledger.voided.lock().unwrap().clear();
+        let report = run(pump.hand_in());
+        assert_eq!((report.corrections.len(), report.waiting), (2, 0));
+        assert_eq!(ledger.settled.lock().unwrap().remove(0), first);
+        assert!(!ledger.counts(request_id(4)));
+        assert_eq!(problems(&pump), []);
+    }
+    let id = first.sealed_citizen.unwrap().sealed;
+    let has_id = || disk.bytes().windows(id.len()).any(|it| it == &id[..]);
+    assert!(has_id());
+    hand_in_after(CORRECTION_GONE_MS, &ledger, &pump);
+    assert!(!has_id());
+    ledger.restore("fourth", &[]);
+    assert!(run(pump.hand_in()).corrections.is_empty());
+}
+
+#[test]
+fn a_terminal_that_was_off_during_a_restore_still_has_its_corrections() {
+    let (ledger, disk, pump) = corrected();
+    ledger.restore("second", &[]);
+    ledger.set(NetworkConditions::Down);
+    assert_eq!(
+        hand_in_after(5 * CORRECTION_GONE_MS, &ledger, &pump).waiting,
+        2
+    );
+
+    ledger.set(NetworkConditions::Fine);
+    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::TooLate;
+    *ledger.refusal.lock().unwrap() = VoidRefusal::TooLate;
+    let pump = point_of_sale(&ledger, &disk);
+    for _ in 0..2 {
+        assert_eq!(
+            hand_in_after(5 * CORRECTION_GONE_MS, &ledger, &pump).waiting,
+            0
+        );
+        assert_eq!(uploaded(&ledger), [lines("petrol=4")]);
+        assert_eq!(
+            problems(&pump),
+            [(4, ProblemKind::NotUndone(VoidRefusal::TooLate))]
+        );
     }
 }

@@ -271,7 +271,7 @@ const commands = {
       const unsent = books.sales.filter((sale) => sale.undoId || (isUnreported(sale) && !isAuthorised(sale)));
       return {
         open: books.sales.filter((sale) => isAuthorised(sale) || (isAsked(sale) && sale.orLess)).map((sale) => sale.requestId),
-        waiting: books.slips.length + books.resending.length + books.changes.length + unsent.length,
+        waiting: books.slips.length + books.resending.length + books.correctionsInDoubt + books.changes.length + unsent.length,
         problems: books.sales
           .filter((sale) => sale.problem || isAsked(sale))
           .map((sale) => ({ sale: sale.requestId, text: textOf(sale) })),

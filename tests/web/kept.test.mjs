@@ -7,7 +7,9 @@ import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
 const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
-const { afterUpload, expired, inDoubt, isVoid, undoneAmong } = await import(join(repository, "gateway/web/till/kept.js"));
+const { afterUpload, expired, expiredCorrections, inDoubt, isVoid, keptCorrection, undoneAmong } = await import(
+  join(repository, "gateway/web/till/kept.js")
+);
 
 const DAY_MS = 86_400_000;
 const [ACCEPTED, DUPLICATE, OVER_QUOTA, REJECTED, NOT_DECIDED, UNCONFIRMED] = [1, 2, 3, 4, 5, 6];
@@ -73,4 +75,14 @@ test("the slips and sales of format 2 are read", () => {
   const confirmed = slips.map(({ resend: _, ...rest }) => rest);
   assert.deepEqual(inDoubt(confirmed, sales), slips);
   assert.deepEqual(expired(slips, sales[0].soldAtMs + 36 * DAY_MS), slips);
+});
+
+test("a correction is kept for two days, or while it is in doubt, and only its sealed ID says who bought", () => {
+  const customer = { name: { ending: "secret" }, tag: "secret", mark: "secret", balance: "secret", lateAnswer: "secret" };
+  const kept = keptCorrection({ requestId: "sale", soldAtMs: 0, settleId: "settle", sealed: "id", ...customer }, 0);
+  assert.deepEqual([kept.sale.settleId, kept.sale.sealed], ["settle", "id"]);
+  assert.doesNotMatch(JSON.stringify(kept), /secret/);
+  const both = [kept, { ...kept, isInDoubt: true }];
+  const over = [1.9, 2, 34, 35].map((days) => expiredCorrections(both, days * DAY_MS));
+  assert.deepEqual(over, [[], [kept], [kept], both]);
 });

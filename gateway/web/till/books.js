@@ -24,6 +24,7 @@ export const UNREAD = {
   listing: null,
   slips: [],
   resending: [],
+  correctionsInDoubt: 0,
   changes: [],
   counts: [],
 };

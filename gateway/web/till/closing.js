@@ -32,7 +32,7 @@ export function closingOf(state) {
         .map(({ atMs, counted, expected }) => ({ atMs, counted, variance: counted - expected })),
     })),
     slips: books.slips.length,
-    unsent: books.changes.length + books.sales.filter((sale) => sale.undoId || sale.settleId).length,
+    unsent: books.changes.length + books.correctionsInDoubt + books.sales.filter((sale) => sale.undoId || sale.settleId).length,
     open: books.sales.filter(isAuthorised).length,
     problems: books.sales.filter((sale) => sale.problem || isUndecided(sale)).length,
   };

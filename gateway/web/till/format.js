@@ -125,7 +125,10 @@ export function customerName(name) {
 }
 
 /** @param {Sale} sale */
-export const described = (sale) => words.sale(customerName(sale.name), soldQuantity(sale));
+export function described(sale) {
+  const name = customerName(sale.name);
+  return name ? words.sale(name, soldQuantity(sale)) : soldQuantity(sale);
+}
 
 /**
  * Why a sale is denied.

@@ -114,7 +114,7 @@ let historyAskedAt = -Infinity;
  * between logins. Without an answer, the till goes on with its session.
  */
 export async function watchHistory() {
-  const intervalMs = (await journal.hasSlips()) ? HISTORY_INTERVAL_MS : SIGN_OF_LIFE_MS;
+  const intervalMs = (await journal.hasAnythingToResend()) ? HISTORY_INTERVAL_MS : SIGN_OF_LIFE_MS;
   if (performance.now() - historyAskedAt < intervalMs) return historyId;
   historyAskedAt = performance.now();
   try {

@@ -1,4 +1,4 @@
-// What the till must not lose: its key, its slips, and today's sales. Every write is durable before it returns.
+// What the till must not lose: its key, its slips, its recent corrections, and today's sales. Every write is durable before it returns.
 //
 // It never holds a readable ID.
 //
@@ -6,16 +6,17 @@
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
 import { heldChanges, isAuthorised, isSold, isUndecided, isWaiting, ticketChange } from "./books.js";
-import { expired, inDoubt, undoneAmong } from "./kept.js";
+import { expired, expiredCorrections, inDoubt, keptCorrection, undoneAmong } from "./kept.js";
 import { NOTHING, pruned, withSale } from "./memory.js";
 
-/** @import { Change, Memory, Sale, Slip } from "./types.js" */
+/** @import { Change, KeptCorrection, Memory, Sale, Slip } from "./types.js" */
 
 /**
  * 2: the fact "history", and the fields `resend` and `isUndone` of slips.
  * 3: extended programs. Sales and slips with `lines`, grants and settlements, and changes of the stock with decimals.
  * 4: the facts "memory PROGRAM TAG" and "counts", and the fields `tag`, `problem`, `pump` and `balance` of sales. The fact
- *    "isSuspended", `lateAnswer` of sales, and `allowed` and `fromMs` of allowances may be missing.
+ *    "isSuspended", `lateAnswer` of sales, and `allowed` and `fromMs` of allowances may be missing. So may the facts
+ *    "correction SALE".
  */
 const FORMAT = 4;
 
@@ -24,6 +25,8 @@ const SETTLE_MS = 35 * 86_400_000;
 
 const MEMORY = "memory ";
 const memories = () => IDBKeyRange.bound(MEMORY, `${MEMORY}\uffff`);
+const CORRECTION = "correction ";
+const corrections = () => IDBKeyRange.bound(CORRECTION, `${CORRECTION}\uffff`);
 
 const done = (request) =>
   new Promise((resolve, reject) => {
@@ -90,6 +93,7 @@ export async function register(device, keys) {
   await write(["facts", "sales", "slips"], (facts, sales, slips) => {
     if (isMoved) sales.clear();
     if (isMoved) facts.delete(memories());
+    if (isMoved) facts.delete(corrections());
     for (const { sequence } of settled) slips.delete(sequence);
     const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts", "isSuspended"] : [])];
     for (const name of outdated) facts.delete(name);
@@ -258,22 +262,48 @@ export const resending = async (what) => (await all("slips")).filter(({ resend }
 /** @returns {Promise<Slip>} */
 export const slip = (sequence) => query("slips", (slips) => slips.get(sequence));
 
-/** Whether the journal has any slip, settled or not. */
-export const hasSlips = async () => (await query("slips", (slips) => slips.getAllKeys(null, 1))).length > 0;
+/** Whether the journal has any slip, settled or not, or keeps a correction. */
+export const hasAnythingToResend = async () =>
+  (await query("slips", (slips) => slips.getAllKeys(null, 1))).length > 0 ||
+  (await query("facts", (facts) => facts.getAllKeys(corrections(), 1))).length > 0;
 
-/** Keeps another history of the cluster, and marks the slips that were settled before it, all at once. */
+/** @returns {Promise<KeptCorrection[]>} */
+const keptCorrections = () => query("facts", (facts) => facts.getAll(corrections()));
+
+/** The settlements and undoings that the cluster may have lost, oldest first. */
+export async function correctionsInDoubt() {
+  const marked = (await keptCorrections()).filter((it) => it.isInDoubt);
+  return marked.sort((a, b) => a.atMs - b.atMs);
+}
+
+/**
+ * Keeps the settlement or undoing of a sale that the ledger has acknowledged, in place of an earlier one.
+ * @param {Sale} sale
+ * @param {number} atMs
+ */
+export const keepCorrection = (sale, atMs) => setFact(CORRECTION + sale.requestId, keptCorrection(sale, atMs));
+
+/** @param {Sale[]} sales */
+export const forgetCorrections = (sales) =>
+  write(["facts"], (facts) => sales.forEach(({ requestId }) => facts.delete(CORRECTION + requestId)));
+
+/** Keeps another history of the cluster, and marks the slips and corrections that were answered before it, all at once. */
 export const noteHistory = (historyId) =>
   write(["facts", "sales", "slips"], (facts, sales, slips) => {
     const [allSales, allSlips] = [sales.getAll(), slips.getAll()];
     allSlips.onsuccess = () => inDoubt(allSlips.result, allSales.result).forEach((slip) => slips.put(slip));
+    const kept = facts.getAll(corrections());
+    kept.onsuccess = () => kept.result.forEach((it) => facts.put({ ...it, isInDoubt: true }, CORRECTION + it.sale.requestId));
     facts.put(historyId, "history");
     facts.put(FORMAT, "format");
   });
 
-/** Removes the settled slips that are too old at this time: they hold encrypted IDs. */
+/** Removes the settled slips and the corrections that are too old at this time: they hold encrypted IDs. */
 export async function expire(nowMs) {
   const old = expired(await all("slips"), nowMs);
   if (old.length > 0) await write(["slips"], (slips) => old.forEach(({ sequence }) => slips.delete(sequence)));
+  const over = expiredCorrections(await keptCorrections(), nowMs);
+  if (over.length > 0) await forgetCorrections(over.map((it) => it.sale));
 }
 
 /** Replaces a slip that waits, or is sent again. */

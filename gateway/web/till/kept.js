@@ -1,4 +1,4 @@
-// The slips that a till keeps after their final answer, in case the cluster loses them. Pure.
+// The slips, settlements and undoings that a till keeps after their final answer, in case the cluster loses them. Pure.
 //
 // Invariants: a slip that was undone is not handed in again, so it cannot come back as a sale; neither is one that was rejected; a
 // slip that is handed in again keeps its time, because the ledger may have it.
@@ -6,12 +6,14 @@
 import { isSold } from "./books.js";
 import { msOf } from "./clock.js";
 
-/** @import { Sale, Slip } from "./types.js" */
+/** @import { KeptCorrection, Sale, Slip } from "./types.js" */
 
 /** As long as a cluster that has lost a slip can record it again. */
 const KEPT_MS = 35 * 86_400_000;
 /** The 1,000 slips that a device may record in a day by default, for that time. */
 const KEPT_MAX = 35_000;
+/** For a settlement or an undoing: enough for a restore from the daily backup before the last one. */
+const CORRECTION_KEPT_MS = 2 * 86_400_000;
 
 /** `SlipOutcome` of the contract. */
 const DUPLICATE = 2;
@@ -87,3 +89,27 @@ export function expired(slips, nowMs) {
   const settled = slips.filter((slip) => slip.outcome !== undefined);
   return settled.filter((slip, at) => at < settled.length - KEPT_MAX || nowMs - msOf(slip.soldAt) >= KEPT_MS);
 }
+
+/**
+ * What the till keeps of a sale whose settlement or undoing is acknowledged: enough to send that again, or to write its slip.
+ * @param {Sale} sale
+ * @param {number} atMs
+ * @returns {KeptCorrection}
+ */
+export function keptCorrection(sale, atMs) {
+  const { requestId, program, product, quantity, lines, granted, soldAtMs, sealed, ground, exception } = sale;
+  const { isPaper, isForeign, outcome, orLess, isSettled, settleId, undoId } = sale;
+  const sold = { requestId, program, product, quantity, lines, granted, soldAtMs, sealed, ground, exception };
+  const request = undoId ? { undoId, isUndone: true } : { settleId };
+  return { sale: { ...sold, isPaper, isForeign, outcome, orLess, isSettled, name: { ending: "" }, ...request }, atMs };
+}
+
+/**
+ * The corrections that are of no more use at this time. One in doubt stays for as long as the ledger knows its sale.
+ * @param {KeptCorrection[]} corrections
+ * @param {number} nowMs
+ */
+export const expiredCorrections = (corrections, nowMs) =>
+  corrections.filter(({ sale, atMs, isInDoubt }) =>
+    isInDoubt ? nowMs - sale.soldAtMs >= KEPT_MS : nowMs - atMs >= CORRECTION_KEPT_MS,
+  );

@@ -181,7 +181,7 @@ function finalRefusal(error) {
  * A record that is set aside concerns one holder: their request waits for the next round, and the others are sent.
  * @param {unknown} error
  */
-function unlessSetAside(error) {
+export function unlessSetAside(error) {
   if (refusal(error) !== "RECORD_SET_ASIDE") throw error;
 }
 
@@ -215,21 +215,26 @@ export const correctionOf = ({ undoId, settleId, requestId, program, sealed, lin
 });
 
 /**
- * Sends a correction from the file of another till. Returns whether the ledger has it now.
+ * Sends a correction from the file of another till, or one that the cluster may have lost. Returns whether the ledger has it now.
  * @param {Correction} correction
  */
 export async function sendCorrection(correction) {
-  if (correction.lines) return isSettledAs(correction.lines, await correct("settle", correction));
+  if (correction.lines) {
+    const answer = await correct("settle", correction);
+    const isAbsent = answer.refusal === SALE_NOT_FOUND && correction.isUnsure === true;
+    return isAbsent ? correction.lines.every((line) => Number(line.quantity) === 0) : isSettledAs(correction.lines, answer);
+  }
   const { voided, refusal } = await correct("void", correction);
   return Boolean(voided) || refusal === ALREADY_VOIDED || (refusal === SALE_NOT_FOUND && correction.isUnsure === true);
 }
 
 /** @param {Sale} sale */
-async function sendSettlement(sale) {
+export async function sendSettlement(sale) {
   const { requestId } = sale;
   const answer = await correct("settle", correctionOf({ ...sale, undoId: null }));
   if (SETTLED_BY_SLIP.includes(answer.refusal) && (await settleOnSlip(requestId))) return sendSlips();
   const isSettled = isSettledAs(linesOf(sale), answer);
+  if (isSettled && !sale.isUndone) await journal.keepCorrection({ ...sale, undoId: null }, now());
   // After a refusal, the list shows what the ledger counts.
   const counted = withLines(answer.lines?.length ? answer.lines : (sale.granted ?? linesOf(sale)));
   /** @type {Sale["problem"]} */
@@ -239,15 +244,18 @@ async function sendSettlement(sale) {
 }
 
 /** @param {Sale} sale */
-async function sendUndoing(sale) {
+export async function sendUndoing(sale) {
   const answer = await correct("void", correctionOf(sale));
   const wasNeverRecorded = answer.refusal === SALE_NOT_FOUND && (sale.isUnsure || sale.outcome === REJECTED);
   const isUndone = Boolean(answer.voided || answer.refusal === ALREADY_VOIDED || wasNeverRecorded);
+  // The void of a slip is sent again from that slip.
+  const hasSlip = sale.isPaper && !sale.isForeign;
+  if (isUndone) await (hasSlip || wasNeverRecorded ? journal.forgetCorrections([sale]) : journal.keepCorrection(sale, now()));
   /** @type {Problem} */
   const problem = { kind: "notUndone", reason: answer.reason, refusal: answer.refusal };
   const answered = { undoId: null, isUndone, isRefused: !isUndone, answeredAtMs: now(), problem: isUndone ? null : problem };
-  // The ID that was entered for another till's sale may be the wrong one.
-  const isForgotten = sale.isForeign && !isUndone;
+  // The ID that was entered for another till's sale may be the wrong one, unless the ledger has accepted it before.
+  const isForgotten = sale.isForeign && !isUndone && !sale.isUndone;
   await journal.changeSale(sale.requestId, (kept = sale) => (isForgotten ? null : { ...kept, ...answered }));
   if (isUndone) dispatch(undone, sale.requestId);
   else if (isForgotten) dispatch(noted, problemText(sale, problem));

@@ -1,4 +1,4 @@
-// Sends settled slips again when the cluster may have lost them, and removes them when it can no longer record them.
+// Sends settled slips, settlements and undoings again when the cluster may have lost them, and removes them when they are old.
 
 import { ask } from "./connection.js";
 import { refusal, watchHistory } from "./gateway.js";
@@ -6,20 +6,26 @@ import * as journal from "./journal.js";
 import { afterUpload, isVoid } from "./kept.js";
 import { noted } from "./machine.js";
 import { horizonMs } from "./memory.js";
-import { handInAll } from "./outbox.js";
+import { correctionOf, handInAll, sendCorrection, sendSettlement, sendUndoing, unlessSetAside } from "./outbox.js";
 import { dispatch, now, till } from "./store.js";
 import { words } from "./words.js";
 
-/** @import { Slip } from "./types.js" */
+/** @import { KeptCorrection, Slip } from "./types.js" */
 
 const EXPIRY_INTERVAL_MS = 3600_000;
+/** Each takes a call, and new slips and settlements wait meanwhile. */
+const CORRECTIONS_PER_ROUND_MAX = 50;
 
 /** By `performance.now()`. */
 let expiredAt = -Infinity;
 
-/** Marks the slips that the cluster may have lost. Returns whether its history has changed. */
+/** Marks the slips and corrections that the cluster may have lost. Returns whether its history has changed. */
 export async function followHistory() {
   const { answeredAtMs } = till.value.books.clock;
+  const historyId = await watchHistory();
+  const hasChanged = Boolean(historyId) && historyId !== (await journal.fact("history"));
+  if (hasChanged) await navigator.locks.request("slips", () => journal.noteHistory(historyId));
+  // Only now: a till that was switched off for days must first learn of a restore in that time.
   if (answeredAtMs !== null && performance.now() - expiredAt > EXPIRY_INTERVAL_MS) {
     expiredAt = performance.now();
     // Both clocks must agree: a slip that was removed cannot be sent again.
@@ -27,13 +33,10 @@ export async function followHistory() {
     await navigator.locks.request("slips", () => journal.expire(nowMs));
     await journal.forget((program) => horizonMs(till.value.books.rules[program], nowMs), nowMs);
   }
-  const historyId = await watchHistory();
-  if (!historyId || historyId === (await journal.fact("history"))) return false;
-  await navigator.locks.request("slips", () => journal.noteHistory(historyId));
-  return true;
+  return hasChanged;
 }
 
-/** Sends the marked slips, or their voids. Fails if the ledger does not answer. */
+/** Sends what is marked, and returns whether some is left for the next round. Fails if the ledger does not answer. */
 export const resendAll = () =>
   navigator.locks.request("slips", async () => {
     const counts = { recovered: 0, refused: 0 };
@@ -45,11 +48,35 @@ export const resendAll = () =>
         if (news) counts[news] += 1;
       });
       for (const slip of await journal.resending("void")) if ((await voidAgain(slip)) === false) counts.refused += 1;
+      return await resendCorrections();
     } finally {
       if (counts.recovered > 0) dispatch(noted, words.recovered(counts.recovered));
       if (counts.refused > 0) dispatch(noted, words.notRecovered(counts.refused));
     }
   });
+
+/** Returns whether some are left for the next round. */
+async function resendCorrections() {
+  // The ledger must have a sale before it can correct it.
+  const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
+  const due = (await journal.correctionsInDoubt()).filter(({ sale }) => !resending.has(sale.requestId));
+  for (const kept of due.slice(0, CORRECTIONS_PER_ROUND_MAX)) await correctAgain(kept).catch(unlessSetAside);
+  return due.length > CORRECTIONS_PER_ROUND_MAX;
+}
+
+/**
+ * The request keeps its id, so a ledger that still has it repeats its answer, however late.
+ * @param {KeptCorrection} correction
+ */
+async function correctAgain({ sale: sent, atMs }) {
+  if (await sendCorrection({ ...correctionOf(sent), isUnsure: true })) return journal.keepCorrection(sent, atMs);
+  // The sale returns to the list, where a refusal leads to a slip or a problem as it does the first time.
+  const { requestId, undoId, settleId } = sent;
+  await journal.changeSale(requestId, (kept = sent) => ({ ...kept, ...(undoId ? { undoId } : { settleId }) }));
+  await journal.forgetCorrections([sent]);
+  const sale = (await journal.sale(requestId)) ?? sent;
+  await (undoId ? sendUndoing(sale) : sendSettlement(sale));
+}
 
 /**
  * Returns whether the sale is undone. Null: the gateway has refused the call, as without the sealing key, so the void waits.

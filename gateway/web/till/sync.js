@@ -49,8 +49,9 @@ export async function readJournal() {
     const timeZone = site && onSale({ ...books, site }).program.timeZone;
     const sales = await journal.sales(now(), books.clock.answeredAtMs, timeZone);
     const [slips, resending, changes] = [await journal.waiting(), await journal.resending(), await journal.changes()];
+    const correctionsInDoubt = (await journal.correctionsInDoubt()).length;
     // Otherwise, a sale that was made meanwhile would leave the list.
-    if (version === journal.version) dispatch(learned, { site, sales, slips, resending, changes });
+    if (version === journal.version) dispatch(learned, { site, sales, slips, resending, correctionsInDoubt, changes });
   }
 }
 
@@ -223,7 +224,8 @@ async function round(wasWanted, isListWanted = false) {
   try {
     await sendAndRead(wasWanted, isListWanted);
   } finally {
-    if (isAnswering(till.value) && till.value.books.resending.length > 0) await resend();
+    const { resending, correctionsInDoubt } = till.value.books;
+    if (isAnswering(till.value) && resending.length + correctionsInDoubt > 0) await resend();
   }
 }
 
@@ -231,7 +233,7 @@ async function round(wasWanted, isListWanted = false) {
 async function resend() {
   if (performance.now() - resentAt < RESEND_MS) return;
   resentAt = performance.now();
-  await resendAll().catch(() => {});
+  if (await resendAll().catch(() => false)) resentAt = -Infinity;
   await refresh();
 }
 

@@ -152,6 +152,14 @@
  */
 
 /**
+ * A settlement or an undoing that the ledger has acknowledged.
+ * @typedef {object} KeptCorrection
+ * @property {Sale} sale As it was sent, with its `settleId` or `undoId`. Only the sealed ID says who bought.
+ * @property {number} atMs When it was first acknowledged.
+ * @property {boolean} [isInDoubt] The cluster may have lost it, so it is sent again.
+ */
+
+/**
  * What the till remembers of one customer in one program, for the window of the ration.
  * @typedef {{ sales: Remembered[], told?: Told }} Memory
  * @typedef {Pick<Sale, "requestId" | "soldAtMs" | "product" | "quantity" | "lines">} Remembered
@@ -222,6 +230,7 @@
  * @property {{ atMs: number, unlisted: string, undone: string } | null} listing When they were read, and `totalsOf` then.
  * @property {Slip[]} slips Those that wait, oldest first.
  * @property {Slip[]} resending Settled slips that the cluster may have lost.
+ * @property {number} correctionsInDoubt The number of such settlements and undoings.
  * @property {Change[]} changes Those that wait, oldest first.
  * @property {{ product: string, atMs: number, counted: number, expected: number }[]} counts Of the last day with one, in steps.
  */
@@ -293,7 +302,7 @@
  * The site's statement. While it is being read, it has neither `lines` nor `refusal`.
  * @typedef {{ firstDate: string, lastDate: string }} Dates
  * @typedef {Record<"product" | "opening" | "received" | "adjusted" | "variance" | "sold" | "soldOnPaper" | "soldIrregular" | "soldLate"
- *   | "returned" | "closing", string> & { isClosed: boolean, isPartial: boolean }} StatementLine
+ *   | "returned" | "closing", string> & { unsettledClosing?: string, isClosed: boolean, isPartial: boolean }} StatementLine
  * @typedef {{ period: Dates, lines?: StatementLine[], refusal?: string | null }} Statement
  */
 

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 
 use anyhow::{Context as _, ensure};
 use data_encoding::BASE64;
-use quorate_client::{AdminClient, NationalId, TIME_LIMIT, new_request_id};
+use quorate_client::{AdminClient, Context, NationalId, TIME_LIMIT, new_request_id};
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
@@ -81,6 +81,7 @@ fn a_day_at_a_filling_station() {
         let counted = run(&cli, 0, "stock count 954.5")?;
         ensure!(counted["decimal_delta"] == "-0.23", "{counted}");
         sales_of_other_tills_are_finished(cluster, &cli)?;
+        a_line_of_a_list_settles_an_open_sale(cluster, &cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -292,4 +293,64 @@ fn a_list_is_typed_in(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
         );
     }
     ensure_left(cli, "CAB5555", "10.5")
+}
+
+fn a_line_of_a_list_settles_an_open_sale(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let journal = Context::read(cluster.path("station.toml"))?.journal()?;
+    let forget_uploads = || fs::remove_file(journal.with_file_name("uploaded-lines.json"));
+    // These lines would seem to correct those of the last list, which may have the same minute.
+    forget_uploads()?;
+    let sold = run(cli, 0, "terminal sell CAB8000 --qty 10 --or-less")?;
+    let at = run(cli, 0, "history CAB8000")?["purchases"][0]["sold_at"].take();
+    let at: jiff::Timestamp = at.as_str().context("no time")?.parse()?;
+    let at = at
+        .in_tz("Asia/Seoul")?
+        .strftime("%Y-%m-%d,%H:%M")
+        .to_string();
+    let list = cluster.path("pumped.csv");
+    let upload = |code, options: &str, lines: &[&str]| {
+        let lines: Vec<_> = lines
+            .iter()
+            .map(|it| format!("{at},CAB8000,{it}\n"))
+            .collect();
+        fs::write(
+            &list,
+            format!("date,time,id,product,quantity\n{}", lines.concat()),
+        )?;
+        run(
+            cli,
+            code,
+            &format!("terminal upload {options}{}", list.display()),
+        )
+    };
+    let held = upload(2, "", &["petrol,2.5", "diesel,1"])?;
+    ensure!(
+        held["bad_lines"][0].to_string().contains("--settle"),
+        "{held}"
+    );
+    // Only one line can settle the sale. The other one is a sale of its own.
+    let lines = ["petrol,2.5", "diesel,1", "petrol,0.5"];
+    let tried = upload(0, "--settle --dry-run ", &lines)?;
+    ensure!(tried["lines"][0]["settles"] == sale(&sold)?, "{tried}");
+    ensure_left(cli, "CAB8000", "4")?;
+    for options in ["--settle ", "", "--yes ", "--settle "] {
+        let uploaded = upload(0, options, &lines)?;
+        ensure!(
+            uploaded["slips"][0]["request_id"] == sale(&sold)?,
+            "{uploaded}"
+        );
+        ensure_left(cli, "CAB8000", "11")?;
+    }
+    let shown = run(cli, 0, "terminal slips")?;
+    ensure!(
+        !shown["open_sales"].to_string().contains(sale(&sold)?),
+        "{shown}"
+    );
+
+    // Another terminal of the site does not know what this one has uploaded.
+    forget_uploads()?;
+    upload(2, "", &lines)?;
+    upload(2, "--settle ", &["petrol,3.5", "diesel,1", "petrol,0.5"])?;
+    upload(0, "--settle ", &lines)?;
+    ensure_left(cli, "CAB8000", "11")
 }

@@ -2,10 +2,12 @@
 //!
 //! Lines are compared with the ledger and recorded a few at a time, the oldest first. Invariants: uploading the same file again,
 //! also from another terminal of the site or after an upgrade, counts no sale twice; a line that was corrected since, or typed
-//! twice, adds a second sale only with `--yes`; a line that this terminal has undone stays undone.
+//! twice, adds a second sale only with `--yes`; a line that this terminal has undone stays undone; a line beside an open sale
+//! settles it with `--settle`, and is added to it only with `--yes`.
 
 mod dry_run;
 mod earlier_sales;
+mod pump_sales;
 mod report;
 mod send;
 
@@ -13,7 +15,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_client::{NationalId, ReadError, SignedSlip, Terminal};
+use quorate_client::{NationalId, PaperSale, ReadError, SignedSlip, Terminal};
 use quorate_core::limits::RETENTION_MS;
 use quorate_files::paper_list::{self, Extended, Line, ListContext, PaperList};
 use quorate_link::SealingKey;
@@ -62,6 +64,9 @@ another line of the same time. So is a line that is typed twice, or that this si
 --yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
 after 120 lines that were not recorded, each further one takes a second.
 
+A line is also held back if this site has an open sale of that product to the same person, such as a pump that was
+authorised and never settled. --settle records the line as what was handed over of that sale.
+
 The file contains readable national IDs. Keep it private, and delete it when every line is recorded. The
 terminal keeps the lines with encrypted IDs for 35 days, and uploads them again if the cluster is restored.";
 
@@ -95,6 +100,10 @@ pub(crate) struct UploadArgs {
     #[arg(long)]
     yes: bool,
 
+    /// Let a line settle the open sale of the same person and product, instead of holding it back
+    #[arg(long)]
+    settle: bool,
+
     /// Show how each line is read, and record nothing
     #[arg(long)]
     dry_run: bool,
@@ -126,7 +135,7 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     if args.dry_run {
         let kept = list_journal::read(context).unwrap_or_default();
         let earlier = earlier.with_journal(&kept);
-        return dry_run::run(lines, left_out, &program, &earlier, args.format, context).await;
+        return dry_run::run(lines, left_out, &program, earlier, args.format, context).await;
     }
     let key = match terminal.sealing_key() {
         Some(key) => key,
@@ -275,7 +284,10 @@ impl Upload<'_> {
 
     /// Compares lines with the ledger, and records those that are not held back.
     async fn batch(&mut self, lines: &mut [Line]) -> Result<Option<ReadError>, Failure> {
-        let unchecked = lines.iter_mut().filter(|line| self.needs_look_up(line));
+        let unchecked = lines
+            .iter_mut()
+            .filter(|line| self.needs_look_up(line))
+            .collect();
         let found = match self.earlier.look_up(unchecked, &self.bar).await {
             Ok(found) => found,
             Err(error) => {
@@ -290,14 +302,18 @@ impl Upload<'_> {
                 self.bar.inc(1);
                 continue;
             }
-            if self.is_undone(line) {
-                self.answers.insert(line.number, duplicate(line));
+            let request_id = self.earlier.slip_id(line);
+            if self.is_undone(request_id) {
+                self.answers.insert(line.number, duplicate(request_id));
                 self.bar.inc(1);
                 continue;
             }
             let (by, env) = (self.terminal.identity(), &self.context.env);
             let slip = SignedSlip::write_lines(
-                &line.sale,
+                &PaperSale {
+                    request_id,
+                    ..line.sale.clone()
+                },
                 line.exact.as_slice(),
                 line.exception,
                 by,
@@ -315,10 +331,10 @@ impl Upload<'_> {
         }
         let mut recorded = Vec::new();
         for line in cleared {
-            let answer = answers.remove(&line.sale.request_id);
+            let answer = answers.remove(&self.earlier.slip_id(line));
             let answer = answer.unwrap_or_else(|| waiting(line, "not answered"));
             if is_accepted(&answer) {
-                recorded.push(UploadedLine::from(&line.sale));
+                recorded.push(self.note_recorded(line));
             }
             // This machine's clock is believed only once the ledger has agreed with it.
             if answer.rejection() == SlipRejection::TooOld {
@@ -330,9 +346,23 @@ impl Upload<'_> {
         Ok(stopped_by)
     }
 
+    /// Closes the sale that a recorded line has settled, if this terminal lists it as open. Returns what is kept of the line.
+    fn note_recorded(&self, line: &Line) -> UploadedLine {
+        let settled = self.earlier.settled_by(line);
+        if let Some(sale) = settled
+            && let Some(journal) = open::journal_if_free(self.context)
+        {
+            journal.lock().note_handed_over(sale, line.exact.as_slice());
+        }
+        UploadedLine {
+            settles: settled.map(|sale| sale.to_string()),
+            ..UploadedLine::from(&line.sale)
+        }
+    }
+
     /// Whether this terminal has undone the sale of a line. A cluster that has lost both would record it as a sale.
-    fn is_undone(&self, line: &Line) -> bool {
-        let has_undo = |it: &SharedJournal| it.lock().slips().undo(line.sale.request_id).is_some();
+    fn is_undone(&self, sale: RequestId) -> bool {
+        let has_undo = |it: &SharedJournal| it.lock().slips().undo(sale).is_some();
         self.journal.as_ref().is_some_and(has_undo)
     }
 
@@ -379,10 +409,10 @@ fn is_accepted(answer: &UploadSlipsResponse) -> bool {
     answer.is_final() && answer.outcome() != SlipOutcome::Rejected
 }
 
-/// The answer of a ledger that has the sale of this line, undone or not.
-fn duplicate(line: &Line) -> UploadSlipsResponse {
+/// The answer of a ledger that has this sale, undone or not.
+fn duplicate(sale: RequestId) -> UploadSlipsResponse {
     UploadSlipsResponse {
-        request_id: line.sale.request_id.to_string(),
+        request_id: sale.to_string(),
         outcome: SlipOutcome::Duplicate.into(),
         ..UploadSlipsResponse::default()
     }

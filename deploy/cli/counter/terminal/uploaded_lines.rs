@@ -29,6 +29,9 @@ pub(super) struct UploadedLine {
     /// Unix milliseconds.
     pub(super) sold_at_ms: i64,
     pub(super) quantity: u32,
+    /// The request id of the open sale that it has settled, and under which the ledger has it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) settles: Option<String>,
 }
 
 impl From<&PaperSale> for UploadedLine {
@@ -37,6 +40,7 @@ impl From<&PaperSale> for UploadedLine {
             request_id: sale.request_id.to_string(),
             sold_at_ms: sale.sold_at_ms,
             quantity: sale.sale.quantity,
+            settles: None,
         }
     }
 }
@@ -147,6 +151,7 @@ mod tests {
             request_id: request_id.to_owned(),
             sold_at_ms,
             quantity: 1,
+            settles: None,
         }
     }
 

@@ -4,6 +4,7 @@ use indicatif::ProgressBar;
 use quorate_core::limits::{RETENTION_MS, SLIP_AHEAD_MS_MAX};
 use quorate_files::paper_list::Line;
 use quorate_proto::{
+    ids::RequestId,
     time::timestamp,
     v1::{ProgramSummary, SlipRejection},
 };
@@ -53,13 +54,16 @@ struct ReadLine {
     check_digit_fits: bool,
     /// Whether it would be a duplicate. `None`: it was not compared with the ledger.
     is_recorded: Option<bool>,
+    /// The request id of the open sale that it settles.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    settles: Option<String>,
 }
 
 pub(super) async fn run(
     mut lines: Vec<Line>,
     mut left_out: LeftOut,
     program: &ProgramSummary,
-    earlier: &EarlierSales<'_>,
+    mut earlier: EarlierSales<'_>,
     format: ListFormat,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
@@ -84,10 +88,9 @@ pub(super) async fn run(
         rejection.is_none()
     });
     let unchecked = lines.iter_mut().filter(|line| earlier.needs_look_up(line));
+    let unchecked = unchecked.take(LOOKUPS_MAX).collect();
     let no_bar = ProgressBar::hidden();
-    let found = earlier
-        .look_up(unchecked.take(LOOKUPS_MAX), &no_bar)
-        .await?;
+    let found = earlier.look_up(unchecked, &no_bar).await?;
     lines.sort_by_key(|line| line.number);
     let lines = lines.iter().filter_map(|line| {
         let is_recorded = match found.get(&line.number) {
@@ -98,7 +101,12 @@ pub(super) async fn run(
             Some(found) => Some(*found == Found::Itself),
             None => earlier.is_uploaded(line).then_some(true),
         };
-        Some(ReadLine::new(line, is_recorded, now_ms))
+        Some(ReadLine::new(
+            line,
+            is_recorded,
+            earlier.settled_by(line),
+            now_ms,
+        ))
     });
     let document = Document {
         dry_run: true,
@@ -166,7 +174,12 @@ fn as_text(document: &Document, painter: Painter, context: &CliContext) -> Strin
 }
 
 impl ReadLine {
-    fn new(line: &Line, is_recorded: Option<bool>, now_ms: i64) -> Self {
+    fn new(
+        line: &Line,
+        is_recorded: Option<bool>,
+        settles: Option<RequestId>,
+        now_ms: i64,
+    ) -> Self {
         let sale = &line.sale.sale;
         let reading = sale.citizen.read(now_ms).ok().flatten();
         let ground = sale.proxy.as_ref().map(|proxy| proxy.ground.to_string());
@@ -181,12 +194,14 @@ impl ReadLine {
             proxy_ground: ground.unwrap_or_default(),
             check_digit_fits: reading.is_none_or(|reading| reading.check_digit_fits),
             is_recorded,
+            settles: settles.map(|sale| sale.to_string()),
         }
     }
 
     fn outcome(&self) -> String {
         let outcome = match self.is_recorded {
             Some(true) => "duplicate",
+            Some(false) if self.settles.is_some() => "settles an open sale",
             Some(false) => "new",
             None => "valid",
         };

@@ -1,7 +1,7 @@
 //! Finds the lines of a list that were recorded before: as they are, by an earlier release, or in another form.
 
 use std::{
-    collections::{BTreeMap, HashSet},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Once,
 };
 
@@ -22,7 +22,11 @@ use quorate_shell::{
 };
 use quorate_terminal::Slips;
 
-use super::{UploadArgs, report::LeftOut};
+use super::{
+    UploadArgs,
+    pump_sales::{self, PumpSale},
+    report::LeftOut,
+};
 use crate::counter::terminal::uploaded_lines::{self, UploadedLine};
 
 /// Persons whose earlier sales are read at once: enough to hide the latency, few enough to leave room for customers.
@@ -52,6 +56,8 @@ pub(super) struct EarlierSales<'a> {
     uploaded: HashSet<RequestId>,
     /// The ids of the list's lines, also the former ones.
     listed: HashSet<RequestId>,
+    /// The sales with `or_less` that lines of this list settle, by the id of the line.
+    settled: HashMap<RequestId, RequestId>,
     limit_explained: Once,
 }
 
@@ -66,7 +72,12 @@ impl<'a> EarlierSales<'a> {
     ) -> Self {
         let uploaded = before.iter().map(|it| RequestId::parse(&it.request_id));
         let uploaded: HashSet<_> = uploaded.flatten().collect();
-        let listed = lines.iter().flat_map(ids).collect();
+        let listed: HashSet<_> = lines.iter().flat_map(ids).collect();
+        let settled = before.iter().filter_map(|it| {
+            let sale = RequestId::parse(it.settles.as_ref()?).ok()?;
+            Some((RequestId::parse(&it.request_id).ok()?, sale))
+        });
+        let settled = settled.filter(|(line, _)| listed.contains(line)).collect();
         for line in lines.iter_mut().filter(|line| !line.sale_has_changed) {
             let known = ids(line).find(|id| uploaded.contains(id));
             line.sale.request_id = known.unwrap_or(line.sale.request_id);
@@ -77,6 +88,7 @@ impl<'a> EarlierSales<'a> {
             context,
             uploaded,
             listed,
+            settled,
             limit_explained: Once::new(),
         }
     }
@@ -87,7 +99,8 @@ impl<'a> EarlierSales<'a> {
         if self.terminal.history().id.is_some() {
             let is_current = kept.history() == self.terminal.history().id;
             let is_settled = |id: &RequestId| kept.find(*id).is_some() && !kept.waits(*id);
-            self.uploaded.retain(|id| is_current && is_settled(id));
+            self.uploaded
+                .retain(|id| is_current && is_settled(self.settled.get(id).unwrap_or(id)));
         }
         self
     }
@@ -138,23 +151,40 @@ impl<'a> EarlierSales<'a> {
         self.uploaded.contains(&line.sale.request_id)
     }
 
+    /// The sale with `or_less` that the line settles.
+    pub(super) fn settled_by(&self, line: &Line) -> Option<RequestId> {
+        self.settled.get(&line.sale.request_id).copied()
+    }
+
+    /// The request id of the line's slip.
+    pub(super) fn slip_id(&self, line: &Line) -> RequestId {
+        self.settled_by(line).unwrap_or(line.sale.request_id)
+    }
+
     /// With `--yes`, the request id alone keeps a line from counting twice, unless an earlier release gave it another.
     pub(super) fn needs_look_up(&self, line: &Line) -> bool {
-        !self.is_uploaded(line) && (!self.args.yes || line.id_has_changed)
+        !self.is_uploaded(line) && (!self.args.yes || self.args.settle || line.id_has_changed)
     }
 
     /// What the ledger has of each line, by its number. A line that is there under a former request id gets that id again.
     pub(super) async fn look_up(
-        &self,
-        lines: impl Iterator<Item = &mut Line>,
+        &mut self,
+        lines: Vec<&mut Line>,
         bar: &ProgressBar,
     ) -> Result<BTreeMap<u64, Found>, ReadError> {
-        let checks = lines.map(async |line: &mut Line| {
-            let purchases = self.purchases(&line.sale, bar).await?;
-            Ok((line.number, self.compare(line, &purchases)))
-        });
-        let checked = stream::iter(checks).buffered(LISTS_AT_ONCE);
-        checked.try_collect().await
+        let reads: Vec<_> = lines
+            .iter()
+            .map(|line| self.purchases(&line.sale, bar))
+            .collect();
+        let purchases: Vec<_> = stream::iter(reads)
+            .buffered(LISTS_AT_ONCE)
+            .try_collect()
+            .await?;
+        // In the order of the lines, so that the same one settles an open sale in every upload.
+        let compared = lines.into_iter().zip(purchases);
+        Ok(compared
+            .map(|(line, purchases)| (line.number, self.compare(line, &purchases)))
+            .collect())
     }
 
     /// What this site has sold to the buyer of a line. Waits while the device's budget of look-ups is used up.
@@ -197,8 +227,7 @@ impl<'a> EarlierSales<'a> {
         }
     }
 
-    fn compare(&self, line: &mut Line, purchases: &[Purchase]) -> Found {
-        let id_of = |purchase: &Purchase| RequestId::parse(&purchase.request_id).ok();
+    fn compare(&mut self, line: &mut Line, purchases: &[Purchase]) -> Found {
         let recorded = |id| Some((id, purchases.iter().find(|it| id_of(it) == Some(id))?));
         let same_line = ids(line).find_map(recorded);
         match same_line {
@@ -214,10 +243,14 @@ impl<'a> EarlierSales<'a> {
             }
             _ => {}
         }
+        if let Some(found) = self.compare_with_pumps(line, purchases) {
+            return found;
+        }
         let (sale, zone) = (&line.sale, &self.context.time_zone);
         let is_other = |known: &&Purchase| {
             known.voided_at.is_none()
                 && !id_of(known).is_some_and(|id| self.listed.contains(&id))
+                && !self.is_taken(known, line)
                 && self
                     .args
                     .product
@@ -240,6 +273,52 @@ impl<'a> EarlierSales<'a> {
         })
     }
 
+    /// `None`: the line is not taken for what was handed over of a sale with `or_less`.
+    fn compare_with_pumps(&mut self, line: &Line, purchases: &[Purchase]) -> Option<Found> {
+        let free = purchases.iter().filter(|it| !self.is_taken(it, line));
+        let (state, sale) = pump_sales::find(line.exact?, line.sale.sold_at_ms, free)?;
+        let may_settle = self.args.settle || self.settled_by(line).is_some();
+        if may_settle && state != PumpSale::SettledOtherwise {
+            self.settled.insert(line.sale.request_id, id_of(sale)?);
+            return Some(if state == PumpSale::Open {
+                Found::Nothing
+            } else {
+                Found::Itself
+            });
+        }
+        let (what, advice) = match state {
+            PumpSale::Open => (
+                "an open sale of up to",
+                "If this line is what was handed over of it, upload again with --settle".to_owned(),
+            ),
+            PumpSale::SettledAlike => (
+                "a sale that was settled with",
+                "If this line is that sale, it is recorded: delete it".to_owned(),
+            ),
+            PumpSale::SettledOtherwise => (
+                "a sale that was settled with",
+                format!("If this line is a correction, {HOW_TO_UNDO}"),
+            ),
+        };
+        (!self.args.yes).then(|| {
+            Found::Other(format!(
+                "{}, but this site has {what} {} {} on {} for the same person (request {}). {advice}. If both were sold, upload \
+                 again with --yes",
+                self.in_words(line),
+                show::quantities(&sale.lines, 0),
+                sale.product,
+                time::short(sale.sold_at, &self.context.time_zone),
+                sale.request_id,
+            ))
+        })
+    }
+
+    /// Whether another line of the list settles this sale.
+    fn is_taken(&self, sale: &Purchase, line: &Line) -> bool {
+        let id = id_of(sale);
+        id != self.settled_by(line) && self.settled.values().any(|it| Some(*it) == id)
+    }
+
     fn in_words(&self, Line { sale, exact, .. }: &Line) -> String {
         let sold_at = time::short(timestamp(sale.sold_at_ms), &self.context.time_zone);
         match exact.map(SaleLine::to_message) {
@@ -247,6 +326,10 @@ impl<'a> EarlierSales<'a> {
             None => format!("{} on {sold_at}", show::units(sale.sale.quantity)),
         }
     }
+}
+
+fn id_of(purchase: &Purchase) -> Option<RequestId> {
+    RequestId::parse(&purchase.request_id).ok()
 }
 
 /// The request id of a line, then its former ones.

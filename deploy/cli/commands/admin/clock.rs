@@ -15,7 +15,8 @@ use quorate_shell::{
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClockCommand {
-    /// Set a shard's clock back to the present, after a node with a wrong clock has moved it into the future
+    /// Set a shard's clock back to the present, after a node with a wrong clock has moved it into the future. What
+    /// holders have bought under the wrong date then counts as bought now
     SetBack {
         /// The shard's number, as `quorate admin status` shows it
         #[arg(long, value_name = "N")]

@@ -40,6 +40,10 @@ pub(crate) struct FeedArgs {
     /// Keep reading new events, also through an outage, until it is interrupted
     #[arg(long)]
     follow: bool,
+
+    /// Also write an event whenever less of an earlier sale is beyond the ration
+    #[arg(long)]
+    updates: bool,
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -55,7 +59,7 @@ enum SwitchCommand {
 pub(super) async fn run(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {
     let is_on = match args.switch {
         None => return read(args, context).await,
-        Some(_) if args.out.is_some() || args.cursor.is_some() || args.follow => {
+        Some(_) if args.out.is_some() || args.cursor.is_some() || args.follow || args.updates => {
             return Err(Failure::usage(
                 "the options for reading the feed cannot be combined with on, off or status",
             ));
@@ -93,7 +97,10 @@ async fn read(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {
     let mut deadline = context.env.monotonic() + context.time_limit;
     loop {
         let (problem, has_more) = match reader.read_feed(sink.cursor(), context.time_limit).await {
-            Ok(page) => {
+            Ok(mut page) => {
+                if args.updates {
+                    page.events.append(&mut page.updates);
+                }
                 let Some(new) = sink.store(&page)? else {
                     return Ok(Exit::Ok);
                 };

@@ -225,7 +225,7 @@ fn check_variants<T: Value>(samples: &[T]) {
     assert!(error.contains("unknown enum variant"), "{next}: {error}");
 }
 
-fn stories() -> [Story; 5] {
+fn stories() -> [Story; 6] {
     [
         Story::of_fifth(),
         Story::of_sixth(),

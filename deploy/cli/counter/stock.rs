@@ -404,9 +404,9 @@ async fn show_site(only: Option<ProgramId>, context: &CliContext) -> Result<Exit
 }
 
 async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (terminal, method) = (context.terminal()?, StockClient::get_statement);
+    let terminal = context.terminal()?;
     let answer = terminal
-        .read(args.request(), method, context.time_limit)
+        .statement(args.request(), context.time_limit)
         .await?;
     let mut out = args.output(context);
     let mut warnings = Warnings::default();

@@ -355,6 +355,23 @@ impl Terminal {
         .map_err(CallError::into_read)
     }
 
+    /// The site's statement. Unlike other calls, it also works while the site is suspended or closed.
+    ///
+    /// # Errors
+    /// See [`ReadError`].
+    pub async fn statement(
+        &self,
+        request: v1::GetStatementRequest,
+        time_limit: Duration,
+    ) -> Result<v1::GetStatementResponse, ReadError> {
+        let env = self.connection.env();
+        let deadline = Deadline::after(env, time_limit);
+        let session = self.sessions.session_for_slips(&self.connection, deadline);
+        session.await.map_err(ReadError::Session)?;
+        self.read(request, rpc::StockClient::get_statement, deadline.left(env))
+            .await
+    }
+
     /// Makes a call that is answered in pages. `time_limit` is for all of them.
     ///
     /// # Errors

@@ -206,6 +206,7 @@ fn audits(sold: u64) -> [Option<StockAudit>; 2] {
         ..StockAudit::default()
     };
     let row = OutboxRow {
+        is_unsettled: false,
         kind: OutboxKind::Sold,
         at_ms: 0,
         site_code: code,

@@ -3,7 +3,7 @@
 use anyhow::{Context as _, Result};
 use jiff::civil::Date;
 use quorate_backup::{Archive, Directory};
-use quorate_core::{codec, keys};
+use quorate_core::{codec, keys, ledger::Totals};
 use quorate_harness::{archive, cluster::Cluster};
 use quorate_proto::{
     backup::StoredRow,
@@ -77,7 +77,7 @@ fn month_of(
         let day = first_day.plus(number as i32);
         let (key, value) = (
             keys::day_totals(site, product, day),
-            codec::encode(&Movements::of(&stock)),
+            codec::encode(&Totals::new(Movements::of(&stock), Vec::new())),
         );
         rows.push(StoredRow { key, value });
         let sold = 1_000_000 + site.position().get().rotate_left(number as u32) % 2_000_000;
@@ -91,6 +91,8 @@ fn month_of(
         stock.books = Some(Books {
             day,
             unbooked_day: None,
+            program: None,
+            acceptance: None,
             parts,
         });
     }

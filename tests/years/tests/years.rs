@@ -77,6 +77,14 @@ fn seeds_with_rare_events_pass() {
     }
 }
 
+/// In turn: a restore meets a settlement that was confirmed months late, a row of an undone import arrives after a sweep, a wrong
+/// clock meets year-old counts, a slip that a wrong clock has dated raises its grant, and a restored site is repaired again.
+#[test]
+#[cfg(not(debug_assertions))]
+fn seeds_with_rare_accidents_pass() {
+    assert!(pass([27, 83], 2).days + pass([49, 66, 84], 1).days > 7 * 365);
+}
+
 #[test]
 fn the_faults_of_the_fifth_version_are_found() {
     for check in [

@@ -61,7 +61,7 @@ pub(super) fn unlist_replaced(
     } else if !step.facts.is_seventh() || row.kind != OutboxKind::Sold {
         return Ok(0);
     }
-    // The same slip can return with another tag, or without a flag.
+    // A slip returns with another tag, or without a flag.
     let own_key = keys::flagged_line(site, row.sold_at_ms, row.request_id, &row.sale);
     let range = keys::flagged_lines(site, listed_ms, row.request_id);
     let decode = |key: &[u8], value: &[u8]| Ok((key.to_vec(), codec::decode::<SiteSale>(value)?));

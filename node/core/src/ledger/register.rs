@@ -184,7 +184,12 @@ pub(super) fn erase_lapsed(
     let is_old = row.dated_ms.map_or(is_sixth, |it| it <= erased_ms);
     // A file with an old date may have ended the row only yesterday.
     let can_be_undone = record.import.as_ref().is_some_and(|it| it.has_replaced());
-    if erased_ms < 0 || !is_old || can_be_undone || (is_counted && !is_sixth) {
+    if erased_ms < 0
+        || !is_old
+        || can_be_undone
+        || repels_late_rows(step, record)
+        || (is_counted && !is_sixth)
+    {
         return Ok(false);
     }
     let entitlement = row.entitlement;
@@ -214,6 +219,16 @@ pub(super) fn erase_lapsed(
     record.was_cut.take_if(|_| !was_cut);
     record.import.take_if(|_| rest != Some(row));
     Ok(rest != Some(row))
+}
+
+/// Whether the record has the mark of an undone import whose rows can still arrive. Without it, they would be written again.
+pub(super) fn repels_late_rows(step: &Step<'_, '_>, record: &CitizenRecord) -> bool {
+    let open_from_ms = step.trusted_ms() - limits::IMPORT_OPEN_DAYS * limits::DAY_MS;
+    let undone = record
+        .import
+        .as_ref()
+        .filter(|it| it.fate == Some(mark::Fate::Undone));
+    step.facts.is_seventh() && undone.is_some_and(|it| it.begun_ms() >= open_from_ms)
 }
 
 /// A row can exist for its reference alone. With a last day, the reference lapses with the row.

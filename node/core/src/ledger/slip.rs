@@ -7,11 +7,11 @@
 
 use quorate_proto::{
     command::RecordSlip,
+    encoding,
     ids::PepperEpoch,
     outcome::{CommandErrorKind, Outcome, SlipOutcome, SlipResult},
     sale::{DenialReason, Sale, SaleDetails, SaleKind, SaleRequest, SlipRejection},
 };
-use sha2::{Digest as _, Sha256};
 
 use super::{
     account::{Account, Known},
@@ -234,9 +234,9 @@ pub(super) fn recorded(
     };
     Measure::new(account, known, command.sale.claims, step.now_ms).mark(&mut sale, then)?;
     if let Some(flags) = sale.flags.as_mut().filter(|_| step.facts.is_seventh()) {
-        // With the request id in the hash, the tags of one holder have nothing in common.
-        let hash = Sha256::digest(keys::older_sale(&account.key, command.request_id));
-        flags.tag = hash.first_chunk().copied().map(u32::from_be_bytes);
+        // Its place in the outbox says nothing about the holder.
+        let place = (step.shard, step.facts.outbox_rows);
+        flags.tag = Some(crc32c::crc32c(&encoding::encode(&place)));
     }
     Ok(sale)
 }

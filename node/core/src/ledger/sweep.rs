@@ -198,10 +198,13 @@ fn store(
     // No entry gets a row of its own here. A frozen record may be half copied, and the copy would get that entry twice.
     step.trim(&mut account, known, |_| false)?;
     let Account { key, record, .. } = account;
-    if record.is_empty() && !marks_a_copy(step, keys::epoch_of_citizen_key(&key), known) {
-        step.overlay.delete(key);
-    } else {
+    let is_needed = !record.is_empty()
+        || marks_a_copy(step, keys::epoch_of_citizen_key(&key), known)
+        || register::repels_late_rows(step, &record);
+    if is_needed {
         rows::store(step.overlay, key, &record);
+    } else {
+        step.overlay.delete(key);
     }
     Ok(())
 }

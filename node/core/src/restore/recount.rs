@@ -35,7 +35,8 @@ pub(super) struct Recount {
     pub(super) listed: Lists,
     /// As the records have them.
     pub(super) recorded: Lists,
-    /// The keys of sales that were settled or undone under a later pepper. Their originals are still open.
+    /// The keys of sales that were settled or undone under a later pepper, whose originals are still open, or after the retention
+    /// time. Other settled sales are too many to keep.
     closed_later: BTreeSet<Vec<u8>>,
     /// The latest clock of the copies, Unix milliseconds.
     clock_ms: i64,
@@ -69,6 +70,9 @@ impl Recount {
     /// Notes whether a sale of a record awaits its settlement.
     pub(super) fn add_authorisation(&mut self, sale: &Sale, program: &Program) {
         let key = || keys::counted_line(&SiteKey::of(&sale.site.code), sale.request_id, None);
+        let is_late = sale
+            .changes_ms()
+            .any(|at_ms| at_ms > sale.sold_at_ms + limits::RETENTION_MS);
         if sale.is_unsettled() {
             let open = Authorisation {
                 program: program.id(),
@@ -80,7 +84,9 @@ impl Recount {
                 sold_at_ms: sale.reported_ms(),
             };
             self.recorded.unsettled.insert(key(), open);
-        } else if !sale.was_sold_here() && (sale.was_settled_here() || sale.was_voided_here()) {
+        } else if (is_late || !sale.was_sold_here())
+            && (sale.was_settled_here() || sale.was_voided_here())
+        {
             self.closed_later.insert(key());
         }
     }
@@ -165,40 +171,36 @@ impl Recount {
         self.recorded.unsettled.retain(|key, it| {
             is_compared(it.program, it.sold_at_ms) && !self.closed_later.contains(key)
         });
+        let is_replaced = |key: &Vec<u8>, it: &mut Authorisation| {
+            is_compared(it.program, it.sold_at_ms) || self.closed_later.contains(key)
+        };
+        let replaced: BTreeMap<_, _> = self.listed.unsettled.extract_if(.., is_replaced).collect();
+
         let mut changes = BTreeMap::<Place, BTreeMap<ProgramId, Relisted>>::new();
-        let mut add = |key: &[u8], (program, product), at_ms, (irregular, unsettled)| {
-            if let Some(site) = keys::site_of(key).filter(|_| is_compared(program, at_ms)) {
-                let change = changes
-                    .entry((site, product))
-                    .or_default()
-                    .entry(program)
-                    .or_default();
+        let mut add = |key: &[u8], (program, product), irregular: i64, unsettled: i64| {
+            if let Some(site) = keys::site_of(key) {
+                let of_stock = changes.entry((site, product)).or_default();
+                let change = of_stock.entry(program).or_default();
                 change.irregular += irregular;
                 change.unsettled += unsettled;
             }
         };
-        for (lists, sign) in [(&self.recorded, 1), (&self.listed, -1)] {
-            for (key, line) in &lists.flagged {
+        for (flagged, unsettled, sign) in [
+            (&self.recorded.flagged, &self.recorded.unsettled, 1),
+            (&self.listed.flagged, &replaced, -1),
+        ] {
+            for (key, line) in flagged {
                 let sold_at_ms = keys::sale_of(key).map_or(0, |(at_ms, _)| at_ms);
-                add(
-                    key,
-                    (line.program, line.product),
-                    ledger::flagged_from_ms(line, sold_at_ms),
-                    (sign * ledger::irregular_steps(line), 0),
-                );
+                if is_compared(line.program, ledger::flagged_from_ms(line, sold_at_ms)) {
+                    let steps = sign * ledger::irregular_steps(line);
+                    add(key, (line.program, line.product), steps, 0);
+                }
             }
-            for (key, open) in &lists.unsettled {
-                add(
-                    key,
-                    (open.program, open.product),
-                    open.sold_at_ms,
-                    (0, sign * i64::from(open.quantity)),
-                );
+            for (key, open) in unsettled {
+                let steps = sign * i64::from(open.quantity);
+                add(key, (open.program, open.product), 0, steps);
             }
         }
-        self.listed
-            .unsettled
-            .retain(|_, it| !is_compared(it.program, it.sold_at_ms));
         self.listed.unsettled.append(&mut self.recorded.unsettled);
         changes
     }

@@ -1,9 +1,10 @@
 //! A shard whose clock was moved into the future, and what an operator can repair.
 
-use crate::common::{DAY_MS, NINE_MS, Shard, recorded, sale};
+use crate::common::{DAY_MS, NINE_MS, Shard, also_by, is_latest, recorded, sale};
 use quorate_core::limits;
 use quorate_proto::{
     command::{CommandBody, SetClockBack},
+    ids::ClusterVersion,
     outcome::{ClockOutcome, Outcome},
     sale::DenialReason,
 };
@@ -54,34 +55,43 @@ fn a_clock_that_is_not_ahead_is_not_changed() {
 /// A jump beyond the retention time makes requests look new. Once the clock is set back, they are known again.
 #[test]
 fn a_wrong_clock_erases_nothing_that_is_still_needed() {
-    let mut shard = Shard::new(2, 2);
-    let first = shard.sell(1, 7, 2);
-    shard.now_ms = NINE_MS + limits::RETENTION_MS + DAY_MS;
-    // Writing the record is what deletes old sales.
-    shard.sell(2, 7, 1);
-    shard.now_ms = NINE_MS + 1;
-    shard.apply(set_back("typing error"));
-    let again = recorded(shard.apply(sale(1, 7, 2, 1)));
-    assert!(again.repeated);
-    assert_eq!(again.verdict, first);
-    assert_eq!(shard.check(7, 1).denied, None, "decided in the later week");
-    assert_eq!(shard.facts().totals.grants_retired, 0);
-    assert_eq!(shard.sell(3, 7, 2).denied, Some(DenialReason::OverLimit));
+    also_by(ClusterVersion::SIXTH, || {
+        let mut shard = Shard::new(2, 2);
+        let first = shard.sell(1, 7, 2);
+        shard.now_ms = NINE_MS + limits::RETENTION_MS + DAY_MS;
+        // Writing the record is what deletes old sales.
+        shard.sell(2, 7, 1);
+        shard.now_ms = NINE_MS + 1;
+        shard.apply(set_back("typing error"));
+        let again = recorded(shard.apply(sale(1, 7, 2, 1)));
+        assert!(again.repeated);
+        assert_eq!(again.verdict, first);
+        // Cluster version 6 decides in the later week.
+        assert_eq!(
+            shard.check(7, 1).denied,
+            is_latest().then_some(DenialReason::OverLimit)
+        );
+        assert_eq!(shard.facts().totals.grants_retired, 0);
+        assert_eq!(shard.sell(3, 7, 2).denied, Some(DenialReason::OverLimit));
+    });
 }
 
 /// Entries from the future stay first in line: a record that is out of order could not be read any more.
 #[test]
 fn records_stay_in_order() {
-    let mut shard = Shard::new(2, 2);
-    shard.now_ms = NINE_MS + 8 * DAY_MS;
-    assert_eq!(shard.sell(1, 7, 2).denied, None);
-    shard.now_ms += 60_000;
-    assert_eq!(shard.sell(2, 7, 1).denied, Some(DenialReason::OverLimit));
-    shard.now_ms = NINE_MS;
-    shard.apply(set_back("typing error"));
-    for id in 3..6 {
-        let denied = shard.sell(id, 7, 1);
-        assert_eq!(denied.denied, Some(DenialReason::OverLimit));
-        assert!(denied.decided_at_ms >= NINE_MS + 8 * DAY_MS + 60_000);
-    }
+    also_by(ClusterVersion::SIXTH, || {
+        let mut shard = Shard::new(2, 2);
+        shard.now_ms = NINE_MS + 8 * DAY_MS;
+        assert_eq!(shard.sell(1, 7, 2).denied, None);
+        shard.now_ms += 60_000;
+        assert_eq!(shard.sell(2, 7, 1).denied, Some(DenialReason::OverLimit));
+        shard.now_ms = NINE_MS;
+        shard.apply(set_back("typing error"));
+        for id in 3..6 {
+            let denied = shard.sell(id, 7, 1);
+            assert_eq!(denied.denied, Some(DenialReason::OverLimit));
+            let last_ms = NINE_MS + if is_latest() { 1 } else { 8 * DAY_MS + 60_000 };
+            assert_eq!(denied.decided_at_ms, last_ms);
+        }
+    });
 }

@@ -255,7 +255,7 @@ fn the_balance_has_a_verdict_for_each_product_and_nothing_for_a_blocked_card() {
 
 #[test]
 fn a_grant_that_would_lapse_before_the_holders_next_day_is_refused() {
-    let mut days = [Digits::new([]).unwrap(); 7];
+    let mut days = [Digits::new([1]).unwrap(); 7];
     days[3] = Digits::ALL;
     let rotation = Some(Rotation {
         digit: RotationDigit::BirthYear,
@@ -268,7 +268,7 @@ fn a_grant_that_would_lapse_before_the_holders_next_day_is_refused() {
         ..rule("r1", MONDAY_MS, 2, 2)
     }]);
     let product = program(&[rule("r1", MONDAY_MS, 2, 2)], 1).first_product();
-    // Everybody buys on Thursdays, and the test begins on a Wednesday.
+    // The holder buys on Thursdays, and the test begins on a Wednesday.
     for (id, refused) in [(1, None), (2, None), (3, Some(GrantRefusal::WouldLapse))] {
         assert_eq!(
             shard.give(grant(id, 1, &[(product.as_str(), 1)])).refused,

@@ -92,12 +92,12 @@ impl Story {
         use_version(ClusterVersion::SEVENTH);
         let mut shard = Shard::extended();
         shard.now_ms += 9 * DAY_MS;
-        shard.apply(rice(7, 100).sale(1));
+        shard.batch(vec![register(1, "small", 1), rice(1, 100).sale(1)]);
         shard.now_ms = NINE_MS;
         let commands = vec![
             set_back("a wrong time server"),
             boats("America/Havana"),
-            rice(7, 900).or_less().sale(2),
+            rice(1, 900).or_less().sale(2),
             slip_of_boats(3, 50, NINE_MS),
             accept(-7, 2),
             CommandBody::CountDeskWork(desk::grant("desk-1", 1, Some(5))),

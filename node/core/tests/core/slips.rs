@@ -404,7 +404,7 @@ fn sales_are_counted_by_day_for_a_year() {
     assert_eq!([first.rows, second.rows].concat(), all.rows);
     assert!(second.next.is_empty());
 
-    shard.now_ms = NINE_MS + 400 * DAY_MS;
+    shard.pass_days(400);
     shard.sell(6, 9, 1);
     let all = days(&shard, first_page(500));
     let dates: Vec<_> = all.rows.iter().map(|(day, _)| day.date).collect();

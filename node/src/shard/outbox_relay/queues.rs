@@ -238,6 +238,7 @@ mod tests {
         DeliveredRow {
             seq,
             row: OutboxRow {
+                is_unsettled: false,
                 kind: OutboxKind::Sold,
                 at_ms: 0,
                 site_code: SiteCode::parse("P-1").unwrap(),

@@ -320,13 +320,16 @@ impl World {
             ..
         } in self.unsettled()?
         {
-            count(
-                site,
-                (it.product, it.program),
-                it.sold_at_ms,
-                0,
-                it.quantity,
-            );
+            // Only a sweep takes one off the list without booking that.
+            if through_ms == i64::MAX {
+                count(
+                    site,
+                    (it.product, it.program),
+                    it.sold_at_ms,
+                    0,
+                    it.quantity,
+                );
+            }
         }
         let query = |page| Query::Irregular { sold: ALWAYS, page };
         for (

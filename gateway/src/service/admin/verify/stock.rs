@@ -305,6 +305,7 @@ mod tests {
         let row = |(seq, kind, quantity): &(u64, OutboxKind, u32)| DeliveredRow {
             seq: *seq,
             row: OutboxRow {
+                is_unsettled: false,
                 kind: *kind,
                 at_ms: 0,
                 site_code: code(),

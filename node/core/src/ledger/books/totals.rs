@@ -39,6 +39,19 @@ pub struct Totals {
 }
 
 impl Totals {
+    /// Those of all programs together, and the sales of each.
+    #[must_use]
+    pub const fn new(all: Movements, shares: Vec<(ProgramId, Movements)>) -> Self {
+        Self {
+            received: all.received,
+            adjusted: all.adjusted,
+            sold: all.sold,
+            returned: all.returned,
+            parts: all.parts,
+            shares,
+        }
+    }
+
     /// The present totals of a stock.
     pub(super) fn of(
         state: &dyn StateReader,
@@ -113,17 +126,6 @@ impl Totals {
             .find(|(program, share)| is_wanted(*program) && Some(*share) == sales);
         attribution.program = sole.map(|(program, _)| *program);
         (moved, attribution)
-    }
-
-    const fn new(all: Movements, shares: Vec<(ProgramId, Movements)>) -> Self {
-        Self {
-            received: all.received,
-            adjusted: all.adjusted,
-            sold: all.sold,
-            returned: all.returned,
-            parts: all.parts,
-            shares,
-        }
     }
 
     fn share(&self, program: ProgramId) -> Movements {

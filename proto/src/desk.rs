@@ -30,6 +30,9 @@ pub struct DeskGuards {
     /// Whether only registrars may add rows and release holds.
     #[n(5)]
     pub registrars_only: bool,
+    /// Sales that are corrected in a day; `None`: any number.
+    #[n(6)]
+    pub corrections: Option<u32>,
 }
 
 /// A kind of work that is counted.
@@ -57,6 +60,9 @@ pub enum DeskAction {
     /// The row or the sales of a holder are read.
     #[n(6)]
     Lookup,
+    /// A sale is undone or settled, or a large paper sale is decided.
+    #[n(7)]
+    Correction,
 }
 
 /// Counts what an operator is about to do, unless that exceeds their budget. Idempotent within a day.
@@ -68,7 +74,7 @@ pub struct CountDeskWork {
     /// The kind of work.
     #[n(1)]
     pub action: DeskAction,
-    /// 1, except for a print run.
+    /// Usually 1. A print run has more, and the release of a holder who is not on hold has 0.
     #[n(2)]
     pub count: u32,
     /// The steps of a grant.
@@ -131,6 +137,7 @@ impl DeskGuards {
             DeskAction::PrintedCard => None,
             DeskAction::Release => self.releases,
             DeskAction::Lookup => self.lookups,
+            DeskAction::Correction => self.corrections,
         }
     }
 
@@ -152,6 +159,7 @@ impl DeskAction {
             Self::PrintedCard => "printed cards",
             Self::Release => "releases",
             Self::Lookup => "lookups",
+            Self::Correction => "corrections",
         }
     }
 }

@@ -87,7 +87,7 @@ pub struct FeedPage {
     /// `None`: the feed was never on.
     #[n(4)]
     pub switch: Option<FeedSwitch>,
-    /// The time of the shard, Unix milliseconds. Earlier releases do not send it.
+    /// The time of the shard, Unix milliseconds. From cluster version 7 on.
     #[n(5)]
     pub now_ms: Option<i64>,
 }

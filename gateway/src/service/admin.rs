@@ -756,6 +756,9 @@ impl Admin for Services {
             request.reason
         );
         let admitted = call.record(&self.shared, &subject).await?;
+        Work::new(DeskAction::Correction, &subject)
+            .begin(&self.shared, &admitted)
+            .await?;
         let response = citizen::correct(&self.shared, &person, request, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -778,6 +781,9 @@ impl Admin for Services {
             request.reason
         );
         let admitted = call.record(shared, &subject).await?;
+        Work::new(DeskAction::Correction, &subject)
+            .begin(&self.shared, &admitted)
+            .await?;
         let response = citizen::settle(shared, &person, request, &admitted).await?;
         Ok(Response::new(response))
     }
@@ -959,6 +965,9 @@ impl Admin for Services {
             request.reason
         );
         let admitted = call.record(&self.shared, &subject).await?;
+        Work::new(DeskAction::Correction, &subject)
+            .begin(&self.shared, &admitted)
+            .await?;
         let response = match person {
             Some(person) => citizen::review(&self.shared, person, request, &admitted).await?,
             None => citizen::review_at_site(&self.shared, request, &admitted).await?,

@@ -271,12 +271,12 @@ impl Redistribution {
                 | StateKind::ImportGuards
                 | StateKind::Import
                 | StateKind::DeskDay
+                | StateKind::DeskWork
                 | StateKind::AuditEntry,
             ) => self.place(key.to_vec(), value.to_vec(), placed)?,
             // Derived from other rows, or about the old cluster: its terminals log in again.
             Some(
                 StateKind::SiteSale
-                | StateKind::DeskWork
                 | StateKind::Outbox
                 | StateKind::Watermark
                 | StateKind::Sessions

@@ -40,6 +40,10 @@ pub(crate) struct GuardsArgs {
     #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
     lookups: Option<Budget>,
 
+    /// Sales that are undone or settled, and large paper sales that are decided
+    #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
+    corrections: Option<Budget>,
+
     /// Whether only registrars may add holders to the register and release holds
     #[arg(long, value_name = "SWITCH")]
     registrars_only: Option<Switch>,
@@ -62,6 +66,7 @@ pub(crate) async fn run(command: HelpDeskCommand, context: &CliContext) -> Resul
         guards.cards = args.cards.map_or(guards.cards, |it| it.0);
         guards.releases = args.releases.map_or(guards.releases, |it| it.0);
         guards.lookups = args.lookups.map_or(guards.lookups, |it| it.0);
+        guards.corrections = args.corrections.map_or(guards.corrections, |it| it.0);
         guards.registrars_only = args
             .registrars_only
             .map_or(guards.registrars_only, |it| it == Switch::On);
@@ -96,6 +101,7 @@ fn render(guards: &HelpDeskGuards) -> String {
         ("cards", budget(guards.cards)),
         ("releases", budget(guards.releases)),
         ("lookups", budget(guards.lookups)),
+        ("corrections", budget(guards.corrections)),
         ("new rows, releases", reserved.to_owned()),
     ];
     format!(

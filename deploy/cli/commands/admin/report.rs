@@ -39,7 +39,7 @@ pub(crate) enum ReportCommand {
     /// Authorisations at pumps that were neither settled nor undone, by site
     #[command(after_help = EXIT_CODES_HELP)]
     Unsettled(unsettled::UnsettledArgs),
-    /// Grants, rows, cards, released holds and look-ups, by day and operator
+    /// Grants, corrections, rows, cards, released holds and look-ups, by day and operator; without dates, of the last 400 days
     #[command(after_help = EXIT_CODES_HELP)]
     HelpDesk(ReportArgs),
     /// Every site with the number of its tills and its open enrolment codes

@@ -111,9 +111,14 @@ pub(super) async fn replace(
     let program = parse::program(&map, &request.program)?;
     ensure_issuable(shared, program)?;
 
+    // Counted first, so that the log shows no block that a guard has stopped.
+    let new_card = format!("{}, serial {}", subject(&person), request.below_serial);
+    Work::new(DeskAction::Card, &new_card)
+        .begin(shared, &call.admitted)
+        .await?;
+
     // The log has the same entries as for two calls, so a search for either action finds every card.
     let (holder, mut admitted) = (subject(&person), call.admitted);
-    let new_card = format!("{holder}, serial {}", request.below_serial);
     for (action, subject) in [
         (BLOCK_CARDS.action, format!("{holder}: {}", request.reason)),
         (ISSUE_CARDS.action, holder),
@@ -121,9 +126,6 @@ pub(super) async fn replace(
         let call = Unrecorded { admitted, action };
         admitted = call.record(shared, &subject).await?;
     }
-    Work::new(DeskAction::Card, &new_card)
-        .begin(shared, &admitted)
-        .await?;
     let block = BlockCardsRequest {
         citizen: None,
         program: request.program,

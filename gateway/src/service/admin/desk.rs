@@ -59,7 +59,8 @@ impl<'w> Work<'w> {
             DeskOutcome::OverBudget if is_reserved => "in this cluster, only a registrar may add a holder to the register or release a hold".to_owned(),
             DeskOutcome::OverBudget => {
                 let name = self.action.budget_name();
-                format!("your daily budget for {name} is {most}, and it is used up: ask a colleague, or continue tomorrow")
+let advice = if self.action == DeskAction::Card { " (no card was blocked, which still works without a replacement)" } else { "" };
+                format!("your daily budget for {name} is {most}, and it is used up{advice}: ask a colleague, or continue tomorrow")
             }
         };
         Err(to_status(ErrorReason::RoleRequired, why, &[], None))
@@ -120,6 +121,7 @@ pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
     message.cards = guards.cards;
     message.releases = guards.releases;
     message.lookups = guards.lookups;
+    message.corrections = guards.corrections;
     message.registrars_only = guards.registrars_only;
     message
 }
@@ -136,6 +138,7 @@ pub(super) async fn set_guards(
         cards,
         releases,
         lookups,
+        corrections,
         registrars_only,
         ..
     } = message;
@@ -145,6 +148,7 @@ pub(super) async fn set_guards(
         cards,
         releases,
         lookups,
+        corrections,
         registrars_only,
     };
     let limited = [
@@ -153,6 +157,7 @@ pub(super) async fn set_guards(
         DeskAction::Card,
         DeskAction::Release,
         DeskAction::Lookup,
+        DeskAction::Correction,
     ];
     let budgets = limited.map(|action| {
         let budget = guards

@@ -179,10 +179,16 @@ pub(super) async fn set_hold(
     let what = if hold.is_held { "on hold" } else { "released" };
     let about = format!("{}, {what}: {reason}", subject(&person));
     let admitted = call.record(shared, &about).await?;
-    if !hold.is_held {
-        Work::new(DeskAction::Release, &subject(&person))
-            .begin(shared, &admitted)
-            .await?;
+    if !hold.is_held && desk::is_counted(&map) {
+        // The guards apply also without a hold, because a release outranks the holds that were ordered before it.
+        let row = find(shared, &person, deadline).await?.answer.row;
+        let count = u32::from(row.is_some_and(|it| it.is_held()));
+        let release = format!("{}, holds: {count}", subject(&person));
+        let work = Work {
+            count,
+            ..Work::new(DeskAction::Release, &release)
+        };
+        work.begin(shared, &admitted).await?;
     }
     let command = |citizen| {
         GatewayCommand::SetHold(SetHold {

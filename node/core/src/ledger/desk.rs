@@ -117,7 +117,8 @@ fn is_used_up(done: &DeskDay, work: &CountDeskWork) -> bool {
         .iter()
         .filter(|(action, _)| action.budget_name() == work.action.budget_name());
     let used: u64 = same_budget.map(|(_, count)| count).sum();
-    work.budget.is_some_and(|budget| used >= budget.into())
+    work.budget
+        .is_some_and(|budget| used + u64::from(work.count) > u64::from(budget))
 }
 
 fn change(done: &mut DeskDay, work: &CountDeskWork, by: fn(u64, u64) -> u64) {

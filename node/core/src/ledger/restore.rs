@@ -143,9 +143,9 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
         Some(StateKind::BookNotes) => {
             step.facts.is_seventh() && keys::shard_of_fact(&row.key) == Some(step.shard)
         }
-        Some(StateKind::Shares | StateKind::CountedLine | StateKind::DeskDay) => {
-            step.facts.is_seventh() && is_owned
-        }
+        Some(
+            StateKind::Shares | StateKind::CountedLine | StateKind::DeskDay | StateKind::DeskWork,
+        ) => step.facts.is_seventh() && is_owned,
         _ => false,
     };
     let refused = |why: String| {

@@ -86,13 +86,19 @@ impl World {
         if !self.expects_seventh() {
             return Ok(());
         }
-        // A removed program has no updates of its time zone.
-        let day = date_of(self.model.zone.day(from_ms + DAY_MS / 24));
         for (stock, line) in self.unpaid_lines()? {
             if sites
                 .iter()
                 .any(|site| translate::site_key(*site) == stock.0)
             {
+                // A removed program gets no updates of its time zone, and under an earlier version it has lost that zone.
+                let is_sold = self
+                    .cluster
+                    .view
+                    .programs
+                    .iter()
+                    .any(|it| it.has_product(stock.1));
+                let day = date_of(self.model.zone.day(from_ms) + i64::from(!is_sold));
                 let is_marked = line.recheck_from.is_some_and(|it| it.date() <= day);
                 self.expect(
                     Check::Mark,

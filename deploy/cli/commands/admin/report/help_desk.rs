@@ -26,7 +26,7 @@ pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, 
         pages.await?,
         |page| page.days,
         args.output(context),
-        "the help desk has done nothing on these days",
+        "no work of the help desk is counted on these days; counts are kept for 400 days",
     )
     .await
 }
@@ -41,13 +41,14 @@ impl Row for HelpDeskDay {
         number("cards", 5),
         number("printed", 7),
         number("releases", 8),
-        number("refused", 7),
+        number("stopped", 7),
+        number("corrections", 11),
         number("grants", 6),
         text("granted", 0),
     ];
 
     fn csv_header() -> String {
-        "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,refused,grants,granted".to_owned()
+        "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,refused,corrections,grants,granted".to_owned()
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {
@@ -63,6 +64,7 @@ impl Row for HelpDeskDay {
             self.printed_cards,
             self.releases,
             self.refused,
+            self.corrections,
             self.grants,
         ];
         let granted: Vec<_> = self

@@ -64,7 +64,9 @@ fn paper_percent(line: &StatementLine) -> Option<f64> {
     let [sold, on_paper, returned] =
         [&line.sold, &line.sold_on_paper, &line.returned].map(|it| it.parse::<f64>().ok());
     let on_paper = on_paper.filter(|it| *it > 0.0)?;
-    Some(on_paper / (sold? - returned?).max(on_paper) * 100.0)
+    // What the authorisations of earlier periods have returned was not sold in this one.
+    let unsettled = line.unsettled.parse().map_or(0.0, |it: f64| it.min(0.0));
+    Some(on_paper / (sold? - returned? - unsettled).max(on_paper) * 100.0)
 }
 
 #[cfg(test)]
@@ -83,6 +85,14 @@ mod tests {
         };
         assert_eq!(percent(["52.5", "12.5", "27.5"]), Some(50.0));
         assert_eq!(percent(["3", "3", "1"]), Some(100.0));
+        let after_pumps = StatementLine {
+            sold: "5".into(),
+            sold_on_paper: "5".into(),
+            returned: "25".into(),
+            unsettled: "-40".into(),
+            ..StatementLine::default()
+        };
+        assert_eq!(paper_percent(&after_pumps), Some(25.0));
         assert_eq!(percent(["0", "0", "0"]), None);
     }
 }

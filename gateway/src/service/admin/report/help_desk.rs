@@ -86,6 +86,7 @@ fn message(done: &DeskDay, map: &ShardMap) -> HelpDeskDay {
         printed_cards: count(DeskAction::PrintedCard),
         releases: count(DeskAction::Release),
         lookups: count(DeskAction::Lookup),
+        corrections: count(DeskAction::Correction),
         refused: narrow(done.refused),
     }
 }

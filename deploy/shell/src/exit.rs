@@ -106,7 +106,12 @@ impl Failure {
         use RefusedCertificate::{Ours, OursOutOfDate, OursRevoked};
         let refused = RefusedCertificate::named_in(&self.what);
         matches!(refused, Some(Ours | OursOutOfDate | OursRevoked))
-            || self.reason == Some(ErrorReason::RoleRequired)
+            || (self.reason == Some(ErrorReason::RoleRequired) && !self.is_from_guard())
+    }
+
+    /// Whether a guard of the help desk has stopped an operator who has the role for the call.
+    pub fn is_from_guard(&self) -> bool {
+        is_from_guard(self.reason, &self.what)
     }
 
     /// Whether the gateway is of a release that lacks the call.
@@ -133,6 +138,8 @@ impl Failure {
             Some(
                 "the gateway does not know this call: upgrade the cluster, or use the command of its release",
             )
+        } else if is_from_guard(rejection.reason, &rejection.message) {
+            None
         } else {
             advice(rejection.reason)
         };
@@ -171,6 +178,12 @@ const UNKNOWN_CALL: &str = "Operation is not implemented or not supported";
 
 const OTHER_CLUSTER: &str =
     "use a context of this cluster: `quorate pki issue operator` in its directory writes one";
+
+/// The guards of the help desk share their reason with a missing role. Their messages name the remedy.
+fn is_from_guard(reason: Option<ErrorReason>, message: &str) -> bool {
+    let phrases = ["your daily budget", "only a registrar may"];
+    reason == Some(ErrorReason::RoleRequired) && phrases.iter().any(|it| message.contains(it))
+}
 
 /// For a call that has reached no gateway. One that refuses a certificate, or whose certificate is refused, is running.
 fn connection_advice(message: &str) -> &'static str {

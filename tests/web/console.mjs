@@ -1,11 +1,15 @@
 // Shows the console a cluster other than the demo's.
 
 /** Changes every answer about the whole cluster before the page gets it. */
-export const editOverview = (page, edit) =>
+export const editOverview = (page, edit) => editAnswers(page, "overview", edit);
+
+/** The same for the answers of any method. */
+export const editAnswers = (page, method, edit) =>
   page.route("**/call", async (route) => {
+    if (route.request().postDataJSON().method !== method) return route.continue();
     const response = await route.fetch();
     const body = await response.json();
-    if (route.request().postDataJSON().method === "overview") edit(body.answer);
+    edit(body.answer);
     await route.fulfill({ response, json: body });
   });
 

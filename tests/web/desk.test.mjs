@@ -213,6 +213,33 @@ test("the desk opens with whether the holder may buy, and gives a grant after a 
   );
 });
 
+test("a second grant under one case number is warned of, and a guard stops it with its own message", async () => {
+  quorate("admin", "help-desk", "guards", "--grants=1");
+  const dialog = page.locator("dialog");
+  await press("Give a grant");
+  for (const [label, value] of Object.entries({ Diesel: "1", Reason: "called again", "Case number": " T-1" }))
+    await dialog.getByLabel(label).fill(value);
+  await press("Continue", dialog);
+  await dialog.getByText(/got a grant with this case number on Mar 20, 2026: Diesel 7\.5\sL/).waitFor();
+  await press("Confirm anyway", dialog);
+  await dialog
+    .getByText(/^A guard of the help desk has stopped this\. \(your daily budget for grants is 1.*tomorrow\)$/)
+    .waitFor();
+  await press("Cancel", dialog);
+});
+
+test("an auditor sees the work of the help desk and its guards, and saves the command's file", async () => {
+  await show("Oversight");
+  const row = section("oversight").getByRole("row", { name: /Diesel/ });
+  await row.waitFor();
+  assert.deepEqual((await row.getByRole("cell").allTextContents()).slice(-3), ["1", "1", "Diesel 7.5\u00a0L"]);
+  assert.match(await section("guards").textContent(), /Grants1 a day.*Look-upsunlimited.*by registrars and support/);
+  assert.deepEqual(await barriers(page), []);
+  const [file] = await Promise.all([page.waitForEvent("download"), press("Save as CSV")]);
+  assert.equal(readFileSync(await file.path(), "utf8"), `\ufeff${run("admin", "report", "help-desk", "--format=csv").text}`);
+  quorate("admin", "help-desk", "guards", "--grants=unlimited");
+});
+
 test("grain: the limit that denied a basket is named, and commands lower and undo baskets", async () => {
   await lookUp("in-ration-card", HOUSEHOLD);
   await says("register", "Not in the register");

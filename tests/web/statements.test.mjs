@@ -6,6 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { barriers, launch, quorate, startConsole, until } from "./browser.mjs";
+import { editAnswers } from "./console.mjs";
 import { startDemo } from "./demo.mjs";
 import { cardsOf, FUEL_MORNING, PHONE, STATION } from "./forecourt.mjs";
 import { enrol, scan, submit } from "./till.mjs";
@@ -15,6 +16,7 @@ const OTHER_STATION = "11000002";
 const demo = startDemo(FUEL_MORNING);
 const consoles = [];
 let browser;
+let pages;
 let till;
 let office;
 
@@ -37,7 +39,6 @@ async function consoleOf(role, locale = "en-US") {
 }
 
 before(async () => {
-  let pages;
   [browser, pages] = await Promise.all([launch(), demo.ready()]);
   // One station sells 12.5 L online and 7.25 L on paper on the wrong day, and counts 3 L too few.
   const { today, tomorrow } = cardsOf(demo);
@@ -84,7 +85,7 @@ const sum = (lines, name) => lines.reduce((all, line) => all + Number(line[name]
 test("the console sums up the statements of the command, and saves the same file", async () => {
   office = await consoleOf("auditor");
   const [opening, received, closing] = ["opening", "received", "closing"].map((name) => sum(petrol(), name));
-  const figures = [opening, received, 37, 37, 19.75, 7.25, 7.25, 0, 0, closing, 19.75];
+  const figures = [opening, received, 37, 37, 19.75, 7.25, 7.25, 0, 0, closing, 19.75, 0, 0];
   assert.deepEqual(await rowsOf("total"), [["Petrol", ...figures.map((it) => `${it} L`)]]);
   await section("total").getByText("can still change").waitFor();
   assert.deepEqual(await barriers(office), []);
@@ -191,4 +192,58 @@ test("without an answer a till shows no old figures, and the next customer ends 
   await scan(till, cardsOf(demo).today("van").card);
   await till.locator(".answer.good").waitFor();
   assert.equal(await till.locator(".statement").count(), 0);
+});
+
+test("an unsettled sale is in the console's figures, in the shop's list, and on the till's statement", async () => {
+  const sale = quorate("sell", cardsOf(demo).today("van").card, "--qty", "10", "--or-less").request_id;
+  await until(() => lineOf(STATION).unsettled === "10", "the sale does not reach the stock");
+  await office.reload();
+  assert.deepEqual((await rowsOf("total"))[0].slice(-3), ["29.75 L", "10 L", "10 L"]);
+  await section("irregular").getByRole("button").click();
+  assert.deepEqual(
+    (await rowsOf("unsettled")).map((row) => row.slice(1)),
+    [["Petrol 10 L", sale]],
+  );
+  assert.deepEqual(await barriers(office), []);
+
+  await till.close();
+  till = await open(PHONE);
+  await enrol(till, STATION, pages.till);
+  await till.getByRole("button", { name: "Menu" }).click();
+  await till.getByRole("button", { name: "Statement" }).click();
+  assert.match(await sheet(), /Handed over29\.75 LNot yet settled10 L/);
+});
+
+test("rare figures and their notices appear if there are any, and those that a gateway lacks do not", async () => {
+  await editAnswers(office, "statements", ({ products: { petrol: summary } }) => {
+    summary.recheck_from = "2026-04-03";
+    Object.assign(summary.total, { unsettled: undefined, unsettled_closing: "", lost: "-0.5", unattributed: "2" });
+  });
+  await office.getByRole("button", { name: "Show", exact: true }).click();
+  for (const text of ["from Apr 3, 2026 on may have changed", "Pay for them only once"])
+    await section("total").getByText(text).waitFor();
+  const heads = await section("total").locator("thead th").allTextContents();
+  assert.deepEqual(heads.slice(-3), ["Handed over", "Lost from records", "Program unknown"]);
+  assert.deepEqual((await rowsOf("total"))[0].slice(-2), ["-0.5 L", "2 L"]);
+  await office.unrouteAll({ behavior: "wait" });
+});
+
+test("the statements of a removed program can be chosen, also when no other program is left", async () => {
+  const file = join(demo.directory, "boats.yaml");
+  const boats = `{id: boats, time_zone: Asia/Colombo, id_schemes: [{name: HULL, shapes: ["A{3}9{4}"]}], unit: L, decimals: 3,
+    products: [{id: kerosene, name: Kerosene}],
+    rules: [{id: a, from: "2026-01-01T00:00", largest_sale: 50, allow: [{amount: 50, per: week}]}, {id: end, from: "2026-02-01T00:00", closed: true}]}`;
+  writeFileSync(file, boats);
+  quorate("admin", "program", "apply", file, "--now");
+  quorate("stock", "receive", "2.5", "--program=boats");
+  quorate("admin", "program", "remove", "boats", "--yes");
+  await office.reload();
+  await office.getByRole("combobox", { name: "Program" }).selectOption({ label: "boats (removed)" });
+  await section("total").getByText("kerosene").waitFor();
+
+  await editAnswers(office, "programs", (answer) => Object.assign(answer, { programs: [], default_program: "" }));
+  await office.reload();
+  assert.deepEqual((await rowsOf("total"))[0].slice(0, 3), ["kerosene", "0 L", "2.5 L"]);
+  assert.equal(await office.getByText("no program yet").count(), 0);
+  await office.unrouteAll({ behavior: "wait" });
 });

@@ -8,6 +8,7 @@ mod card;
 mod examples;
 mod holder;
 mod limits;
+mod oversight;
 mod overview;
 mod programs;
 mod report;
@@ -15,6 +16,7 @@ mod runbooks;
 mod sites;
 mod staff;
 mod statements;
+mod unsettled;
 
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
@@ -171,6 +173,9 @@ impl Desk {
             Ok(answer) => json!({ "answer": answer }),
             Err(failure) => {
                 let mut answer = failure.to_json();
+                if failure.is_from_guard() {
+                    answer["error"]["is_from_guard"] = json!(true);
+                }
                 if failure.is_about_own_certificate() {
                     answer["error"]["is_about_certificate"] = json!(true);
                 }
@@ -193,6 +198,7 @@ impl Desk {
             "report" => return self.report(request).await,
             "statements" => return self.statements(request).await,
             "site-statement" => return self.site_statement(request).await,
+            "help-desk-report" => return self.help_desk_report(request).await,
             "programs" => return self.programs().await,
             "program-text" => return self.program_text(&request).await,
             "decode-program" => return programs::decode(request),

@@ -74,7 +74,7 @@ export async function call(method, request = {}) {
   if (!error) return answer;
   const cause = error.is_about_certificate ? "certificate" : "cluster";
   const failure = new Error([error.message, error.next].filter(Boolean).join("; "), { cause });
-  throw Object.assign(failure, { reason: error.reason });
+  throw Object.assign(failure, { reason: error.reason, isFromGuard: error.is_from_guard });
 }
 
 /**

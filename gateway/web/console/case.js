@@ -15,6 +15,7 @@ import { words } from "./words.js";
  * @property {string} title
  * @property {(import("./fields.js").Look & { name: string, value: string })[]} fields
  * @property {(values: Values) => string[]} plan what would change; throws if a value is wrong
+ * @property {(values: Values) => string} [warning] why it may be a mistake; empty if nothing suggests that
  * @property {string} method
  * @property {(values: Values, requestId: string) => object} request
  * @property {(answer: any) => string} [refusal] why the cluster has not made it; empty if it has
@@ -28,6 +29,7 @@ import { words } from "./words.js";
  * @property {Values} values
  * @property {"form" | "confirm" | "unknown" | "ended"} step
  * @property {string[]} plan
+ * @property {string} [warning]
  * @property {object} request
  * @property {boolean} isSending
  * @property {string} problem
@@ -60,7 +62,8 @@ function review({ correction, values: typed }) {
   try {
     if (!values.reason || !values.case) throw new Error(words.task.needsReason);
     const plan = [...correction.plan(values), words.task.onRecord(values.case, values.reason)];
-    update({ step: "confirm", plan, request: correction.request(values, crypto.randomUUID()), problem: "" });
+    const warning = correction.warning?.(values);
+    update({ step: "confirm", plan, warning, request: correction.request(values, crypto.randomUUID()), problem: "" });
   } catch (error) {
     update({ problem: problemOf(error) });
   }
@@ -110,9 +113,11 @@ function form(now) {
 
 /** @param {State} now */
 function confirmation(now) {
-  const { step, plan, isSending, problem } = now;
+  const { step, plan, warning, isSending, problem } = now;
+  const confirm = warning ? words.task.confirmAnyway : words.task.confirm;
   const back = html`<button disabled=${isSending} onClick=${() => update({ step: "form" })}>${words.task.back}</button>`;
   return html`<ul class="plan" tabindex="-1" ref=${focus}>${plan.map((line) => html`<li>${line}</li>`)}</ul>
+    ${step === "confirm" && warning && html`<p class="notice" role="alert">${warning}</p>`}
     ${step === "unknown" && html`<p class="notice" role="alert">${words.task.unknown}</p>`}
     <p role="status">${step === "ended" && !problem && html`<strong class="HEALTH_OK">${words.task.done}</strong>`}</p>${now.result}
     <div class="buttons">
@@ -120,7 +125,7 @@ function confirmation(now) {
       ${
         step !== "ended" &&
         html`<button class="make" aria-disabled=${isSending} onClick=${() => send(state.value ?? now)}>
-          ${step === "unknown" ? words.task.again : words.task.confirm}</button>`
+          ${step === "unknown" ? words.task.again : confirm}</button>`
       }
     </div>`;
 }

@@ -108,9 +108,9 @@ export function lower(subject, sale) {
 
 /**
  * Gives the holder more of these products, once. No shop's stock changes.
- * @type {(subject: Subject, ids: string[]) => Correction}
+ * @type {(subject: Subject, ids: string[], earlier: import("./holder.js").Balance["grants"]) => Correction}
  */
-export function grant(subject, ids) {
+export function grant(subject, ids, earlier) {
   const { program } = subject;
   const products = productsOf(program).filter(({ id }) => ids.includes(id));
   /** @param {Values} values */
@@ -133,6 +133,10 @@ export function grant(subject, ids) {
     plan(values) {
       if (given(values).length === 0) throw new Error(words.task.needsQuantity);
       return [words.task.willGrant(linesText(program, given(values))), words.task.grantLasts];
+    },
+    warning(values) {
+      const same = earlier.find((one) => one.case_number === values.case);
+      return same ? words.task.secondGrant(day(same.date), linesText(program, same.lines)) : "";
     },
     method: "Grant",
     request: (values, requestId) => ({ request_id: requestId, lines: given(values), ...grounds(values) }),

@@ -43,7 +43,8 @@ export function problemOf(error) {
   const message = error instanceof Error ? error.message : String(error);
   /** @type {Record<string, string>} */
   const plain = words.error;
-  const text = plain[reasonOf(error)];
+  const isFromGuard = error instanceof Error && "isFromGuard" in error && error.isFromGuard;
+  const text = isFromGuard ? words.stoppedByGuard : plain[reasonOf(error)];
   return text ? `${text} (${message})` : message;
 }
 

@@ -95,7 +95,7 @@ function MayBuy({ subject, balance }) {
     <h2 id="may-buy">${words.desk.mayBuy} <span class=${isGranted ? "HEALTH_OK" : "HEALTH_BAD"}>${answer(balance)}</span></h2>
     ${!isGranted && html`<p>${textOf(words.whyNot, cause || "other")}</p>`}
     <dl class="facts">${products}${grants}</dl>
-    ${hasRole("support") && ids.length > 0 && correcting(words.task.grant, () => grant(subject, ids))}
+    ${hasRole("support") && ids.length > 0 && correcting(words.task.grant, () => grant(subject, ids, balance.grants))}
   </section>`;
 }
 

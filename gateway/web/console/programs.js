@@ -36,24 +36,38 @@ export const programs = signal(null);
 export const chosen = signal("");
 /** @type {import("./fields.js").Signal<string>} */
 const problem = signal("");
+/** @type {import("./fields.js").Signal<Program[]>} */
+const removed = signal([]);
+/**
+ * Only statements outlive a program, so choosing a removed one leaves the choice of the other views as it is.
+ * @type {import("./fields.js").Signal<string>}
+ */
+const chosenRemoved = signal("");
 
 /** By how much the cluster's clock is ahead of this machine's, milliseconds. */
 let clockAhead = 0;
 
 export async function loadPrograms() {
   try {
-    /** @type {{ programs: Program[], default_program: string, now_ms: number }} */
+    /** @type {{ programs: Program[], removed_programs: Program[], default_program: string, now_ms: number }} */
     const answer = await call("programs");
     const ids = answer.programs.map(({ id }) => id);
     clockAhead = answer.now_ms - Date.now();
     chosen.value = [chosen.value, answer.default_program].find((id) => ids.includes(id)) ?? ids[0] ?? "";
-    [programs.value, problem.value] = [answer.programs, ""];
+    [removed.value, programs.value, problem.value] = [answer.removed_programs, answer.programs, ""];
   } catch (error) {
     problem.value = problemOf(error);
   }
 }
 
 export const programOf = (id = chosen.value) => programs.value?.find((one) => one.id === id);
+
+/** With the removed ones. */
+export const allPrograms = () => [...(programs.value ?? []), ...removed.value];
+
+/** The choice in a view that also offers removed programs. */
+export const programOrRemoved = () =>
+  removed.value.find(({ id }) => id === chosenRemoved.value) ?? programOf() ?? removed.value.at(-1);
 
 /**
  * Whether it has a rule with a list `allow`. Only those read the register.
@@ -94,7 +108,7 @@ export function productOf(program, id) {
   const own = product?.id ?? (id || program.id);
   return {
     id: own,
-    name: nameOf(program, "products", own, product?.name),
+    name: nameOf(program, "products", own, product?.name || own),
     unit: nameOf(program, "units", product?.unit || program.unit),
     decimals: product?.decimals ?? program.decimals ?? 0,
     weight: product?.weight || "1",
@@ -127,7 +141,7 @@ export const moment = (program, at) =>
 
 /**
  * The cluster's present in the program's time zone, such as "2026-03-20T10:00".
- * @param {Program} program
+ * @param {Pick<Program, "time_zone">} program
  */
 export const localNow = (program) =>
   new Date(Date.now() + clockAhead).toLocaleString("sv", { timeZone: program.time_zone }).replace(" ", "T").slice(0, 16);
@@ -139,20 +153,27 @@ export const localNow = (program) =>
 export const day = (date, options = { dateStyle: "medium" }) =>
   new Date(date).toLocaleDateString(locale, { ...options, timeZone: "UTC" });
 
-/** @param {{ changed: () => void }} props */
-export function ProgramField({ changed }) {
+/** @param {{ changed: () => void, withRemoved?: boolean }} props */
+export function ProgramField({ changed, withRemoved }) {
   const options = (programs.value ?? []).map((program) => {
     const name = namesOf(program)?.program;
     return [program.id, `${program.icon} ${name ? `${name} (${program.id})` : program.id}`.trim()];
   });
+  if (withRemoved) options.push(...removed.value.map(({ id }) => [id, words.removedProgram(id)]));
   /** @param {string} id */
   const set = (id) => {
-    chosen.value = id;
+    if (programOf(id)) [chosen.value, chosenRemoved.value] = [id, ""];
+    else chosenRemoved.value = id;
     changed();
   };
-  return html`<${Field} label=${words.program} options=${options} value=${chosen.value} set=${set} />`;
+  return html`<${Field} label=${words.program} options=${options} value=${withRemoved ? programOrRemoved()?.id : chosen.value} set=${set} />`;
 }
 
-/** Says why there is no program to choose. */
-export const ProgramProblem = () =>
-  html`<p role="alert">${problem.value || (programs.value?.length === 0 ? words.noProgram : "")}</p>`;
+/**
+ * Says why there is no program to choose.
+ * @param {{ withRemoved?: boolean }} props
+ */
+export function ProgramProblem({ withRemoved }) {
+  const hasNone = programs.value?.length === 0 && !(withRemoved && removed.value.length > 0);
+  return html`<p role="alert">${problem.value || (hasNone ? words.noProgram : "")}</p>`;
+}

@@ -2,24 +2,38 @@
 
 import { call } from "./calls.js";
 import { download, Field, newestOnly, submitted } from "./fields.js";
-import { html, number, Wide } from "./format.js";
+import { FigureTable, Notices } from "./figures.js";
+import { html, number } from "./format.js";
 import { signal } from "./libraries.js";
-import { day, loadPrograms, localNow, ProgramField, ProgramProblem, productsOf, programOf } from "./programs.js";
-import { decimal, millionths, quantity } from "./quantity.js";
+import {
+  day,
+  linesText,
+  loadPrograms,
+  localNow,
+  moment,
+  ProgramField,
+  ProgramProblem,
+  productsOf,
+  programOrRemoved,
+} from "./programs.js";
+import { quantity } from "./quantity.js";
 import { DAY_MS, later, regionName } from "./reports.js";
+import { Section, Table } from "./tables.js";
 import { locale, words } from "./words.js";
 
 /** @typedef {import("./programs.js").Program} Program */
-/** @typedef {Record<keyof typeof words.statement.figures, string>} Figures */
+/** @typedef {import("./figures.js").Figures} Figures */
 
 /**
  * A `quorate.v1.StatementLine`.
- * @typedef {Figures & Record<"site_code" | "site_name" | "region" | "product" | "first_date", string> & { is_closed: boolean }} Line
+ * @typedef {Figures & Record<"site_code" | "site_name" | "region" | "product" | "first_date" | "recheck_from", string>
+ *   & { is_closed: boolean }} Line
  */
 
 /**
  * One product at all shops.
  * @typedef {{ sites: number, total: Figures, irregular: Line[], variance: Line[], is_closed: boolean, is_partial: boolean,
+ *   recheck_from: string | null,
  *   regions: { region: string, sites: number, empty_sites: number, on_hand: string, handed_over: string }[] }} Summary
  */
 
@@ -29,7 +43,12 @@ import { locale, words } from "./words.js";
  *   products: Record<string, Summary>, csv: string | null }} Statements
  */
 
-/** @typedef {{ code: string, lines: Line[], csv: string }} Shop */
+/** @typedef {{ sales: Record<"product" | "quantity" | "sold_at" | "request_id", string>[], total: number }} Unsettled */
+
+/**
+ * `unsettled` is null before cluster version 7.
+ * @typedef {{ code: string, lines: Line[], csv: string, unsettled: Unsettled | null }} Shop
+ */
 
 /** Days that are shown at first: every day of the week once. */
 const USUAL_DAYS = 7;
@@ -37,7 +56,6 @@ const USUAL_DAYS = 7;
 const SHORT_SUPPLY_DAYS = 3;
 
 const texts = words.statement;
-const FIGURES = /** @type {(keyof Figures)[]} */ (Object.keys(texts.figures));
 const percent = new Intl.NumberFormat(locale, { style: "percent", maximumFractionDigits: 1 });
 
 /** @type {import("./fields.js").Signal<{ first: string, last: string, product: string, code: string }>} */
@@ -69,7 +87,7 @@ async function read(program) {
 }
 
 function load() {
-  const program = programOf();
+  const program = programOrRemoved();
   if (!program) return;
   state.value = { statements: null, problem: "", isLoading: true };
   showShop(null);
@@ -87,7 +105,7 @@ function loadShop({ period }, code) {
 
 export async function enterStatements() {
   await loadPrograms();
-  const program = programOf();
+  const program = programOrRemoved();
   if (program && !filter.value.last) {
     const last = localNow(program).slice(0, 10);
     filter.value = { ...filter.value, first: later(last, 1 - USUAL_DAYS), last };
@@ -106,28 +124,6 @@ function field(name, look) {
 
 /** @type {(statements: Statements, name: string, csv: string) => void} */
 const save = ({ period }, name, csv) => download(`${name}_${period.first_date}_${period.last_date}.csv`, "text/csv", csv);
-
-/** @param {{ id: string, title: string, hint?: string, isWide?: boolean, children: unknown }} props */
-const Section = ({ id, title, hint, isWide, children }) =>
-  html`<section class="statement ${isWide ? "wide" : ""}" aria-labelledby=${id}>
-    <div class="title"><h2 id=${id}>${title}</h2><p class="soft">${hint}</p></div>${children}</section>`;
-
-/**
- * The first cell of a row names it, and the others are numbers.
- * @param {{ of: string, heads: string[], rows: unknown[][] }} props
- */
-const Table = ({ of, heads: [first, ...heads], rows }) => html`<${Wide} of=${of}><table>
-  <thead><tr><th scope="col">${first}</th>${heads.map((head) => html`<th scope="col" class="number">${head}</th>`)}</tr></thead>
-  <tbody>${rows.map(([name, ...cells]) => html`<tr><th scope="row">${name}</th>${cells.map((cell) => html`<td class="number">${cell}</td>`)}</tr>`)}</tbody>
-</table><//>`;
-
-const FIGURE_HEADS = [...FIGURES.map((name) => texts.figures[name]), words.report.amounts];
-
-/** @type {(figures: Figures, unit: string) => string[]} */
-const cellsOf = (figures, unit) =>
-  [...FIGURES.map((name) => figures[name]), decimal(millionths(figures.sold) - millionths(figures.returned))].map((text) =>
-    quantity(text, unit),
-  );
 
 /** @param {{ summary: Summary, days: number, unit: string }} props */
 function Supply({ summary, days, unit }) {
@@ -167,12 +163,8 @@ function Ranking({ id, statements, summary, unit }) {
 /** @param {{ statements: Statements, product: string, unit: string }} props */
 function OneShop({ statements, product, unit }) {
   const { shop, problem } = oneShop.value;
-  const rows = (shop?.lines ?? [])
-    .filter((line) => line.product === product)
-    .map((line) => [
-      line.is_closed ? day(line.first_date) : `${day(line.first_date)} (${texts.notFinal})`,
-      ...cellsOf(line, unit),
-    ]);
+  const lines = (shop?.lines ?? []).filter((line) => line.product === product);
+  const rows = lines.map((line) => [line.is_closed ? day(line.first_date) : `${day(line.first_date)} (${texts.notFinal})`, line]);
   return html`<${Section} id="one-shop" title=${texts.oneShop} isWide>
     <form onSubmit=${submitted(() => loadShop(statements, filter.value.code.trim()))}>
       ${field("code", { label: texts.code, input: { id: "shop-code", required: true } })}
@@ -180,7 +172,17 @@ function OneShop({ statements, product, unit }) {
       <button type="button" disabled=${!shop} onClick=${() => shop && save(statements, shop.code, shop.csv)}>${texts.saveShop}</button></form>
     <p role="alert" dir="auto">${problem}</p>
     <p role="status" dir="auto">${shop && (rows.length > 0 ? html`<b>${shop.lines[0].site_name}</b> ${shop.code}` : texts.noDays)}</p>
-    ${rows.length > 0 && html`<${Table} of="one-shop" heads=${[words.report.day, ...FIGURE_HEADS]} rows=${rows} />`}<//>`;
+    <${Notices} lines=${lines} />
+    ${rows.length > 0 && html`<${FigureTable} of="one-shop" head=${words.report.day} rows=${rows} unit=${unit} />`}<//>
+    ${shop?.unsettled && html`<${UnsettledSales} program=${statements.program} ...${shop.unsettled} />`}`;
+}
+
+/** @param {Unsettled & { program: Program }} props */
+function UnsettledSales({ program, sales, total }) {
+  const rows = sales.map((sale) => [moment(program, sale.sold_at), linesText(program, [sale]), sale.request_id]);
+  return html`<${Section} id="unsettled" title=${texts.unsettled} hint=${texts.unsettledHint} isWide>
+    <p>${total > 0 ? words.desk.listed(sales.length, total) : texts.allSettled}</p>
+    ${total > 0 && html`<${Table} of="unsettled" heads=${[words.time, texts.authorised, texts.request]} rows=${rows} />`}<//>`;
 }
 
 /** @param {{ statements: Statements, summary: Summary, product: { id: string, name: string, unit: string } }} props */
@@ -188,16 +190,18 @@ function Results({ statements, summary, product: { id, name, unit } }) {
   const rankings = ["irregular", "variance"].map(
     (kind) => html`<${Ranking} id=${kind} statements=${statements} summary=${summary} unit=${unit} />`,
   );
-  return html`<${Section} id="total" title=${texts.total(number(summary.sites))} hint=${summary.is_closed ? texts.closed : texts.open} isWide>
+  const ended = summary.recheck_from ? "" : texts.closed;
+  return html`<${Section} id="total" title=${texts.total(number(summary.sites))} hint=${summary.is_closed ? ended : texts.open} isWide>
       ${summary.is_partial && html`<p class="notice">${texts.partial}</p>`}
-      <${Table} of="total" heads=${[texts.product, ...FIGURE_HEADS]} rows=${[[name, ...cellsOf(summary.total, unit)]]} /><//>
+      <${Notices} lines=${[{ ...summary.total, recheck_from: summary.recheck_from }]} />
+      <${FigureTable} of="total" head=${texts.product} rows=${[[name, summary.total]]} unit=${unit} /><//>
     <${Supply} summary=${summary} days=${statements.days} unit=${unit} />${rankings}
     <${OneShop} statements=${statements} product=${id} unit=${unit} />`;
 }
 
 export function Statements() {
   const { statements, problem, isLoading } = state.value;
-  const program = statements?.program ?? programOf();
+  const program = statements?.program ?? programOrRemoved();
   const products = program ? productsOf(program) : [];
   const product = products.find(({ id }) => id === filter.value.product) ?? products[0];
   const summary = statements && Object.hasOwn(statements.products, product.id) ? statements.products[product.id] : null;
@@ -205,8 +209,8 @@ export function Statements() {
   const saveAll = () => statements?.csv && save(statements, `statements_${statements.program.id}`, statements.csv);
   return html`<section class="wide" aria-labelledby="statements" aria-busy=${isLoading}>
       <div class="title"><h2 id="statements">${texts.title}</h2><p class="soft">${texts.hint}</p></div>
-      <${ProgramProblem} />
-      <form onSubmit=${submitted(load)}><${ProgramField} changed=${load} />
+      <${ProgramProblem} withRemoved />
+      <form onSubmit=${submitted(load)}><${ProgramField} changed=${load} withRemoved />
         ${field("product", { label: texts.product, options: products.map(({ id, name }) => [id, name]), value: product?.id })}
         ${field("first", { label: words.report.first, input })}${field("last", { label: words.report.last, input })}
         <button class="make">${words.report.show}</button>

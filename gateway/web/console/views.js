@@ -5,6 +5,7 @@ import { Desk, enterDesk, leaveDesk } from "./desk.js";
 import { html, textOf } from "./format.js";
 import { Headline } from "./headline.js";
 import { signal } from "./libraries.js";
+import { enterOversight, Oversight } from "./oversight.js";
 import { enterReports, Reports } from "./reports.js";
 import { enterRules, Rules } from "./rules.js";
 import { enterStatements, Statements } from "./statements.js";
@@ -15,6 +16,7 @@ const VIEWS = new Map([
   ["desk", { roles: ["support", "registrar"], View: Desk, enter: enterDesk, leave: leaveDesk }],
   ["reports", { roles: ["auditor", "rule-maker"], View: Reports, enter: enterReports }],
   ["statements", { roles: ["auditor"], View: Statements, enter: enterStatements }],
+  ["oversight", { roles: ["auditor"], View: Oversight, enter: enterOversight }],
   ["rules", { roles: ["rule-maker"], View: Rules, enter: enterRules }],
 ]);
 

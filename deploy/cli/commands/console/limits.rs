@@ -15,6 +15,12 @@ pub(super) const RANKED_SITES_MAX: usize = 20;
 /// Lines of statements that the page offers as a CSV file: about 15 MB. It shows the sums of any number.
 pub(super) const STATEMENT_LINES_MAX: usize = 100_000;
 
+/// Unsettled sales that are listed for one site: a day of a pump that settles nothing.
+pub(super) const UNSETTLED_SHOWN_MAX: usize = 200;
+
+/// Rows of the help desk's report, which the page shows in one table: a month of 300 operators.
+pub(super) const HELP_DESK_ROWS_MAX: usize = 10_000;
+
 /// Examples on which a program is tried at once. Each may search 430 days for the next possible sale, twice.
 pub(super) const EXAMPLES_MAX: usize = 20;
 

@@ -20,7 +20,7 @@ const DECIMALS: usize = 3;
 type Figure = (&'static str, fn(&StatementLine) -> &str);
 
 /// The quantities that add up over sites.
-const FIGURES: [Figure; 11] = [
+const FIGURES: [Figure; 18] = [
     ("opening", |line| &line.opening),
     ("received", |line| &line.received),
     ("adjusted", |line| &line.adjusted),
@@ -32,6 +32,13 @@ const FIGURES: [Figure; 11] = [
     ("returned", |line| &line.returned),
     ("returned_late", |line| &line.returned_late),
     ("closing", |line| &line.closing),
+    ("unsettled", |line| &line.unsettled),
+    ("unsettled_closing", |line| &line.unsettled_closing),
+    ("irregular_cleared", |line| &line.irregular_cleared),
+    ("corrected", |line| &line.corrected),
+    ("lost", |line| &line.lost),
+    ("other_programs", |line| &line.other_programs),
+    ("unattributed", |line| &line.unattributed),
 ];
 
 impl Desk {
@@ -67,20 +74,23 @@ impl Desk {
         Ok(json!({ "products": products.collect::<Map<_, _>>(), "csv": csv }))
     }
 
-    /// The lines of one site, which are bounded by its products and the days that are kept.
+    /// The lines of one site, which are bounded by its products and the days that are kept, and its unsettled sales.
     pub(super) async fn site_statement(&self, request: Value) -> Result<Value, Failure> {
         let request: ReportSitesRequest = message(request)?;
         if request.site_code.is_empty() {
             return Err(Failure::usage("the site's code is missing"));
         }
         let mut lines = Vec::new();
-        self.read_statements(request, |line| {
+        self.read_statements(request.clone(), |line| {
             lines.push(line);
             Ok(())
         })
         .await?;
         let csv = self.statements_csv(&lines)?;
-        Ok(json!({ "lines": lines.iter().map(json::value).collect::<Vec<_>>(), "csv": csv }))
+        let lines: Vec<_> = lines.iter().map(json::value).collect();
+        let program = request.period.unwrap_or_default().program;
+        let unsettled = self.unsettled(&request.site_code, &program).await?;
+        Ok(json!({ "lines": lines, "csv": csv, "unsettled": unsettled }))
     }
 
     async fn read_statements(
@@ -106,13 +116,15 @@ impl Desk {
 #[derive(Default)]
 struct Summary {
     sites: u64,
-    /// By [`FIGURES`].
-    sums: [i128; FIGURES.len()],
+    /// By [`FIGURES`]. `None`: the gateway is of a release that lacks the figure.
+    sums: [Option<i128>; FIGURES.len()],
     regions: BTreeMap<String, Supply>,
     irregular: Ranking,
     variance: Ranking,
     is_open: bool,
     is_partial: bool,
+    /// The earliest of all lines.
+    recheck_from: Option<String>,
 }
 
 /// One product in one region.
@@ -123,6 +135,7 @@ struct Supply {
     empty_sites: u64,
     /// A site whose books are below zero takes nothing from the shelves of others.
     on_hand: i128,
+    /// Under all programs, because they empty the same stock.
     handed_over: i128,
 }
 
@@ -134,7 +147,9 @@ impl Summary {
     fn add(&mut self, line: &StatementLine) -> Result<(), Failure> {
         self.sites += 1;
         for (sum, (_, figure)) in self.sums.iter_mut().zip(FIGURES) {
-            *sum += thousandths(figure(line))?;
+            if !figure(line).is_empty() {
+                *sum.get_or_insert(0) += thousandths(figure(line))?;
+            }
         }
         let closing = thousandths(&line.closing)?;
         let supply = self.regions.entry(line.region.clone()).or_default();
@@ -142,6 +157,7 @@ impl Summary {
         supply.empty_sites += u64::from(closing <= 0);
         supply.on_hand += closing.max(0);
         supply.handed_over += thousandths(&line.sold)? - thousandths(&line.returned)?;
+        supply.handed_over += thousandths(&line.other_programs)?;
         self.irregular
             .offer(thousandths(&line.sold_irregular)?, line);
         // A surplus is as suspicious as a loss: sales may have been recorded without goods.
@@ -149,12 +165,17 @@ impl Summary {
             .offer(thousandths(&line.variance)?.abs(), line);
         self.is_open |= !line.is_closed;
         self.is_partial |= line.is_partial;
+        let from = &line.recheck_from;
+        if !from.is_empty() && self.recheck_from.as_ref().is_none_or(|it| from < it) {
+            self.recheck_from = Some(from.clone());
+        }
         Ok(())
     }
 
     fn to_json(&self) -> Value {
         let sums = FIGURES.iter().zip(self.sums);
-        let total = sums.map(|((name, _), sum)| ((*name).to_owned(), decimal(sum).into()));
+        let total =
+            sums.filter_map(|((name, _), sum)| Some(((*name).to_owned(), decimal(sum?).into())));
         let regions = self.regions.iter().map(|(region, supply)| {
             json!({
                 "region": region,
@@ -172,6 +193,7 @@ impl Summary {
             "variance": self.variance.to_json(),
             "is_closed": !self.is_open,
             "is_partial": self.is_partial,
+            "recheck_from": self.recheck_from,
         })
     }
 }
@@ -192,7 +214,7 @@ impl Ranking {
     }
 }
 
-/// Reads a quantity of a statement, which unlike an `Amount` may be negative.
+/// Reads a quantity of a statement, which unlike an `Amount` may be negative. An empty one is 0.
 fn thousandths(text: &str) -> Result<i128, Failure> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
     let digits = format!("{whole}{fraction:0<DECIMALS$}");
@@ -255,6 +277,19 @@ mod tests {
         assert_eq!(summary["regions"][0], north);
         assert_eq!(summary["is_closed"], true);
         assert!(thousandths("0.0001").is_err());
+    }
+
+    #[test]
+    fn a_figure_that_the_gateway_lacks_has_no_sum() {
+        let summary = summary([line(1, "", &[("unsettled", ""), ("other_programs", "")])]);
+        assert!(summary["total"]["unsettled"].is_null() && summary["recheck_from"].is_null());
+    }
+
+    #[test]
+    fn the_earliest_date_to_recheck_is_reported() {
+        let lines = ["2026-03-02", "2026-03-01", "", "2026-03-03"]
+            .map(|date| line(1, "", &[("recheck_from", date)]));
+        assert_eq!(summary(lines)["recheck_from"], "2026-03-01");
     }
 
     #[test]

@@ -1,8 +1,10 @@
-//! Days of fuel on a fast clock, with late slips, a theft, a split, a killed leader and a restore. Then three sets of books must
-//! agree to the millilitre: the statements, the feed as DuckDB sums it up, and the stations' own.
+//! Days of fuel on a fast clock, with late slips, unsettled pumps, a theft, a split, a killed leader, a restore and a lossy repair.
+//! Then three sets of books must agree to the millilitre: the statements, the feed as DuckDB sums it up, and the stations' own. They
+//! must still agree after the program has ended and is removed.
 //!
 //! A day takes 24 seconds. The suite plays two, and `make test-month` thirty.
 
+mod repair;
 mod station;
 
 use std::{
@@ -23,9 +25,10 @@ use quorate_harness::{
     with_cluster,
 };
 use quorate_link::{CLOCK_SPEED_MAX, IntegrationRole};
-use serde_json::Value;
+use quorate_proto::admin::GetStatusResponse;
+use serde_json::{Value, json};
 
-use self::station::{Place, Station, millilitres};
+use self::station::{Books, Place, Station, millilitres};
 use crate::PROGRAM;
 
 const FUEL: &str = "\
@@ -39,6 +42,7 @@ rules:
   - {id: a, from: 2020-01-01T00:00, largest_sale: 60, allow: [{amount: 60, per: {days: 7}}]}
 ";
 
+const MONTH: &str = "2026-06";
 const FIRST_DAY: &str = "2026-06-01";
 const DAY: Duration = Duration::from_secs(24 * 3600 / CLOCK_SPEED_MAX as u64);
 
@@ -60,10 +64,12 @@ fn statements_the_feed_and_the_stations_agree() {
         shards: 3,
         ..ClusterOptions::new(PROGRAM).clock(starts_at, CLOCK_SPEED_MAX)
     };
-    with_cluster(options, async |cluster| play(cluster, DAY * days / 5).await);
+    // The repair takes about half a day.
+    let part = (DAY * days).saturating_sub(DAY / 2) / 6;
+    with_cluster(options, async |cluster| play(cluster, part).await);
 }
 
-/// The month has five parts of this length.
+/// The month has six parts of this length.
 async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
     let (duckdb, feed) = (need("duckdb")?, cluster.path("feed.jsonl"));
     let (program, register) = (cluster.path("fuel.yaml"), cluster.path("register.csv"));
@@ -134,6 +140,8 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
         station.move_to(new, number, complete_until_ms).await?;
     }
     trade(new, &mut stations, part).await?;
+    repair::lose_sales(new, &mut stations, &feed).await?;
+    trade(new, &mut stations, part).await?;
     for station in &mut stations {
         station.upload(true).await?;
     }
@@ -145,7 +153,49 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
     ensure!(changed.is_none(), "a closed day has changed: {changed:?}");
     compare_books(new, &stations, &duckdb, &feed)?;
     check_notices_and_references(&feed)?;
-    new.verify().await.map(drop)
+    check_unsettled(new, &stations)?;
+    new.verify().await?;
+
+    end_and_remove(new, &mut stations[0]).await?;
+    compare_books(new, &stations, &duckdb, &feed)
+}
+
+/// Returns when the holders' records are erased.
+async fn end_and_remove(cluster: &Cluster, station: &mut Station) -> Result<()> {
+    // A program can be removed 35 days after its end. The end is dated back, which saves 14 minutes.
+    let end = "  - {id: end, from: 2026-04-01T00:00, closed: true}\n";
+    let (cli, file) = (cluster.cli(), cluster.path("ended.yaml"));
+    fs::write(&file, format!("{FUEL}{end}"))?;
+    run(
+        &cli,
+        0,
+        &format!("admin program apply --now {}", file.display()),
+    )?;
+    cluster.await_whole().await?;
+    ensure!(
+        station.fill_up("ZZE0001", 1_000).await? == 0,
+        "a sale after the end"
+    );
+    run(&cli, 0, "admin program remove fuel --yes")?;
+    let is_erased = async |_: &GetStatusResponse| {
+        run(&cli, 0, "admin verify").is_ok_and(|found| found["totals"]["citizens"] == 0)
+    };
+    cluster
+        .await_status("the records are erased", is_erased)
+        .await
+        .map(drop)
+}
+
+fn check_unsettled(cluster: &Cluster, stations: &[Station]) -> Result<()> {
+    let listed = run(&cluster.cli(), 0, "admin report unsettled")?;
+    let listed = sums(listed.as_array().context("no sales")?, "quantity")?;
+    let mut own = Books::of(stations).unsettled;
+    own.retain(|_, ml| *ml != 0);
+    ensure!(
+        listed == own,
+        "{listed:?} are listed as unsettled, and the stations have {own:?}"
+    );
+    Ok(())
 }
 
 async fn trade(cluster: &Cluster, stations: &mut [Station], time: Duration) -> Result<()> {
@@ -178,10 +228,13 @@ fn compare_books(
     duckdb: &Path,
     feed: &Path,
 ) -> Result<()> {
-    let (mut handed_over, mut paid, mut on_hand) = (Sums::new(), Sums::new(), Sums::new());
-    for station in stations {
-        station.add_up(&mut handed_over, &mut paid, &mut on_hand);
-    }
+    let Books {
+        handed_over,
+        paid,
+        unsettled,
+        unrecorded,
+        on_hand,
+    } = Books::of(stations);
     ensure!(
         summed_up(duckdb, feed)? == handed_over,
         "the feed differs from {handed_over:?}"
@@ -192,16 +245,38 @@ fn compare_books(
     let lines = lines.as_array().context("no lines")?;
     let column = |name: &str| sums(lines, name);
     let (sold, returned) = (column("sold")?, column("returned")?);
+    for (name, own) in [
+        ("unsettled", &unsettled),
+        ("unsettled_closing", &unsettled),
+        ("lost", &unrecorded),
+    ] {
+        let stated = column(name)?;
+        ensure!(
+            stated == *own,
+            "{name} is {stated:?}, and the stations have {own:?}"
+        );
+    }
+    ensure!(
+        lines
+            .iter()
+            .all(|it| it["recheck_from"] != "" && it["program"] == "fuel" && it["unit"] == "L"),
+        "{lines:?}"
+    );
     let net: Sums = sold
         .iter()
-        .map(|(place, sold)| (place.clone(), sold - returned[place]))
+        .map(|(place, sold)| (place.clone(), sold - returned[place] - unsettled[place]))
         .collect();
     ensure!(
         net == paid,
         "the statements have {net:?}, and the stations {paid:?}"
     );
+    // An accepted difference leaves the stock as it is, and is offset in `adjusted`. The stations adjust nothing themselves.
+    let (adjusted, mut closing) = (column("adjusted")?, column("closing")?);
+    for (place, ml) in &mut closing {
+        *ml -= adjusted[place];
+    }
     ensure!(
-        column("closing")? == on_hand,
+        closing == on_hand,
         "{lines:?} does not end with {on_hand:?}"
     );
     let total = |sums: &Sums| sums.values().sum::<i64>();
@@ -209,13 +284,21 @@ fn compare_books(
         total(&column("sold_on_paper")?),
         total(&column("sold_late")?),
     );
-    let lost = total(&handed_over) - total(&paid);
+    let (unsettled, unrecorded) = (total(&unsettled), total(&unrecorded));
+    let lost = total(&handed_over) - total(&paid) - unsettled;
     ensure!(
-        paper > 0 && late > 0 && lost > 0,
-        "{paper} on paper, {late} late, {lost} lost"
+        paper > 0 && late > 0 && lost > 0 && unsettled > 0,
+        "{paper} on paper, {late} late, {lost} lost, {unsettled} unsettled"
     );
+    let missed = total(&adjusted);
+    ensure!(
+        unrecorded > 0 && missed > 0,
+        "the repair has left {unrecorded} unrecorded and {missed} missed"
+    );
+    ensure!(column("corrected")? == adjusted, "{lines:?}");
     println!(
-        "{} sales, {} mL handed over: {paper} on paper, {late} booked late, {lost} lost by the restore",
+        "{} sales, {} mL handed over: {paper} on paper, {late} booked late, {unsettled} unsettled, {lost} lost, \
+         {unrecorded} only in the books of sites, {missed} only in the records of holders",
         stations.iter().map(Station::sales).sum::<usize>(),
         total(&handed_over)
     );
@@ -267,8 +350,10 @@ fn check_notices_and_references(feed: &Path) -> Result<()> {
         .map(serde_json::from_str)
         .collect::<Result<Vec<Value>, _>>()?;
     let notices: Vec<_> = events.iter().filter(|it| it["note"] != "").collect();
+    // Both shards are repaired between two reads, which gives one notice.
+    let expected = ["RESTORE", "REPAIR"].map(|it| json!(format!("FEED_EVENT_KIND_{it}")));
     ensure!(
-        matches!(notices[..], [one] if one["kind"] == "FEED_EVENT_KIND_RESTORE"),
+        notices.iter().map(|it| &it["kind"]).eq(&expected),
         "{notices:?}"
     );
     let ids = events
@@ -298,7 +383,7 @@ fn closed_days(cluster: &Cluster) -> Result<Vec<Value>> {
     let lines = run(
         &cluster.cli(),
         0,
-        &format!("admin report sites --by-day --from {FIRST_DAY}"),
+        &format!("admin report sites --by-day --month {MONTH}"),
     )?;
     let lines = lines.as_array().context("no lines")?.iter();
     Ok(lines
@@ -309,16 +394,17 @@ fn closed_days(cluster: &Cluster) -> Result<Vec<Value>> {
 
 /// One column of litres, by site and product.
 fn sums(lines: &[Value], column: &str) -> Result<Sums> {
-    let sum = |line: &Value| {
+    let mut sums = Sums::new();
+    for line in lines {
         let text = |name: &str| {
             line[name]
                 .as_str()
                 .with_context(|| format!("no {name} in {line}"))
         };
         let place = (text("site_code")?.to_owned(), text("product")?.to_owned());
-        Ok((place, millilitres(text(column)?)?))
-    };
-    lines.iter().map(sum).collect()
+        *sums.entry(place).or_default() += millilitres(text(column)?)?;
+    }
+    Ok(sums)
 }
 
 fn reader_of(cluster: &Cluster) -> Result<Cli> {

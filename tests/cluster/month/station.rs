@@ -1,18 +1,20 @@
 //! A filling station that keeps its own books, from nothing but what it has handed over and been delivered.
 
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
-use anyhow::{Context as _, Result, ensure};
-use quorate_client::{NationalId, Order, PaperSale, SaleLine, SealingKey, SignedSlip, Terminal};
+use anyhow::{Context as _, Result, bail, ensure};
+use quorate_client::{
+    NationalId, Order, PaperSale, SaleLine, SealingKey, SignedSlip, StockClient, Terminal,
+};
 use quorate_harness::cluster::Cluster;
 use quorate_proto::{
     ids::RequestId,
     quantity::{Amount, Decimals},
     time::unix_ms,
-    v1::SlipOutcome,
+    v1::{GetStockRequest, SlipOutcome},
 };
 
-use super::Sums;
+use super::{Sums, repair::SHARD_BEHIND};
 
 /// A site and a product.
 pub(super) type Place = (String, String);
@@ -27,6 +29,30 @@ const SLIP_WAITS_MS: i64 = 20 * 3_600_000;
 
 const DELIVERY_ML: i64 = 1_500_250;
 
+/// The stations' own books, in millilitres.
+#[derive(Default)]
+pub(super) struct Books {
+    /// With all that unsettled pumps were authorised for.
+    pub(super) handed_over: Sums,
+    /// Without what is unsettled, and without what the ledger has lost.
+    pub(super) paid: Sums,
+    pub(super) unsettled: Sums,
+    /// Of `paid`: what the holders' records have lost.
+    pub(super) unrecorded: Sums,
+    /// The stock, without the sales that the ledger has lost.
+    pub(super) on_hand: Sums,
+}
+
+impl Books {
+    pub(super) fn of(stations: &[Station]) -> Self {
+        let mut books = Self::default();
+        for station in stations {
+            station.add_up(&mut books);
+        }
+        books
+    }
+}
+
 pub(super) struct Station {
     terminal: Terminal,
     sealing_key: SealingKey,
@@ -34,6 +60,8 @@ pub(super) struct Station {
     customers: u64,
     /// The time of the ledger's last answer, Unix milliseconds.
     now_ms: i64,
+    /// The shard that gave that answer.
+    holder_shard: u32,
     received: Vec<&'static str>,
     sales: Vec<Sale>,
     slips: u64,
@@ -43,7 +71,7 @@ struct Sale {
     id: RequestId,
     plate: String,
     product: &'static str,
-    /// What the customer has driven away with.
+    /// What the customer has driven away with; if it is unsettled, what was authorised.
     ml: i64,
     sold_ms: i64,
     state: State,
@@ -53,7 +81,11 @@ struct Sale {
 enum State {
     Recorded,
     OnPaper,
-    /// By a restore.
+    /// The pump has not reported what it has handed over.
+    Unsettled,
+    /// A repair has removed it from the holder's record, but not from the site's books.
+    Unrecorded,
+    /// By a restore or a repair.
     Lost,
 }
 
@@ -64,6 +96,7 @@ impl Station {
             sealing_key: cluster.sealing_key(),
             customers: 1_000_003 * number as u64,
             now_ms: 0,
+            holder_shard: 0,
             received: Vec::new(),
             sales: Vec::new(),
             slips: 0,
@@ -74,7 +107,7 @@ impl Station {
         self.sales.len()
     }
 
-    /// Serves the next customer. Now and then a tanker comes, or the connection is down.
+    /// Serves the next customer. Now and then a tanker comes, a pump does not settle, or the connection is down.
     pub(super) async fn serve(&mut self) -> Result<()> {
         let (plate, ml) = self.next_customer();
         let product = self.product();
@@ -87,6 +120,8 @@ impl Station {
         }
         if self.customers.is_multiple_of(7) && self.now_ms > 0 {
             self.note(self.terminal.new_request_id(), &plate, ml, State::OnPaper);
+        } else if self.customers.is_multiple_of(13) {
+            self.authorise(&plate).await?;
         } else if self.fill_up(&plate, ml).await? > 0 && self.customers.is_multiple_of(11) {
             self.undo_last().await?;
         }
@@ -95,6 +130,29 @@ impl Station {
 
     /// Asks for a full tank, pumps at most so much, and settles. Returns the millilitres.
     pub(super) async fn fill_up(&mut self, plate: &str, wanted_ml: i64) -> Result<i64> {
+        if !self.authorise(plate).await? {
+            return Ok(0);
+        }
+        let sale = self.sales.last_mut().context("nothing was sold")?;
+        let recorded = order(plate, sale.product, sale.ml)?.recorded_as(sale.id);
+        let pumped_ml = sale.ml.min(wanted_ml);
+        let (id, pumped) = (
+            self.terminal.new_request_id(),
+            [line(sale.product, pumped_ml)?],
+        );
+        let answer = self
+            .terminal
+            .settle(id, &recorded, &pumped, TIME_LIMIT)
+            .await?;
+        // On this clock, a stall of the machine can outlast the day within which a sale is settled.
+        if answer.settled {
+            (sale.ml, sale.state) = (pumped_ml, State::Recorded);
+        }
+        Ok(sale.ml)
+    }
+
+    /// Asks for a full tank. Returns whether anything was granted.
+    async fn authorise(&mut self, plate: &str) -> Result<bool> {
         let (id, mut order) = (
             self.terminal.new_request_id(),
             order(plate, self.product(), 60_000)?,
@@ -107,24 +165,39 @@ impl Station {
             .as_ref()
             .and_then(unix_ms)
             .context("no time")?;
-        if !verdict.is_granted() {
-            return Ok(0);
+        self.holder_shard = verdict.position.context("no position")?.shard;
+        if verdict.is_granted() {
+            let granted_ml = millilitres(&verdict.lines[0].quantity)?;
+            self.note(id, plate, granted_ml, State::Unsettled);
         }
-        let granted_ml = millilitres(&verdict.lines[0].quantity)?;
-        let pumped = [line(self.product(), granted_ml.min(wanted_ml))?];
-        let (settlement, sale) = (self.terminal.new_request_id(), order.recorded_as(id));
-        let settled = self
+        Ok(verdict.is_granted())
+    }
+
+    /// Sells until holders of both shards have bought. [`SHARD_BEHIND`] is going to lose its part of these sales.
+    pub(super) async fn sell_before_the_repair(&mut self, plate_prefix: &str) -> Result<()> {
+        let stock = self
             .terminal
-            .settle(settlement, &sale, &pumped, TIME_LIMIT)
-            .await?;
-        // On this clock, a stall of the machine can outlast the day within which a sale is settled. The grant then counts.
-        let ml = if settled.settled {
-            granted_ml.min(wanted_ml)
-        } else {
-            granted_ml
-        };
-        self.note(id, plate, ml, State::Recorded);
-        Ok(ml)
+            .read(GetStockRequest {}, StockClient::get_stock, TIME_LIMIT);
+        let site_shard = stock.await?.position.context("no position")?.shard;
+        let mut shards = BTreeSet::new();
+        for customer in 0..100 {
+            ensure!(
+                self.fill_up(&format!("{plate_prefix}{customer:02}"), 7_003)
+                    .await?
+                    == 7_003
+            );
+            self.sales.last_mut().context("nothing was sold")?.state =
+                match (self.holder_shard, site_shard) {
+                    (SHARD_BEHIND, SHARD_BEHIND) => State::Lost,
+                    (SHARD_BEHIND, _) => State::Unrecorded,
+                    _ => State::Recorded,
+                };
+            shards.insert(self.holder_shard);
+            if shards.len() == 2 {
+                return Ok(());
+            }
+        }
+        bail!("all holders are in one shard")
     }
 
     /// A few sales that a restore is going to lose.
@@ -208,21 +281,23 @@ impl Station {
         Ok(())
     }
 
-    /// Adds what it has handed over; the same without what the ledger has lost; and its stock by the ledger.
-    pub(super) fn add_up(&self, handed_over: &mut Sums, paid: &mut Sums, on_hand: &mut Sums) {
+    fn add_up(&self, books: &mut Books) {
         let place = |product: &str| (self.terminal.site().to_string(), product.to_owned());
         for product in &self.received {
-            *on_hand.entry(place(product)).or_default() += DELIVERY_ML;
+            *books.on_hand.entry(place(product)).or_default() += DELIVERY_ML;
         }
         for sale in &self.sales {
-            let kept_ml = if sale.state == State::Lost {
-                0
-            } else {
-                sale.ml
-            };
-            *handed_over.entry(place(sale.product)).or_default() += sale.ml;
-            *paid.entry(place(sale.product)).or_default() += kept_ml;
-            *on_hand.entry(place(sale.product)).or_default() -= kept_ml;
+            let ml_if = |state| if sale.state == state { sale.ml } else { 0 };
+            let kept_ml = sale.ml - ml_if(State::Lost);
+            for (sums, ml) in [
+                (&mut books.handed_over, sale.ml),
+                (&mut books.paid, kept_ml - ml_if(State::Unsettled)),
+                (&mut books.unsettled, ml_if(State::Unsettled)),
+                (&mut books.unrecorded, ml_if(State::Unrecorded)),
+                (&mut books.on_hand, -kept_ml),
+            ] {
+                *sums.entry(place(sale.product)).or_default() += ml;
+            }
         }
     }
 

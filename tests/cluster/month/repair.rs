@@ -1,0 +1,110 @@
+//! A repair after which one of two shards lacks the last sales, and the other has them.
+//!
+//! | the shard that is behind has | the sale is |
+//! |---|---|
+//! | the station | paid: delivered again, or booked as `corrected` |
+//! | the holder | paid, and pointed out as `lost` |
+//! | both | in no book of the ledger; `recheck_from` warns of it |
+
+use std::path::Path;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_harness::{archive::Archive, cluster::Cluster, shelves::drained};
+use quorate_proto::admin::GetStatusResponse;
+use serde_json::Value;
+
+use super::{PAUSE, read_feed, reader_of, run, station::Station};
+use crate::station::rows;
+
+/// It is repaired from a replica that was down. The other shard is repaired from a backup with all sales.
+pub(super) const SHARD_BEHIND: u32 = 1;
+
+/// An outbox keeps its last deliveries, and repeats them after a repair. Those of the first round are gone by then.
+const ROUNDS: u8 = 3;
+
+const SURVIVOR: u64 = 3;
+const LOST_NODES: [u64; 2] = [1, 2];
+
+/// Loses two of three nodes, repairs the shards, and accepts the differences.
+pub(super) async fn lose_sales(
+    cluster: &mut Cluster,
+    stations: &mut [Station],
+    feed: &Path,
+) -> Result<()> {
+    drained(cluster).await?;
+    // After a verification, every replica has every earlier sale.
+    cluster.verify().await?;
+    let (cli, env) = (cluster.cli(), cluster.env.clone());
+    cluster.node(SURVIVOR).stop(&env).await?;
+    for round in 0..ROUNDS {
+        for (number, station) in stations.iter_mut().enumerate() {
+            station
+                .sell_before_the_repair(&format!("ZZR{round}{number}"))
+                .await?;
+        }
+        drained(cluster).await?;
+    }
+    read_feed(&reader_of(cluster)?, feed)?;
+    let archive = Archive::new(cluster)?;
+    archive.create(cluster)?;
+    for node in LOST_NODES {
+        cluster.node(node).kill();
+        cluster.wipe(node)?;
+    }
+    // A restarted node trusts its clock only beside another, so the empty ones start before the repair.
+    for node in &mut cluster.nodes {
+        node.start(&[])?;
+    }
+    let is_noticed = async |_: &GetStatusResponse| {
+        let plan = run(&cli, 0, "admin shard repair --dry-run").unwrap_or_default();
+        rows(&plan["shards"])
+            .filter(|it| it["shard"] != 0 && it["source_node"] == SURVIVOR)
+            .count()
+            == 2
+    };
+    cluster
+        .await_status("one node has the shards", is_noticed)
+        .await?;
+
+    run(
+        &cli,
+        0,
+        &format!("admin shard repair --yes --shard 0 --shard {SHARD_BEHIND}"),
+    )?;
+    let other = cli.run(
+        0,
+        &archive.arguments(&["admin", "shard", "repair", "--yes", "--from"]),
+    )?;
+    ensure!(
+        rows(&other["shards"])
+            .map(|it| &it["source"])
+            .eq(["SOURCE_ARCHIVE"]),
+        "{other}"
+    );
+    cluster.await_whole().await?;
+    drained(cluster).await?;
+
+    let shown = accept(cluster, &[]).await?;
+    let code = shown["code"]
+        .as_str()
+        .context("the repair has left no difference")?;
+    let confirmed = accept(cluster, &["--confirm", code, "--reason", "repair"]).await?;
+    ensure!(confirmed["accepted"] == true, "{confirmed}");
+    Ok(())
+}
+
+/// Runs `admin stock accept`. It asks to be run again if its checkpoints are 50 s apart, which is 14 ms on this clock.
+async fn accept(cluster: &Cluster, options: &[&str]) -> Result<Value> {
+    let arguments = [&["admin", "stock", "accept", "--all"], options].concat();
+    let end = cluster.env.monotonic() + cluster.settles_in();
+    loop {
+        match cluster.cli().run(0, &arguments) {
+            Err(error)
+                if error.to_string().contains("verify again") && cluster.env.monotonic() < end =>
+            {
+                cluster.env.sleep(PAUSE).await
+            }
+            ended => return ended,
+        }
+    }
+}

@@ -147,6 +147,14 @@ pub(crate) fn rows(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
 
+/// Checks the fields that `expected` has.
+pub(crate) fn ensure_fields(found: &Value, expected: &Value) -> anyhow::Result<()> {
+    for (name, value) in expected.as_object().context("no fields")? {
+        ensure!(found[name] == *value, "{name} is not {value}: {found}");
+    }
+    Ok(())
+}
+
 fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }

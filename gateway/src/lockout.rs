@@ -69,7 +69,7 @@ impl Access {
             (Self::Full, _) | (Self::SlipsOnly, Purpose::Slips | Purpose::Statement) => Ok(()),
             (Self::SlipsOnly, Purpose::Other) => Err(errors::plain(
                 ErrorReason::SiteSuspended,
-                "an operator has suspended this site; only slips can be uploaded",
+                "an operator has suspended this site; it can only upload slips and read its statement",
             )),
             (Self::Revoked, _) => Err(errors::plain(
                 ErrorReason::DeviceRevoked,
@@ -160,10 +160,10 @@ impl Lockout {
 
     /// Refuses a call without asking a shard, if that is possible. A call that is let through must still pass
     /// [`Lockout::check`].
-    pub(crate) fn check_known(&self, session: &Session) -> Result<(), Status> {
+    pub(crate) fn check_known(&self, session: &Session, purpose: Purpose) -> Result<(), Status> {
         let now = self.env.monotonic();
         match self.known(session).filter(|known| known.is_current(now)) {
-            Some(known) => known.access.check(Purpose::Other),
+            Some(known) => known.access.check(purpose),
             None => Ok(()),
         }
     }

@@ -219,7 +219,7 @@ pub enum OutboxKind {
     /// Fewer units have left than were granted, or, by a slip, more.
     #[n(2)]
     Settled,
-    /// The excess of the sale over the ration has changed. No units move.
+    /// The excess of the sale over the ration has changed, or its site is told its state again. No units move.
     #[n(3)]
     Flagged,
 }

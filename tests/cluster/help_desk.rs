@@ -49,6 +49,8 @@ fn guards_stop_each_operator_and_the_report_counts_their_work() {
         registrar.run(0, "register release CAR0002 --reason cleared")?;
         station.run(0, "check CAR0002 --qty 1")?;
 
+        use_up_corrections_and_releases(&station, &second, &registrar)?;
+
         let report = station.run(0, REPORT)?;
         check_report(&report)?;
         ensure!(
@@ -95,13 +97,43 @@ fn change_the_register(worker: &Worker, registrar: &Worker) -> Result<()> {
     )
 }
 
+fn use_up_corrections_and_releases(
+    station: &Station<'_>,
+    worker: &Worker,
+    registrar: &Worker,
+) -> Result<()> {
+    station.run(0, &format!("{GUARDS} --corrections 1 --releases 1"))?;
+    let undo_a_sale = || {
+        let sale = station.run(0, "sell CAR0002 --qty 1")?;
+        anyhow::Ok(format!(
+            "correct CAR0002 --sale {} --reason typo --case 1",
+            request(&sale)?
+        ))
+    };
+    worker.run(0, &undo_a_sale()?)?;
+    worker.is_stopped(&undo_a_sale()?, "budget for corrections is 1")?;
+    // The registrar has released one hold, and this holder has none.
+    registrar.run(0, "register release CAR0001 --reason cleared")?;
+    registrar.run(0, "register hold CAR0001 --reason fraud")?;
+    registrar.is_stopped(
+        "register release CAR0001 --reason cleared",
+        "budget for releases is 1",
+    )?;
+    station
+        .run(
+            0,
+            &format!("{GUARDS} --corrections unlimited --releases unlimited"),
+        )
+        .map(drop)
+}
+
 fn check_report(report: &Value) -> Result<()> {
     let petrol = |litres: &str| json!([{"product": "petrol", "quantity": litres}]);
     for expected in [
         json!({"operator": "first", "date": "2026-03-04", "grants": 2, "granted": petrol("6.5"), "new_rows": 1,
             "changed_rows": 1, "releases": 1, "lookups": 5, "refused": 5}),
-        json!({"operator": "second", "grants": 2, "granted": petrol("2"), "new_rows": 0, "refused": 0}),
-        json!({"operator": "registrar", "grants": 0, "new_rows": 1, "releases": 1, "refused": 0}),
+        json!({"operator": "second", "grants": 2, "granted": petrol("2"), "new_rows": 0, "corrections": 1, "refused": 1}),
+        json!({"operator": "registrar", "grants": 0, "new_rows": 1, "releases": 1, "refused": 1}),
     ] {
         let day = rows(report).find(|it| it["operator"] == expected["operator"]);
         ensure_fields(

@@ -33,7 +33,7 @@ use crate::{
     activity::Tills,
     auth::{Auth, Session},
     errors, limits,
-    lockout::Lockout,
+    lockout::{Lockout, Purpose},
     metrics::{CallEnd, Metrics},
     readiness::{NotReady, Readiness},
 };
@@ -238,7 +238,7 @@ impl Gate {
             self.lockout.check_cluster()?;
         }
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let caller = self.caller(kind_of(path), session, address_of(request))?;
+        let caller = self.caller(path, session, address_of(request))?;
         // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
         let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
         let call = self.open_calls.open(owner, peer.filter(|_| in_time));
@@ -300,16 +300,20 @@ impl Gate {
     /// Who calls; `None` if the call has a limit of its own.
     fn caller(
         &self,
-        kind: Option<Kind>,
+        path: &str,
         session: Result<&Session, Status>,
         address: Option<SocketAddr>,
     ) -> Result<Option<Caller>, Status> {
-        Ok(match kind {
+        Ok(match kind_of(path) {
             None => None,
             Some(Kind::Login) => Some(Caller::login(address)),
             Some(kind) => {
                 let session = session?;
-                self.lockout.check_known(session)?;
+                let purpose = match path {
+                    "/quorate.v1.Stock/GetStatement" => Purpose::Statement,
+                    _ => Purpose::Other,
+                };
+                self.lockout.check_known(session, purpose)?;
                 Some(Caller::new(session, kind))
             }
         })

@@ -146,6 +146,32 @@ pub(super) fn count(
     })
 }
 
+/// Takes a sale off the list of unsettled ones if a row that moves no units shows it as closed.
+pub(super) fn follow(
+    step: &mut Step<'_, '_>,
+    site: &SiteKey,
+    row: &OutboxRow,
+) -> Result<Effect, CoreError> {
+    let (key, mut effect) = (
+        keys::counted_line(site, row.request_id, row.sale.line),
+        Effect::of(row),
+    );
+    let is_closed = row.sale.granted.is_some() || row.sale.voided_at_ms.is_some();
+    let is_its_own = |it: &CountedLine| it.unsettled == Some((row.sale.program, row.sale.product));
+    if is_closed && let Some(line) = rows::load(&*step.overlay, &key)?.filter(is_its_own) {
+        effect.unsettled = -i64::from(line.granted);
+        rows::store(
+            step.overlay,
+            key,
+            &CountedLine {
+                unsettled: None,
+                ..line
+            },
+        );
+    }
+    Ok(effect)
+}
+
 impl From<Authorisation> for CountedLine {
     /// The line of an unsettled sale in a restored cluster.
     fn from(open: Authorisation) -> Self {

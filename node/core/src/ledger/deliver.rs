@@ -43,7 +43,7 @@ pub(super) fn deliver(
     let rows = delivery.rows.iter().zip(sites);
     for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
         let effect = match row.kind {
-            OutboxKind::Flagged if step.facts.is_seventh() => Effect::of(row),
+            OutboxKind::Flagged if step.facts.is_seventh() => counted::follow(step, &site, row)?,
             OutboxKind::Flagged => {
                 listing::list(step, &site, row)?;
                 continue;

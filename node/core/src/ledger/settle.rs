@@ -30,7 +30,7 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;
     if let Some(earlier) = account.known(command.request_id) {
-        return repeat(&account, command, &known, earlier);
+        return repeat(step, &account, command, &known, earlier);
     }
     let at_ms = account.void_decision_ms();
     let refuse = |refusal, lines| Ok(answer(Some(refusal), lines, at_ms, false));
@@ -231,6 +231,7 @@ fn apply(
 
 /// The answer given before, if it was given to the same content.
 fn repeat(
+    step: &mut Step<'_, '_>,
     account: &Account,
     command: &SettleSale,
     known: &KnownProgram,
@@ -245,6 +246,7 @@ fn repeat(
             && in_order(sale, command, known).as_ref() == Some(&first.quantities)
     });
     let first = first.ok_or_else(|| conflict("another settlement"))?;
+    step.remind_site(sale, known);
     Ok(answer(
         None,
         lines(sale, &first.remaining, known),

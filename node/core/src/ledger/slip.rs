@@ -83,6 +83,7 @@ pub(super) fn record(
             )?);
         }
         Some(Known::Sale { index }) => {
+            step.remind_site(&account.record.sales[index], &known);
             return Ok(repeat(&account.record.sales[index], &slip, remaining));
         }
         Some(Known::Void { .. }) => {

@@ -308,6 +308,20 @@ impl<'s, 'v> Step<'s, 'v> {
         self.report(OutboxKind::Flagged, sale, reference, known, at_ms)
     }
 
+    /// Tells the site again that an authorisation is closed, when a terminal repeats that after a repair. The site's shard may have
+    /// lost it, and accepting the difference books only the goods.
+    pub(super) fn remind_site(&mut self, sale: &Sale, known: &KnownProgram) {
+        let was_open =
+            sale.details.as_ref().is_some_and(|it| it.asked.is_some()) && !sale.is_unsettled();
+        if was_open && self.facts.is_seventh() && self.facts.rewound_for() > 0 {
+            self.facts.totals.add_settlement(sale);
+            for mut row in self.rows_of(OutboxKind::Flagged, sale, known, self.now_ms) {
+                row.sale.voided_at_ms = sale.voided_at_ms();
+                self.append_outbox(&row);
+            }
+        }
+    }
+
     /// The counts of the day of a sale.
     fn counts_of(
         &mut self,
@@ -320,7 +334,7 @@ impl<'s, 'v> Step<'s, 'v> {
         }
     }
 
-    /// The one way by which a change of a sale reaches statements and the feed: both get the same rows, one for each line.
+    /// The one way by which a change of a sale reaches statements and the feed: both get the same rows.
     fn report(
         &mut self,
         kind: OutboxKind,
@@ -329,25 +343,38 @@ impl<'s, 'v> Step<'s, 'v> {
         known: &KnownProgram,
         at_ms: i64,
     ) -> Result<(), CoreError> {
-        let is_seventh = self.facts.is_seventh();
-        let row_of = |line| OutboxRow {
+        for row in self.rows_of(kind, sale, known, at_ms) {
+            self.append_outbox(&row);
+        }
+        if self.facts.is_seventh() || kind != OutboxKind::Flagged {
+            feed::note(self, self.rows_of(kind, sale, known, at_ms), reference)?;
+        }
+        Ok(())
+    }
+
+    /// One row for each line.
+    fn rows_of<'r>(
+        &self,
+        kind: OutboxKind,
+        sale: &'r Sale,
+        known: &'r KnownProgram,
+        at_ms: i64,
+    ) -> impl Iterator<Item = OutboxRow> + use<'r> {
+        let is_unsettled = self.facts.is_seventh() && sale.is_unsettled();
+        SiteSale::lines_of(sale, &known.program).map(move |line| OutboxRow {
             kind,
             at_ms,
             site_code: sale.site.code,
             request_id: sale.request_id,
             sold_at_ms: sale.reported_ms(),
             sale: line,
-            is_unsettled: is_seventh && sale.is_unsettled(),
-        };
-        let lines = || SiteSale::lines_of(sale, &known.program).map(row_of);
-        for row in lines() {
-            self.facts.outbox_rows += 1;
-            let key = keys::outbox(self.shard, self.facts.outbox_rows);
-            rows::store(self.overlay, key, &row);
-        }
-        if is_seventh || kind != OutboxKind::Flagged {
-            feed::note(self, lines(), reference)?;
-        }
-        Ok(())
+            is_unsettled,
+        })
+    }
+
+    fn append_outbox(&mut self, row: &OutboxRow) {
+        self.facts.outbox_rows += 1;
+        let key = keys::outbox(self.shard, self.facts.outbox_rows);
+        rows::store(self.overlay, key, row);
     }
 }

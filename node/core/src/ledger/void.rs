@@ -32,7 +32,7 @@ pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;
     if let Some(earlier) = account.known(command.request_id) {
-        return repeat(&account, command, &known, earlier);
+        return repeat(step, &account, command, &known, earlier);
     }
     let at_ms = account.void_decision_ms();
     let sale_request_id = command.sale_request_id;
@@ -151,6 +151,7 @@ fn make_room(attempts: &mut Vec<VoidAttempt>) {
 
 /// The answer given before, if it was given to the same content.
 fn repeat(
+    step: &mut Step<'_, '_>,
     account: &Account,
     command: &VoidSale,
     known: &KnownProgram,
@@ -164,6 +165,7 @@ fn repeat(
     if sale.request_id != command.sale_request_id || first.by != command.by {
         return Err(conflict("another void").into());
     }
+    step.remind_site(sale, known);
     Ok(outcome(sale, attempt, known, true))
 }
 

@@ -1,6 +1,6 @@
 //! What cluster version 7 adds to the books, so that a shop is paid for what it handed over. `tests/years` has the accountant.
 
-use quorate_core::limits;
+use quorate_core::{keys, limits};
 use quorate_proto::{
     books::{BookedPeriod, UnsettledSale},
     command::CommandBody,
@@ -288,6 +288,37 @@ fn an_accepted_difference_is_booked_once_and_leaves_the_stock_as_it_is() {
     }
     let marks = [1, 2, 38, 39].map(|it| shard.on_day(it).recheck_from);
     assert_eq!(marks, [None, Some(day(2)), Some(day(2)), None]);
+}
+
+#[test]
+fn a_settlement_that_only_the_site_has_lost_is_paid_once_its_terminal_repeats_it() {
+    for (closing, returned) in [
+        (settle(2, 7, 1, &[("rice", 7)]), 53),
+        (rice(7, 7).slip(1, NINE_MS), 53),
+        (void(2, 7, 1, 1), 60),
+    ] {
+        let mut shard = Shard::extended();
+        shard.book(vec![rice(7, 60).or_less().sale(1)]);
+        let of_site: Rows = shard
+            .rows
+            .clone()
+            .extract_if(.., |key, _| keys::site_of(key).is_some())
+            .collect();
+        shard.book(vec![closing.clone()]);
+        shard.rows.extend(of_site);
+        shard.apply(CommandBody::RewindOutbox { repairs: 1 });
+        shard.book(vec![closing.clone(), closing, accept(0, -returned)]);
+        let moved = shard.on_day(0).moved;
+        assert_eq!(
+            (
+                moved.handed_over(),
+                moved.parts.unsettled,
+                shard.open_quantities(1)
+            ),
+            (60 - returned, 0, vec![])
+        );
+        assert_eq!(shard.summary().contradictions(), [""; 0]);
+    }
 }
 
 #[test]

@@ -41,14 +41,14 @@ impl Row for HelpDeskDay {
         number("cards", 5),
         number("printed", 7),
         number("releases", 8),
-        number("stopped", 7),
         number("corrections", 11),
+        number("stopped", 7),
         number("grants", 6),
         text("granted", 0),
     ];
 
     fn csv_header() -> String {
-        "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,refused,corrections,grants,granted".to_owned()
+        "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,corrections,refused,grants,granted".to_owned()
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {
@@ -63,8 +63,8 @@ impl Row for HelpDeskDay {
             self.cards,
             self.printed_cards,
             self.releases,
-            self.refused,
             self.corrections,
+            self.refused,
             self.grants,
         ];
         let granted: Vec<_> = self

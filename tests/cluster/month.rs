@@ -64,12 +64,12 @@ fn statements_the_feed_and_the_stations_agree() {
         shards: 3,
         ..ClusterOptions::new(PROGRAM).clock(starts_at, CLOCK_SPEED_MAX)
     };
-    // The repair takes about half a day.
-    let part = (DAY * days).saturating_sub(DAY / 2) / 6;
+    // Half a day is left for the restores and the repair.
+    let part = (DAY * days).saturating_sub(DAY / 2) / 5;
     with_cluster(options, async |cluster| play(cluster, part).await);
 }
 
-/// The month has six parts of this length.
+/// The month has five parts of this length.
 async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
     let (duckdb, feed) = (need("duckdb")?, cluster.path("feed.jsonl"));
     let (program, register) = (cluster.path("fuel.yaml"), cluster.path("register.csv"));
@@ -140,8 +140,15 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
         station.move_to(new, number, complete_until_ms).await?;
     }
     trade(new, &mut stations, part).await?;
+    drained(new).await?;
+    read_feed(&reader_of(new)?, &feed)?;
+
+    let new = &mut repair::slow_successor(new).await?;
+    for (number, station) in stations.iter_mut().enumerate() {
+        station.connect(new, number)?;
+    }
     repair::lose_sales(new, &mut stations, &feed).await?;
-    trade(new, &mut stations, part).await?;
+    trade(new, &mut stations, PAUSE * 5).await?;
     for station in &mut stations {
         station.upload(true).await?;
     }
@@ -351,7 +358,8 @@ fn check_notices_and_references(feed: &Path) -> Result<()> {
         .collect::<Result<Vec<Value>, _>>()?;
     let notices: Vec<_> = events.iter().filter(|it| it["note"] != "").collect();
     // Both shards are repaired between two reads, which gives one notice.
-    let expected = ["RESTORE", "REPAIR"].map(|it| json!(format!("FEED_EVENT_KIND_{it}")));
+    let expected =
+        ["RESTORE", "RESTORE", "REPAIR"].map(|it| json!(format!("FEED_EVENT_KIND_{it}")));
     ensure!(
         notices.iter().map(|it| &it["kind"]).eq(&expected),
         "{notices:?}"

@@ -6,10 +6,11 @@
 //! | the holder | paid, and pointed out as `lost` |
 //! | both | in no book of the ledger; `recheck_from` warns of it |
 
-use std::path::Path;
+use std::{fs, path::Path, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{archive::Archive, cluster::Cluster, shelves::drained};
+use quorate_link::CLOCK_SPEED_MAX;
 use quorate_proto::admin::GetStatusResponse;
 use serde_json::Value;
 
@@ -22,8 +23,47 @@ pub(super) const SHARD_BEHIND: u32 = 1;
 /// An outbox keeps its last deliveries, and repeats them after a repair. Those of the first round are gone by then.
 const ROUNDS: u8 = 3;
 
+/// A verification reports differences only if its checkpoints are less than 50 s apart. At full speed, that is 14 ms.
+const SLOWDOWN: u32 = 12;
+
+/// More than the minute for which an outbox keeps a delivery, on the slower clock.
+const ROUND_PAUSE: Duration = Duration::from_millis(250);
+
 const SURVIVOR: u64 = 3;
 const LOST_NODES: [u64; 2] = [1, 2];
+
+/// Restores everything into a cluster whose clock continues more slowly.
+pub(super) async fn slow_successor(old: &mut Cluster) -> Result<Cluster> {
+    let archive = Archive::new(old)?;
+    archive.create(old)?;
+    let mut new = old.successor(2).await?;
+    // The clock is fixed when a cluster is founded, so it is founded again.
+    for process in new.gateways.iter_mut().chain(&mut new.nodes) {
+        process.kill();
+    }
+    (1..=3).try_for_each(|node| new.wipe(node))?;
+    let (file, now_ms) = (new.path("cluster.toml"), new.env.unix_ms());
+    let mut lines = Vec::new();
+    for line in fs::read_to_string(&file)?.lines() {
+        lines.push(match line.split_once(" = ") {
+            Some(("speed", _)) => format!("speed = {}", CLOCK_SPEED_MAX / SLOWDOWN),
+            Some(("started_real_ms", started)) => {
+                let passed_ms = (now_ms - started.parse::<i64>()?) * i64::from(SLOWDOWN);
+                format!("started_real_ms = {}", now_ms - passed_ms)
+            }
+            _ => line.to_owned(),
+        });
+    }
+    fs::write(file, lines.join("\n"))?;
+    for process in new.nodes.iter_mut().chain(&mut new.gateways) {
+        process.start(&[])?;
+    }
+    new.founder_as(new.operator()?).found().await?;
+    new.await_whole().await?;
+    archive.restore(&new, None, 0)?;
+    new.await_whole().await?;
+    Ok(new)
+}
 
 /// Loses two of three nodes, repairs the shards, and accepts the differences.
 pub(super) async fn lose_sales(
@@ -43,6 +83,7 @@ pub(super) async fn lose_sales(
                 .await?;
         }
         drained(cluster).await?;
+        env.sleep(ROUND_PAUSE).await;
     }
     read_feed(&reader_of(cluster)?, feed)?;
     let archive = Archive::new(cluster)?;
@@ -93,7 +134,7 @@ pub(super) async fn lose_sales(
     Ok(())
 }
 
-/// Runs `admin stock accept`. It asks to be run again if its checkpoints are 50 s apart, which is 14 ms on this clock.
+/// Runs `admin stock accept`. It asks to be run again if its checkpoints are 50 s apart, which is 167 ms on this clock.
 async fn accept(cluster: &Cluster, options: &[&str]) -> Result<Value> {
     let arguments = [&["admin", "stock", "accept", "--all"], options].concat();
     let end = cluster.env.monotonic() + cluster.settles_in();

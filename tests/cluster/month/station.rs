@@ -211,6 +211,11 @@ impl Station {
         Ok(())
     }
 
+    pub(super) fn connect(&mut self, cluster: &Cluster, number: usize) -> Result<()> {
+        self.terminal = cluster.terminal(number)?;
+        Ok(())
+    }
+
     /// Turns to a restored cluster. Every other sale that it has lost is sent again. All are after the instant that it has reported.
     pub(super) async fn move_to(
         &mut self,
@@ -218,7 +223,7 @@ impl Station {
         number: usize,
         complete_until_ms: i64,
     ) -> Result<()> {
-        self.terminal = cluster.terminal(number)?;
+        self.connect(cluster, number)?;
         let lost = self.sales.iter_mut().filter(|it| it.state == State::Lost);
         for (index, sale) in lost.enumerate() {
             ensure!(

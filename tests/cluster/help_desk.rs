@@ -98,7 +98,7 @@ fn change_the_register(worker: &Worker, registrar: &Worker) -> Result<()> {
 }
 
 fn use_up_corrections_and_releases(
-    station: &Station<'_>,
+    station: &Station,
     worker: &Worker,
     registrar: &Worker,
 ) -> Result<()> {

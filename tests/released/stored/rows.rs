@@ -56,7 +56,7 @@ fn h_has_every_kind_of_state() -> anyhow::Result<()> {
                 Applied, LastSplit, Facts, Program, ClusterView, Watermark, DayCounts, ShadowCounts, Citizen, OlderSale, Site,
                 Stock, StockJournal, SiteSale, OverQuotaSale, Sessions, RevokedKey, Outbox, UnconfirmedSlip, AuditEntry,
                 EarlierProgram, UnsoldRequest, CountedLine, ImportGuards, Import, DayTotals, FeedSwitch, FeedBounds, FeedRow,
-            ], absent: [SetAside, Retired]);
+            ], absent: [SetAside, Retired, BookNotes, Shares, DeskDay, DeskWork]);
         }
     }
     Ok(())
@@ -71,6 +71,7 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
         Stock, StockJournal, SiteSale, OverQuotaSale, Sessions, RevokedKey, Outbox, UnconfirmedSlip, AuditEntry,
     ], absent: [
         EarlierProgram, UnsoldRequest, CountedLine, SetAside, ImportGuards, Import, DayTotals, FeedSwitch, FeedBounds, FeedRow,
+        BookNotes, Shares, DeskDay, DeskWork,
     ]);
     let log = kinds(&disk.log, |key| Some(raft::parse(key)?.1))?;
     // `Installing` exists only while a snapshot replaces the state.

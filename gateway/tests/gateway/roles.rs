@@ -87,10 +87,11 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 15] = [
+const FOR_ALL_OPERATORS: [&str; 16] = [
     "GetActivity",
     "GetAdmission",
     "GetFeed",
+    "GetHelpDeskGuards",
     "GetPeppers",
     "GetProgramVersion",
     "GetStatus",
@@ -145,7 +146,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             assert!(entries.is_empty(), "{method}: {entries:?}");
         } else {
             assert!((1..=2).contains(&admitted.len()), "{method}: {admitted:?}");
-            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no shard, no cluster, no import or no pepper.
+            // An empty request may be refused before it is recorded, but only because it names nobody, no backup, no shard, no cluster, no import, no guards or no pepper.
             let named_nobody = [
                 "ListCitizenSales",
                 "CorrectSale",
@@ -168,6 +169,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "RestoreBackup",
                 "FollowLog",
                 "ReplacePepper",
+                "SetHelpDeskGuards",
             ];
             // An archiver makes them every few seconds. They show no sales.
             if ["ReportArchive", "ListKeys"].contains(&&*method) {

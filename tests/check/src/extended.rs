@@ -13,6 +13,7 @@ mod decimal;
 mod excess;
 pub mod history;
 mod judge;
+mod lapse;
 mod model;
 mod operation;
 mod past;

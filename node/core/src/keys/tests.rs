@@ -54,7 +54,7 @@ fn data_belongs_to_the_range_that_holds_its_position() {
         }
     }
     let ranges = ranges(ShardId(1), Some(RingRange::FULL));
-    assert_eq!(ranges.len(), 15);
+    assert_eq!(ranges.len(), 16);
     assert!(ranges.is_sorted());
 }
 

@@ -137,6 +137,8 @@ impl Account {
             Outcome::QuantityTooLarge.into()
         } else if !ration.covers(lines) {
             Outcome::NotEntitled.into()
+        } else if !ration.is_their_day() && self.would_lapse(lines, now) {
+            Outcome::NotYourDay.into()
         } else if self.grants.len() >= limits::GRANTS_KEPT_MAX {
             Outcome::TooManyGrants.into()
         } else {
@@ -145,6 +147,21 @@ impl Account {
                 lines: balances(lines.to_vec(), self.ration(now).as_ref()),
                 ..Outcome::Granted.into()
             }
+        }
+    }
+
+    fn would_lapse(&self, lines: &[Line], now: Occasion<'_>) -> bool {
+        let possible = super::lapse::possible(
+            now.terms,
+            self.register.now(),
+            &self.usage(&[]),
+            (now.at_ms, lines),
+        );
+        let answered = now.is_answered(Outcome::NotYourDay);
+        if possible.contains(&answered) {
+            answered
+        } else {
+            !answered
         }
     }
 

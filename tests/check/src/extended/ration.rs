@@ -75,6 +75,14 @@ impl<'p> Terms<'p> {
         }
     }
 
+    /// The same with other rules.
+    pub(super) fn under(&self, program: &'p Program) -> Self {
+        Self {
+            program,
+            ..self.of(self.holder)
+        }
+    }
+
     /// The local day of an instant.
     pub(super) fn day(&self, at_ms: i64) -> Date {
         let at = Timestamp::from_millisecond(at_ms).unwrap_or(Timestamp::MIN);

@@ -21,6 +21,7 @@ use quorate_files::paper_list::{self, Extended, Line, ListContext, PaperList};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
+    status::ErrorReason,
     v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
 };
 use quorate_shell::{
@@ -119,7 +120,10 @@ pub(crate) struct UploadArgs {
 pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, Failure> {
     let terminal = context.terminal()?;
     // Gets the newest keys, and fails early if this device is not accepted.
-    terminal.log_in(context.time_limit).await?;
+    terminal
+        .log_in(context.time_limit)
+        .await
+        .map_err(refused_login)?;
     let program = program(&args, &terminal, context)?;
     let (mut lines, mut left_out) = read(&args, &program, &terminal, context)?;
     tracing::warn!(
@@ -169,6 +173,14 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         _ if upload.left_out.count() > 0 => Exit::Usage,
         exit => exit,
     })
+}
+
+fn refused_login(error: impl Into<Failure>) -> Failure {
+    let failure = error.into();
+    if failure.reason != Some(ErrorReason::SiteSuspended) {
+        return failure;
+    }
+    failure.next("unlike a slip, a paper list needs look-ups: upload it once the site is resumed, or let the help desk settle open sales")
 }
 
 fn unpublished() -> Failure {

@@ -35,7 +35,7 @@ const LISTS_AT_ONCE: usize = 8;
 /// How far the time on a list may be from that of the same sale in the ledger.
 const WRITTEN_WITHIN: SignedDuration = SignedDuration::from_mins(15);
 
-const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its day or that of its upload, `quorate admin correct` later";
+const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its day or that of its upload, `quorate admin correct` later or if a pump was authorised on an earlier day";
 
 /// What the ledger has of a line.
 #[derive(Debug, PartialEq, Eq)]

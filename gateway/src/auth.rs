@@ -30,6 +30,7 @@ use quorate_proto::{
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
     pepper::{PepperName, Peppers},
     program::Program,
+    register::statement::SchemeTag,
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},
@@ -73,6 +74,8 @@ pub(crate) struct Person {
     pub(crate) record: RecordKeys,
     /// Of the ID.
     pub(crate) id_scheme: IdScheme,
+    /// Also tells the schemes apart that the program defines.
+    pub(crate) scheme_tag: SchemeTag,
     pub(crate) claims: Claims,
     /// Of the card that was shown; `None`: the ID was typed.
     pub(crate) card_serial: Option<u32>,
@@ -273,6 +276,7 @@ impl Auth {
             citizen: record.current(peppers).ok_or_else(missing)?,
             record,
             id_scheme: id.scheme,
+            scheme_tag: SchemeTag::of(id.scheme_name()),
             claims: id.claims,
             card_serial,
             warnings,

@@ -246,6 +246,12 @@ pub const IMPORT_OPEN_DAYS: i64 = 7;
 pub const IMPORT_UNDO_DAYS: i64 = 35;
 const _: () = assert!(IMPORT_UNDO_DAYS < ERASE_AFTER_DAYS_MIN as i64);
 
+/// Imports that a row remembers, and that can be undone in it: the nights of a weekend. Each adds about 25 bytes to every sale's record.
+pub const IMPORTS_REMEMBERED: usize = 3;
+
+/// Flagged slips that an undo names. They take 50 bytes each in one answer; the reports have all.
+pub const UNDO_SLIPS_LISTED_MAX: usize = 1000;
+
 /// The share of the holders beyond which a change is a mass change, unless the cluster has its own, percent. Births, deaths and
 /// moves change a few percent of a register in a year.
 pub const MASS_CHANGE_PERCENT_DEFAULT: u8 = 10;

@@ -112,6 +112,11 @@ impl NationalId {
             checksum_matches: true,
         })
     }
+
+    /// The name under which a program lists its scheme.
+    pub(crate) fn scheme_name(&self) -> &str {
+        self.defined_as.as_deref().unwrap_or(self.scheme.name())
+    }
 }
 
 /// Turns IDs into keys. Only gateways can, because only they have the pepper.

@@ -20,7 +20,7 @@ use quorate_proto::{
     ids::ClusterVersion,
     operation::OperationKind,
     program::Program,
-    register::Entitlement,
+    register::{Entitlement, import::Step, scan::Job, statement::SchemeTag},
     sale::SaleRequest,
     stock::{OutboxKind, OutboxRow, StockAdjustment, StockChangeKind},
     version::SupportedVersions,
@@ -80,12 +80,8 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         | CommandBody::RebuildRecord(_)
         | CommandBody::IssueCodes(_)
         | CommandBody::WithdrawCodes(_)
-        | CommandBody::CorrectRow(_)
         | CommandBody::SetHold(_)
         | CommandBody::GiveGrant(_)
-        | CommandBody::ImportRows(_)
-        | CommandBody::ScanRegister(_)
-        | CommandBody::AdvanceImport(_)
         | CommandBody::SetImportGuards(_)
         | CommandBody::SetFeed { .. } => V::SIXTH,
         CommandBody::CountDeskWork(_) => V::SEVENTH,
@@ -98,6 +94,19 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         CommandBody::ReviewListedSlip(review) => {
             needs(V::SIXTH, review.original.is_some()).max(V::FOURTH)
         }
+        CommandBody::CorrectRow(row) => scheme_since(row.statement.scheme),
+        CommandBody::ImportRows(import) => {
+            let named = import.rows.iter().find_map(|it| it.statement.scheme);
+            scheme_since(named.or(import.stamp.scheme))
+        }
+        CommandBody::ScanRegister(scan) => match scan.job {
+            Job::Count => V::SIXTH,
+            Job::EndLacking(stamp) | Job::Undo(stamp) => scheme_since(stamp.scheme),
+        },
+        CommandBody::AdvanceImport(import) => match import.step {
+            Step::Wrote { scheme, .. } => scheme_since(scheme),
+            Step::Begin(_) | Step::EndLacking | Step::Undo | Step::Scanned { .. } => V::SIXTH,
+        },
         CommandBody::SetRegisterRow(set) => row_since(&set.entitlement),
         CommandBody::ImportRegisterRows(import) => {
             latest(import.rows.iter().map(|(_, row)| row_since(row))).max(V::FIFTH)
@@ -124,6 +133,11 @@ const fn row_since(row: &Entitlement) -> ClusterVersion {
     } else {
         ClusterVersion::FIFTH
     }
+}
+
+/// The version of a command of numbered imports or ordered corrections.
+fn scheme_since(scheme: Option<SchemeTag>) -> ClusterVersion {
+    needs(ClusterVersion::SEVENTH, scheme.is_some()).max(ClusterVersion::SIXTH)
 }
 
 fn stock_change_since(kind: &StockChangeKind) -> ClusterVersion {

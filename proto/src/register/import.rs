@@ -5,10 +5,10 @@
 
 use minicbor::{Decode, Encode};
 
-use super::statement::{RowEffect, Statement};
+use super::statement::{RowEffect, SchemeTag, Statement};
 use crate::{
     encoding::field,
-    ids::{CitizenKey, HistoryId, ProgramId, RingPosition},
+    ids::{CitizenKey, ClusterVersion, HistoryId, ProgramId, RingPosition},
     limits,
 };
 
@@ -21,6 +21,9 @@ pub struct Stamp {
     /// See [`Import::begun_ms`].
     #[cbor(n(1), decode_with = "field::time_ms")]
     pub begun_ms: i64,
+    /// See [`Import::scheme`].
+    #[n(2)]
+    pub scheme: Option<SchemeTag>,
 }
 
 /// Writes rows of an import. As a query it says what that would do.
@@ -101,6 +104,9 @@ pub struct Import {
     /// Who has asked for an undo.
     #[n(12)]
     pub undone_by: Option<String>,
+    /// The ID scheme of all rows so far. A complete file ends no holder of another. `None`: they have several, or it is not known.
+    #[n(13)]
+    pub scheme: Option<SchemeTag>,
 }
 
 /// A file, as the caller describes it. Only `content` is checked against the rows.
@@ -225,6 +231,9 @@ pub enum Step {
         /// What its rows did.
         #[n(1)]
         counts: RowCounts,
+        /// The ID scheme of all its rows. From cluster version 7 on.
+        #[n(2)]
+        scheme: Option<SchemeTag>,
     },
     /// Begins to end the holders that a complete file lacks.
     #[n(2)]
@@ -319,6 +328,7 @@ impl Stamp {
         Self {
             dated_ms,
             begun_ms: limits::TIME_MS_MAX,
+            scheme: None,
         }
     }
 }
@@ -330,6 +340,7 @@ impl Import {
         Stamp {
             dated_ms: self.file.dated_ms,
             begun_ms: self.begun_ms,
+            scheme: self.scheme,
         }
     }
 
@@ -358,11 +369,17 @@ impl Import {
     ///
     /// # Errors
     /// Says why, as a sentence.
-    pub fn check_undo(&self, others: &[Self], now_ms: i64) -> Result<(), String> {
+    pub fn check_undo(
+        &self,
+        others: &[Self],
+        version: ClusterVersion,
+        now_ms: i64,
+    ) -> Result<(), String> {
         let (number, days) = (self.number, limits::IMPORT_UNDO_DAYS);
         // An older file cannot have written the rows of this one.
         let has_overwritten = |it: &&Self| {
-            it.number > number
+            version < ClusterVersion::SEVENTH
+                && it.number > number
                 && it.state != State::AwaitsApproval
                 && it.file.dated_ms >= self.file.dated_ms
         };

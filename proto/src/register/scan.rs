@@ -4,8 +4,12 @@
 
 use minicbor::{Decode, Encode};
 
-use super::import::Stamp;
-use crate::ids::{ClassId, ProgramId, RingPosition};
+use super::{import::Stamp, statement::SchemeTag};
+use crate::{
+    encoding::added_list,
+    ids::{ClassId, ProgramId, RequestId, RingPosition, SiteCode},
+    limits::UNDO_SLIPS_LISTED_MAX,
+};
 
 /// One page. As a query it counts the rows that the command would change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -27,7 +31,7 @@ pub enum Job {
     /// Counts all rows.
     #[n(0)]
     Count,
-    /// Ends the rations of the holders that this import has not named, unless their rows are newer.
+    /// Ends the rations of the holders that this import has not named, unless their rows are newer or of another ID scheme.
     #[n(1)]
     EndLacking(#[n(0)] Stamp),
     /// Gives the rows that this import has written their earlier values and dates, unless they were written again.
@@ -56,9 +60,26 @@ pub struct Scanned {
     /// All rows that were copied from the previous pepper.
     #[n(5)]
     pub copied: u64,
+    /// Only in the count of an undo: the first slips that were flagged since the import changed their holders.
+    #[cbor(n(6), with = "added_list", has_nil)]
+    pub slips: Vec<FlaggedSlip>,
 }
 
-/// Rows with the same class today, before and after a job.
+/// A slip that was judged by the row of an import, and is reported as irregular or over the ration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub struct FlaggedSlip {
+    /// Where it was sold.
+    #[n(0)]
+    pub site: SiteCode,
+    /// Names it in the reports.
+    #[n(1)]
+    pub request_id: RequestId,
+    /// Unix milliseconds.
+    #[n(2)]
+    pub sold_at_ms: i64,
+}
+
+/// Rows of one ID scheme with the same class today, before and after a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ClassCount {
     /// Before.
@@ -79,6 +100,9 @@ pub struct ClassCount {
     /// Those whose first day is still to come.
     #[n(5)]
     pub not_begun: u64,
+    /// `None`: the rows do not know their scheme.
+    #[n(6)]
+    pub scheme: Option<SchemeTag>,
 }
 
 impl Scanned {
@@ -90,11 +114,15 @@ impl Scanned {
         self.frozen += page.frozen;
         self.frozen_found += page.frozen_found;
         self.copied += page.copied;
+        self.slips.extend(page.slips);
+        self.slips.truncate(UNDO_SLIPS_LISTED_MAX);
     }
 
     /// Adds rows to their classes.
     pub fn count(&mut self, rows: ClassCount) {
-        let is_same = |it: &&mut ClassCount| (it.class, it.becomes) == (rows.class, rows.becomes);
+        let is_same = |it: &&mut ClassCount| {
+            (it.class, it.becomes, it.scheme) == (rows.class, rows.becomes, rows.scheme)
+        };
         let Some(sum) = self.classes.iter_mut().find(is_same) else {
             return self.classes.push(rows);
         };

@@ -8,7 +8,7 @@ use crate::{
     admin::{self, EffectKind, RowValues},
     encoding::field,
     feed::FeedReference,
-    ids::{CitizenKey, ClassId, ProgramId},
+    ids::{CitizenKey, ClassId, ClusterVersion, ProgramId},
     program::{Program, contract::FieldError},
     time::parse_date,
 };
@@ -22,7 +22,15 @@ pub struct Statement {
     /// A sum of [`Self::MEMBERS`], [`Self::FROM`], [`Self::UNTIL`], [`Self::THEN`] and [`Self::REFERENCE`].
     #[n(1)]
     pub omitted: u8,
+    /// The scheme of the holder's ID. From cluster version 7 on, and not from the older calls.
+    #[n(2)]
+    pub scheme: Option<SchemeTag>,
 }
+
+/// Stands for the name of an ID scheme. The hash of an ID does not show its scheme, so a row keeps this beside it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[cbor(transparent)]
+pub struct SchemeTag(u32);
 
 /// Corrects one row, unless it has a later date. From cluster version 6 on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -75,6 +83,15 @@ pub struct RowEffect {
     pub is_repeated: bool,
 }
 
+impl SchemeTag {
+    /// The FNV-1a hash of the name. Its place in the program would change when the program does.
+    #[must_use]
+    pub fn of(name: &str) -> Self {
+        let add = |hash: u32, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193);
+        Self(name.bytes().fold(0x811c_9dc5, add))
+    }
+}
+
 impl Statement {
     /// The number of members is omitted.
     pub const MEMBERS: u8 = 1;
@@ -87,6 +104,23 @@ impl Statement {
     /// The reference for the feed is omitted.
     pub const REFERENCE: u8 = 16;
 
+    /// One that names no scheme.
+    #[must_use]
+    pub const fn new(values: Entitlement, omitted: u8) -> Self {
+        Self {
+            values,
+            omitted,
+            scheme: None,
+        }
+    }
+
+    /// Names the holder's scheme, if the cluster version can store it.
+    #[must_use]
+    pub fn about(self, scheme: SchemeTag, version: ClusterVersion) -> Self {
+        let scheme = (version >= ClusterVersion::SEVENTH).then_some(scheme);
+        Self { scheme, ..self }
+    }
+
     /// The values of a message that has no field for a first day or a reference.
     #[must_use]
     pub const fn of(values: Entitlement) -> Self {
@@ -96,8 +130,7 @@ impl Statement {
         } else {
             0
         };
-        let omitted = from + reference;
-        Self { values, omitted }
+        Self::new(values, from + reference)
     }
 
     /// Reads and checks the values of a row of this program.
@@ -136,10 +169,7 @@ impl Statement {
             (message.feed_reference.is_none(), Self::REFERENCE),
         ];
         let omitted = omitted.iter().filter(|(is_omitted, _)| *is_omitted);
-        Ok(Self {
-            values,
-            omitted: omitted.map(|(_, flag)| flag).sum(),
-        })
+        Ok(Self::new(values, omitted.map(|(_, flag)| flag).sum()))
     }
 
     /// The row after this statement. Dates belong to their class, so a new class does not inherit them.
@@ -179,6 +209,16 @@ impl RowEffect {
     pub fn after(&self) -> Entitlement {
         let stated = self.stated.filter(|_| self.change != RowChange::Outdated);
         stated.unwrap_or(self.before)
+    }
+
+    /// Whether a class that had a last day gives way to one without, other than the class that was to follow it anyway.
+    #[must_use]
+    pub fn becomes_permanent(&self) -> bool {
+        // Databases write a year such as 9999 for never.
+        const FAR: Date = Date::constant(9000, 1, 1);
+        let (had, has) = (self.before.class_on(FAR), self.after().class_on(FAR));
+        let had_end = self.before.until.is_some_and(|it| it < FAR);
+        had_end && self.before.class != ClassId::other() && has != had && has != ClassId::other()
     }
 
     /// What it means for the holder from this local day on.
@@ -270,7 +310,7 @@ mod tests {
             ("car 1 0 0", all, "car 4 0 0"),
         ] {
             let values = row(values);
-            let applied = Statement { values, omitted }.applied_to(&row("van 4 5 20"));
+            let applied = Statement::new(values, omitted).applied_to(&row("van 4 5 20"));
             assert_eq!(applied, row(expected));
         }
     }
@@ -292,15 +332,38 @@ mod tests {
             ("van 1 0 5", "van 1 0 4", EffectKind::Changed),
             ("van 1 0 0", "car 1 0 0", EffectKind::Changed),
         ] {
-            let effect = RowEffect {
-                change: RowChange::Replaced,
-                before: row(before),
-                stated: Some(row(after)),
-                was_endable: true,
-                is_repeated: false,
-            };
-            let kind = effect.kind(date(2026, 5, 10));
+            let kind = replacement(before, after).kind(date(2026, 5, 10));
             assert_eq!(kind, expected, "{before} to {after}");
+        }
+    }
+
+    #[test]
+    fn a_permit_that_loses_its_last_day_becomes_permanent() {
+        for (before, after, expected) in [
+            ("van 1 0 5", "van 1 0 0", true),
+            ("car 1 0 5", "van 1 0 0", true),
+            ("van 1 0 5", "van 1 0 5 car", true),
+            ("van 1 0 5 car", "van 1 0 0", true),
+            ("van 1 0 5 car", "car 1 0 0", false),
+            ("van 1 0 5", "van 1 0 25", false),
+            ("van 1 0 5", "other 1 0 0", false),
+            ("other 1 0 0", "van 1 0 0", false),
+        ] {
+            assert_eq!(
+                replacement(before, after).becomes_permanent(),
+                expected,
+                "{before} to {after}"
+            );
+        }
+    }
+
+    fn replacement(before: &str, after: &str) -> RowEffect {
+        RowEffect {
+            change: RowChange::Replaced,
+            before: row(before),
+            stated: Some(row(after)),
+            was_endable: true,
+            is_repeated: false,
         }
     }
 }

@@ -154,7 +154,14 @@ impl Script {
                     intent,
                     seed: random.random(),
                 };
-                steps.insert(random.random_range(0..steps.len()), step);
+                let at = random.random_range(0..steps.len());
+                // Erasure cannot be checked for weeks after a restore, so most of these share those weeks with a plain one.
+                let plain = steps[at..]
+                    .iter()
+                    .position(|it| it.intent == Intent::Restore);
+                let delay = plain
+                    .filter(|_| intent == Intent::RestoreOlder && !step.seed.is_multiple_of(4));
+                steps.insert(at + delay.unwrap_or(0), step);
             }
         }
         Self { seed, steps }

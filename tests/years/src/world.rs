@@ -56,7 +56,7 @@ pub(crate) struct World {
     /// The files of each program's register, in the order of their dates.
     files: BTreeMap<usize, Vec<register::File>>,
     /// The last numbered import of each program.
-    imports: BTreeMap<usize, imports::Numbered>,
+    imports: BTreeMap<usize, Vec<imports::Numbered>>,
     /// Set while a shard's writes are going to be lost.
     loss: Option<repair::Loss>,
     /// From this instant on, every shard trusts its clock, and erases on time.

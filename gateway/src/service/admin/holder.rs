@@ -153,7 +153,7 @@ pub(super) async fn correct(
         GatewayCommand::CorrectRow(CorrectRow {
             citizen,
             program: person.record.program,
-            statement,
+            statement: statement.about(person.scheme_tag, map.view().cluster_version),
             decided_ms,
         })
     };

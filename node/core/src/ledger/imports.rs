@@ -53,7 +53,9 @@ pub(super) fn advance(
                 keys::import(program, number),
             );
             let later = rows::read(state, &later, usize::MAX, |_, it| codec::decode(it))?;
-            import.check_undo(&later, now_ms).map_err(refused)?;
+            import
+                .check_undo(&later, step.facts.version, now_ms)
+                .map_err(refused)?;
             undo(&mut import, &command.operator, is_approved_alone);
         } else {
             proceed(&mut import, command, now_ms).map_err(refused)?;
@@ -149,6 +151,7 @@ fn begin(
         restored: 0,
         superseded: 0,
         undone_by: None,
+        scheme: None,
     }))
 }
 
@@ -200,9 +203,15 @@ fn proceed(import: &mut Import, command: &AdvanceImport, now_ms: i64) -> Result<
                 import.batches_done
             ));
         }
-        (import::Step::Wrote { batch, counts }, State::Writing)
-            if *batch == import.batches_done =>
-        {
+        (
+            import::Step::Wrote {
+                batch,
+                counts,
+                scheme,
+            },
+            State::Writing,
+        ) if *batch == import.batches_done => {
+            import.scheme = scheme.filter(|_| *batch == 0 || import.scheme == *scheme);
             import.counts.add(counts);
             import.batches_done += 1;
             if import.batches_done == import.file.batches {

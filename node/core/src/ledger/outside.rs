@@ -245,6 +245,20 @@ pub(super) fn sales_in(
     Ok(sales)
 }
 
+/// Those of a holder's last sales that have rows of their own and were recorded from this instant on, Unix milliseconds.
+pub(super) fn recorded_since(
+    state: &dyn StateReader,
+    key: &[u8],
+    record: &CitizenRecord,
+    from_ms: i64,
+) -> Result<Vec<Sale>, CoreError> {
+    let indexed = record.outside.iter().flat_map(|it| &it.sales);
+    indexed
+        .filter(|it| it.sold_at_ms + it.delay_ms >= from_ms)
+        .filter_map(|it| rows::load(state, &keys::older_sale(key, it.request_id)).transpose())
+        .collect()
+}
+
 /// When the first of the holder's last [`limits::SALES_KEPT_MAX`] sales was recorded, wherever they are stored. Unix milliseconds.
 pub(super) fn last_sales_from_ms(account: &Account) -> i64 {
     let record = &account.record;

@@ -160,6 +160,8 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.copied_hold = frozen.row.iter().any(|it| it.is_held()).then_some(true);
                 record.row = frozen.row;
                 record.import = frozen.import;
+                record.earlier_imports = frozen.earlier_imports;
+                record.scheme = frozen.scheme;
                 record.totals = frozen.totals;
                 record.usage = frozen.usage;
                 record.grants = frozen.grants;

@@ -5,7 +5,7 @@ use quorate_proto::{
     encoding::{DecodeError, added_list, sized_list},
     grant::Grant,
     ids::{DeviceId, GroundId, ProductId, RequestId, RuleId, SiteCode},
-    register::RegisterRow,
+    register::{RegisterRow, statement::SchemeTag},
     sale::{DenialReason, Goods, Sale, Terms, VerdictDetails},
     stock::StockChange,
 };
@@ -71,6 +71,12 @@ pub struct CitizenRecord {
     /// What operators have given beyond the ration, oldest first. From cluster version 6 on.
     #[cbor(n(15), with = "added_list", has_nil)]
     pub grants: Vec<Grant>,
+    /// The scheme of the holder's ID, while they are in the register. From cluster version 7 on.
+    #[n(16)]
+    pub scheme: Option<SchemeTag>,
+    /// The numbered imports that wrote `row` before `import` did, newest first. From cluster version 7 on.
+    #[cbor(n(17), with = "added_list", has_nil)]
+    pub earlier_imports: Vec<ImportMark>,
 }
 
 impl CitizenRecord {

@@ -157,13 +157,13 @@ pub(super) fn holder(
 
 /// Erases what only undoes or orders a change of this instant or earlier. Returns whether the record has changed.
 pub(super) fn erase_orders(record: &mut CitizenRecord, erased_ms: i64) -> bool {
-    let mark = record.import.take_if(|it| it.begun_ms() <= erased_ms);
+    let has_lost_mark = mark::erase(record, erased_ms);
     let row = record.row.as_deref_mut();
     let release = row.and_then(|row| {
         row.hold
             .take_if(|it| !it.is_held && it.ordered_ms <= erased_ms)
     });
-    mark.is_some() || release.is_some()
+    has_lost_mark || release.is_some()
 }
 
 /// Erases a row that has meant the same as no row for the program's period. Returns whether the record has changed.
@@ -183,7 +183,7 @@ pub(super) fn erase_lapsed(
     let is_counted = step.facts.peppers.is_some_and(|it| it.previous.is_some());
     let is_old = row.dated_ms.map_or(is_sixth, |it| it <= erased_ms);
     // A file with an old date may have ended the row only yesterday.
-    let can_be_undone = record.import.as_ref().is_some_and(|it| it.has_replaced());
+    let can_be_undone = mark::all(record).any(mark::ImportMark::has_replaced);
     if erased_ms < 0
         || !is_old
         || can_be_undone
@@ -217,18 +217,17 @@ pub(super) fn erase_lapsed(
     record.copied_serial.take_if(|_| !is_counted);
     record.copied_hold.take_if(|_| !is_counted);
     record.was_cut.take_if(|_| !was_cut);
-    record.import.take_if(|_| rest != Some(row));
-    Ok(rest != Some(row))
+    if rest != Some(row) {
+        mark::erase(record, i64::MAX);
+    }
+    Ok(record.scheme.take().is_some() || rest != Some(row))
 }
 
 /// Whether the record has the mark of an undone import whose rows can still arrive. Without it, they would be written again.
 pub(super) fn repels_late_rows(step: &Step<'_, '_>, record: &CitizenRecord) -> bool {
     let open_from_ms = step.trusted_ms() - limits::IMPORT_OPEN_DAYS * limits::DAY_MS;
-    let undone = record
-        .import
-        .as_ref()
-        .filter(|it| it.fate == Some(mark::Fate::Undone));
-    step.facts.is_seventh() && undone.is_some_and(|it| it.begun_ms() >= open_from_ms)
+    step.facts.is_seventh()
+        && mark::all(record).any(|it| it.is_undone() && it.begun_ms() >= open_from_ms)
 }
 
 /// A row can exist for its reference alone. With a last day, the reference lapses with the row.
@@ -259,10 +258,8 @@ fn change(
     check_time(&edit, &before, step.now_ms)?;
     let change = edit.apply(&mut record, step.now_ms, step.facts.is_sixth());
     let row = edit::row_of(&record);
-    if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms)
-        && let Some(mark) = &mut record.import
-    {
-        mark.supersede();
+    if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms) {
+        mark::all_mut(&mut record).for_each(mark::ImportMark::supersede);
     }
     if row != before || record.was_cut != was_cut {
         rows::store(step.overlay, key, &record);

@@ -280,6 +280,7 @@ fn values_of_the_seventh_version_are_unchanged() {
         ))),
     ));
     check("values-seventh.hex", &vectors);
+    check("values-seventh-imports.hex", &Story::of_undos().encoded());
 }
 
 #[test]

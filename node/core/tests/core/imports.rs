@@ -1,5 +1,7 @@
 //! Numbered imports, ordered corrections and holds. The simulation of years mixes them with everything else.
 
+mod sequences;
+
 use jiff::civil::date;
 use quorate_core::{
     distrust::{Distrust, Reapplied},
@@ -34,10 +36,7 @@ use crate::{
 };
 
 fn whole(class: &str, members: u16) -> Statement {
-    Statement {
-        values: entitlement(class, members, None),
-        omitted: 0,
-    }
+    Statement::new(entitlement(class, members, None), 0)
 }
 
 fn file(dated_ms: i64, content: u8, is_complete: bool) -> File {
@@ -67,7 +66,11 @@ fn wrote(refused: u64) -> Step {
         refused,
         ..RowCounts::default()
     };
-    Step::Wrote { batch: 0, counts }
+    Step::Wrote {
+        batch: 0,
+        counts,
+        scheme: None,
+    }
 }
 
 /// Each row is a line, a holder and a class.
@@ -425,6 +428,7 @@ fn nobody_is_ended_unless_all_rows_are_known_to_be_in_place() {
 
 #[test]
 fn an_import_is_counted_once_and_undone_only_while_its_rows_remember_it() {
+    use_version(ClusterVersion::SIXTH);
     let mut shard = Shard::extended();
     for _repeated in 0..2 {
         let import = shard.import_file(file(MONDAY_MS + DAY_MS, 1, false), &[(2, 1, "small")]);
@@ -467,6 +471,7 @@ impl Story {
         let stamp = Stamp {
             dated_ms: MONDAY_MS + DAY_MS,
             begun_ms: NINE_MS + 1,
+            scheme: None,
         };
         let begin = || Step::Begin(file(stamp.dated_ms, 1, true));
         let lines = rows(stamp, &[(2, 1, "large"), (3, 2, "small"), (4, 3, "small")]);

@@ -553,6 +553,8 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         row: None,
         copied_serial: None,
         copied_hold: None,
+        scheme: None,
+        earlier_imports: Vec::new(),
         grants: Vec::new(),
         import: None,
         totals: Vec::new(),

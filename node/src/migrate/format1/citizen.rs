@@ -18,6 +18,8 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         row: None,
         copied_serial: None,
         copied_hold: None,
+        scheme: None,
+        earlier_imports: Vec::new(),
         grants: Vec::new(),
         import: None,
         totals: Vec::new(),

@@ -33,8 +33,10 @@ pub(crate) struct Holder {
     pub(crate) holds: Vec<(i64, bool)>,
     /// When the last numbered import that wrote the row began.
     pub(crate) imported_ms: i64,
-    /// What undoing that import brings back. `None`: the row was written again, or the import was undone.
-    pub(crate) before_import: Option<RowHistory>,
+    /// The last numbered imports that have written the row since anything else did, oldest first.
+    pub(crate) imports: Vec<RowHistory>,
+    /// Whether the ledger is certain to know the scheme of the holder's ID.
+    pub(crate) has_known_scheme: bool,
     /// When a command last named the holder.
     pub(crate) last_named_ms: i64,
 }
@@ -109,9 +111,11 @@ pub(crate) struct Slip {
     pub(crate) uploaded_ms: i64,
 }
 
-/// The fields of a [`Holder`] with the same names.
+/// An import, and the fields of a [`Holder`] with the same names before it.
 #[derive(Clone, Debug)]
 pub(crate) struct RowHistory {
+    begun_ms: i64,
+    is_undone: bool,
     rows: Vec<RowChange>,
     rows_sent: Vec<RowChange>,
     row_dated_ms: i64,
@@ -170,23 +174,42 @@ impl Holder {
     }
 
     /// Notes that the numbered import which began at this time is about to write the row.
-    pub(crate) fn note_import(&mut self, begun_ms: i64) {
+    pub(crate) fn note_import(&mut self, begun_ms: i64, remembered: usize) {
         self.imported_ms = begun_ms;
-        self.before_import = Some(RowHistory {
+        self.imports
+            .drain(..self.imports.len().saturating_sub(remembered - 1));
+        self.imports.push(RowHistory {
+            begun_ms,
+            is_undone: false,
             rows: self.rows.clone(),
             rows_sent: self.rows_sent.clone(),
             row_dated_ms: self.row_dated_ms,
         });
     }
 
-    /// Returns whether the import which began at this time was the last to write the row.
+    /// Returns whether the row is restored: no import that still stands has written it since.
     pub(crate) fn undo_import(&mut self, begun_ms: i64) -> bool {
-        let is_last = self.imported_ms == begun_ms;
-        let Some(before) = self.before_import.take_if(|_| is_last) else {
+        let Some(own) = self
+            .imports
+            .iter()
+            .position(|it| it.begun_ms == begun_ms && !it.is_undone)
+        else {
             return false;
         };
+        self.imports[own].is_undone = true;
+        let first = self
+            .imports
+            .iter()
+            .rposition(|it| !it.is_undone)
+            .map_or(0, |it| it + 1);
+        if first > own {
+            return false;
+        }
+        let before = self.imports[first].clone();
+        // Each of them may be the oldest that the row still remembers at a later undo.
+        self.imports[first..].fill(before.clone());
         (self.rows, self.rows_sent) = (before.rows, before.rows_sent);
-        self.row_dated_ms = before.row_dated_ms;
+        (self.row_dated_ms, self.has_known_scheme) = (before.row_dated_ms, false);
         true
     }
 

@@ -3,7 +3,8 @@
 use quorate_proto::{
     audit::POSITION,
     command::CommandBody,
-    limits::{IMPORT_OPEN_DAYS, IMPORT_UNDO_DAYS},
+    ids::ClusterVersion,
+    limits::{IMPORT_OPEN_DAYS, IMPORT_UNDO_DAYS, IMPORTS_REMEMBERED},
     outcome::Outcome,
     query::Query,
     register::{
@@ -12,7 +13,7 @@ use quorate_proto::{
             self, AdvanceImport, Import, ImportRows, Row, RowCounts, RowEffects, Stamp, State, Step,
         },
         scan::{Job, Scan, Scanned},
-        statement::{RowEffect, Statement},
+        statement::{RowEffect, SchemeTag, Statement},
     },
 };
 use rand::RngExt as _;
@@ -28,6 +29,9 @@ use crate::{
     model::{DAY_MS, Entitlement, RowChange},
     translate::{self, program_id},
 };
+
+/// The one holder whose ID has another scheme.
+const FOREIGNER: usize = HOLDERS - 1;
 
 #[derive(Clone, Debug)]
 pub(super) struct Numbered {
@@ -57,7 +61,20 @@ impl World {
             self.set_row((program, *holder), *row, Source::Numbered(stamp))?;
         }
         let counts = RowCounts::default();
-        self.advance(program, number, Step::Wrote { batch: 0, counts })?;
+        let spares_foreigner = self.holder((program, FOREIGNER)).has_known_scheme
+            && file.rows.iter().all(|(holder, _)| *holder != FOREIGNER);
+        let scheme = spares_foreigner.then(|| scheme_of(0));
+        let stamp = self
+            .advance(
+                program,
+                number,
+                Step::Wrote {
+                    batch: 0,
+                    counts,
+                    scheme,
+                },
+            )?
+            .stamp();
         if is_complete {
             self.end_lacking(program, number, stamp, &file)?;
         }
@@ -67,7 +84,12 @@ impl World {
             file,
             may_be_lost: false,
         };
-        self.imports.insert(program, import);
+        let imports = self.imports.entry(program).or_default();
+        // The number of a lost import may have been given out again.
+        imports.retain(|it| {
+            !it.may_be_lost && stamp.begun_ms - it.stamp.begun_ms <= IMPORT_UNDO_DAYS * DAY_MS
+        });
+        imports.push(import);
         Ok(())
     }
 
@@ -93,14 +115,17 @@ impl World {
 
     pub(super) fn undo_import(&mut self) -> Checked {
         let program = self.any_program();
-        let Some(last) = self
-            .imports
-            .get(&program)
-            .cloned()
-            .filter(|_| self.loss.is_none())
-        else {
+        let mut imports = self.imports.get(&program).cloned().unwrap_or_default();
+        let Some(last) = imports.pop().filter(|_| self.loss.is_none()) else {
             return Ok(());
         };
+        for earlier in &imports {
+            if self.is_seventh() && !earlier.may_be_lost && self.chance(0.4) {
+                let age_ms = self.now_ms() - earlier.stamp.begun_ms;
+                self.undo(program, earlier, age_ms <= IMPORT_UNDO_DAYS * DAY_MS)?;
+                self.happen("undos of earlier imports");
+            }
+        }
         let age_ms = self.now_ms() - last.stamp.begun_ms;
         if self.chance(0.7) {
             self.undo(program, &last, age_ms <= IMPORT_UNDO_DAYS * DAY_MS)?;
@@ -148,13 +173,20 @@ impl World {
         let import = self.advance(program, number, Step::EndLacking)?;
         self.scan(program, import, Job::EndLacking(stamp))?;
         let today = self.model.zone.day(self.now_ms());
-        let members_count = self.counts_members_of_others(program);
+        let (members_count, remembered) = (
+            self.counts_members_of_others(program),
+            self.imports_remembered(),
+        );
         for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
+            if index == FOREIGNER && stamp.scheme.is_some() {
+                self.happen("complete files of one scheme");
+                continue;
+            }
             let holder = &mut self.model.programs[program].holders[index];
             let row = holder.entitlement_at(i64::MAX);
             let gives_more = row.last_day() >= today || (row.members > 1 && members_count);
             if gives_more && holder.row_dated_ms <= stamp.dated_ms {
-                holder.note_import(stamp.begun_ms);
+                holder.note_import(stamp.begun_ms, remembered);
                 holder.row_dated_ms = stamp.dated_ms;
                 holder.rows.push(RowChange {
                     dated_ms: stamp.dated_ms,
@@ -224,15 +256,29 @@ impl World {
         let row = Row {
             citizen: self.cluster.key(holder),
             line: holder as u64 + 2,
-            statement: Statement {
-                values: translate::entitlement(row),
-                omitted: 0,
-            },
+            statement: self.statement(holder, row),
         };
         ImportRows {
             program: program_id(program),
             stamp,
             rows: vec![row],
+        }
+    }
+
+    pub(super) fn statement(&self, holder: usize, row: Entitlement) -> Statement {
+        Statement::new(translate::entitlement(row), 0)
+            .about(scheme_of(holder), self.cluster.view.cluster_version)
+    }
+
+    pub(super) fn is_seventh(&self) -> bool {
+        self.cluster.view.cluster_version >= ClusterVersion::SEVENTH
+    }
+
+    pub(super) fn imports_remembered(&self) -> usize {
+        if self.is_seventh() {
+            IMPORTS_REMEMBERED
+        } else {
+            1
         }
     }
 
@@ -253,4 +299,12 @@ impl World {
         self.cluster
             .apply(keeper, CommandBody::AdvanceImport(command))
     }
+}
+
+fn scheme_of(holder: usize) -> SchemeTag {
+    SchemeTag::of(if holder == FOREIGNER {
+        "PASSPORT"
+    } else {
+        "CARD"
+    })
 }

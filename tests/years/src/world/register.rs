@@ -5,7 +5,7 @@ use quorate_proto::{
     register::{
         self, BlockCards, Hold, RowOutcome, SetRegisterRow,
         import::Stamp,
-        statement::{CorrectRow, SetHold, Statement},
+        statement::{CorrectRow, SetHold},
     },
 };
 use rand::{RngExt as _, seq::IteratorRandom as _};
@@ -175,7 +175,7 @@ impl World {
             Source::OrderedCorrection(decided_ms) => CommandBody::CorrectRow(CorrectRow {
                 citizen,
                 program,
-                statement: Statement { values, omitted: 0 },
+                statement: self.statement(who.1, entitlement),
                 decided_ms,
             }),
         };
@@ -242,17 +242,20 @@ impl World {
             )?;
         }
 
-        let is_early = self.is_early();
+        let (is_early, remembered) = (self.is_early(), self.imports_remembered());
+        let names_scheme = self.is_seventh()
+            && matches!(source, Source::Numbered(_) | Source::OrderedCorrection(_));
         let holder = self.holder_mut(who);
         holder.has_early_row |= is_early;
         if change == register::RowChange::Added {
             holder.rows_sent.clear();
         }
         if is_taken || !is_outdated {
+            holder.has_known_scheme = names_scheme;
             match source {
-                Source::Numbered(stamp) => holder.note_import(stamp.begun_ms),
+                Source::Numbered(stamp) => holder.note_import(stamp.begun_ms, remembered),
                 Source::File(dated_ms) if !is_taken && dated_ms == holder.row_dated_ms => {}
-                _ => holder.before_import = None,
+                _ => holder.imports.clear(),
             }
         }
         if is_taken && is_outdated {

@@ -111,6 +111,7 @@ impl World {
         self.happen("repairs");
         self.imports
             .values_mut()
+            .flatten()
             .for_each(|it| it.may_be_lost = true);
         // The sites have counted what is lost.
         self.deliver_and_compare()?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::RefusedRow,
-    ids::ProgramId,
+    ids::{ClusterVersion, ProgramId},
     limits::REGISTER_ROWS_PER_REQUEST_MAX,
     pepper::Peppers,
     program::{Program, contract::FieldError},
@@ -65,7 +65,13 @@ pub(super) async fn check<Values>(
             tokio::task::yield_now().await;
         }
         let (line, statement) = (sent.line, read(&sent, program));
-        match row(shared, (program, peppers), sent.id, line, statement)? {
+        match row(
+            shared,
+            (program, peppers, map.view().cluster_version),
+            sent.id,
+            line,
+            statement,
+        )? {
             Ok(row) => rows.push(row),
             Err(error) => refused.push(RefusedRow {
                 line,
@@ -88,7 +94,7 @@ pub(super) fn set_aside(line: u64) -> RefusedRow {
 
 fn row(
     shared: &Shared,
-    (program, peppers): (&Program, Peppers),
+    (program, peppers, version): (&Program, Peppers, ClusterVersion),
     id: Option<ClearId>,
     line: u64,
     statement: Result<Statement, FieldError>,
@@ -114,7 +120,7 @@ fn row(
         row: import::Row {
             citizen: person.citizen,
             line,
-            statement,
+            statement: statement.about(person.scheme_tag, version),
         },
         record: person.record,
     }))

@@ -153,6 +153,10 @@ impl Stream {
             program,
             job,
         };
+        let schemes = rows.iter().map(|it| it.row.statement.scheme);
+        let scheme = schemes
+            .reduce(|all, next| all.filter(|_| all == next))
+            .flatten();
         let mut written = sender.send(&map, rows).await?;
         written.sort_by_key(|it| it.line);
         let mut effects = Effects::on(super::day(super::program(&map, program.as_str())?, now_ms));
@@ -175,6 +179,7 @@ impl Stream {
             let step = Step::Wrote {
                 batch: index,
                 counts: counts(&response),
+                scheme,
             };
             self.admitted.deadline = shared.env().monotonic() + limits::REGISTER_COMMAND_TIMEOUT;
             **import =
@@ -259,6 +264,7 @@ impl Effects {
             .or_insert_with(new);
         effect.holders += 1;
         effect.endable += u64::from(row.was_endable);
+        effect.made_permanent += u64::from(row.becomes_permanent());
         if kind != EffectKind::Unchanged && effect.examples.len() < limits::REGISTER_EXAMPLES_MAX {
             effect.examples.push(EffectExample {
                 line,

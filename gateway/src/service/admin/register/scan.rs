@@ -5,18 +5,20 @@
 
 use quorate_proto::{
     admin::{
-        ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest, RegisterImport,
-        UndoImportRequest, count_register_request::Only,
+        ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest, FlaggedSlip,
+        RegisterImport, UndoImportRequest, count_register_request::Only,
     },
     command::GatewayCommand,
     ids::{ProgramId, RingPosition},
     limits::CORRECTION_TEXT_BYTES_MAX,
+    program::Program,
     query::Query,
     register::{
         import::{Cursor, Import, Stamp, State, Step},
         scan::{self, Job, Scan, Scanned},
+        statement::SchemeTag,
     },
-    time::parse_date,
+    time::{parse_date, timestamp},
 };
 use tonic::Status;
 
@@ -51,7 +53,8 @@ pub(in crate::service::admin) async fn count(
         Some(Only::UndoneWith(number)) => {
             let import = find(*number).await?;
             let others = imports::newest(shared, program.id(), admitted).await?;
-            let allowed = import.check_undo(&others.imports, others.now_ms);
+            let allowed =
+                import.check_undo(&others.imports, map.view().cluster_version, others.now_ms);
             allowed.map_err(|why| errors::invalid("undone_with", why))?;
             Job::Undo(import.stamp())
         }
@@ -63,9 +66,29 @@ pub(in crate::service::admin) async fn count(
     };
     shared.admission.ensure_not_busy()?;
     let scanned = walk(shared, scan, Mode::Count, admitted).await?;
+    let mut all_schemes = Scanned::default();
+    for count in &scanned.classes {
+        all_schemes.count(scan::ClassCount {
+            scheme: None,
+            ..*count
+        });
+    }
+    let messages = |it: &Scanned| {
+        it.classes
+            .iter()
+            .map(|count| to_message(count, program))
+            .collect()
+    };
+    let slips = scanned.slips.iter().map(|it| FlaggedSlip {
+        site_code: it.site.to_string(),
+        request_id: it.request_id.to_string(),
+        sold_at: Some(timestamp(it.sold_at_ms)),
+    });
     Ok(CountRegisterResponse {
         next: scanned.next.map_or(0, RingPosition::get),
-        classes: scanned.classes.iter().map(to_message).collect(),
+        classes: messages(&all_schemes),
+        classes_by_scheme: messages(&scanned),
+        flagged_slips: slips.collect(),
         superseded: scanned.superseded,
         previous_rows: scanned.frozen,
         previous_found: scanned.frozen_found,
@@ -190,8 +213,15 @@ async fn walk(
     }
 }
 
-fn to_message(count: &scan::ClassCount) -> ClassCount {
+fn to_message(count: &scan::ClassCount, program: &Program) -> ClassCount {
+    let name = |tag| {
+        program
+            .id_scheme_names()
+            .find(|it| SchemeTag::of(it) == tag)
+            .unwrap_or("?")
+    };
     ClassCount {
+        id_scheme: count.scheme.map_or("", name).to_owned(),
         class: count.class.to_string(),
         becomes: count.becomes.to_string(),
         holders: count.holders,

@@ -68,6 +68,9 @@ impl Edit {
                 record.was_cut = Some(is_cut);
             }
         }
+        if let Self::File(statement, _) | Self::Correction(statement, _) = self {
+            record.scheme = statement.scheme.or(record.scheme);
+        }
         record.row = Some(Box::new(row));
         change
     }

@@ -1,7 +1,12 @@
-//! What a row remembers of the last numbered import that wrote it: enough to order later attempts, and to undo it.
+//! What a row remembers of the last numbered imports that wrote it: enough to order later attempts, and to undo them.
+//!
+//! Invariant: each mark has the row as it was before its import, so marks are only taken back from the newest one down.
 
 use minicbor::{Decode, Encode};
-use quorate_proto::register::{Entitlement, RegisterRow, import::Stamp};
+use quorate_proto::{
+    limits::IMPORTS_REMEMBERED,
+    register::{Entitlement, RegisterRow, import::Stamp},
+};
 
 use super::edit::row_of;
 use crate::ledger::{earlier, record::CitizenRecord};
@@ -9,7 +14,7 @@ use crate::ledger::{earlier, record::CitizenRecord};
 /// The line of a holder whom a complete file lacks.
 pub(super) const LACKING: u64 = 0;
 
-/// The last numbered import that wrote a holder's row. It is erased after the program's period.
+/// A numbered import that wrote a holder's row. It is erased after the program's period.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ImportMark {
     /// See [`Stamp::begun_ms`].
@@ -24,7 +29,7 @@ pub struct ImportMark {
     /// The values that it had before, and [`CitizenRecord::was_cut`]; `None`: it was added, or has the same values.
     #[n(3)]
     replaced: Option<(Entitlement, Option<bool>)>,
-    /// `None`: the row is as the import has left it.
+    /// `None`: only numbered imports have written the row since, if any.
     #[n(4)]
     pub(super) fate: Option<Fate>,
 }
@@ -37,6 +42,9 @@ pub(super) enum Fate {
     Superseded,
     #[n(1)]
     Undone,
+    /// The import is undone, but a later one has written the row too. If that is undone as well, both are taken back.
+    #[n(2)]
+    Covered,
 }
 
 /// A row before an import.
@@ -60,60 +68,148 @@ impl ImportMark {
 
     /// Whether an undo would bring other values back.
     pub(super) const fn has_replaced(&self) -> bool {
-        self.replaced.is_some() && self.fate.is_none()
+        self.replaced.is_some() && matches!(self.fate, None | Some(Fate::Covered))
+    }
+
+    pub(super) const fn is_undone(&self) -> bool {
+        matches!(self.fate, Some(Fate::Undone | Fate::Covered))
     }
 
     pub(super) fn supersede(&mut self) {
         self.fate.get_or_insert(Fate::Superseded);
     }
+
+    /// The row before the import, from the row as the import has left it.
+    fn prior(&self, after: Prior) -> Prior {
+        let (values, was_cut) = match self.dated_before_ms {
+            None => Default::default(),
+            Some(_) => self.replaced.unwrap_or((after.values, after.was_cut)),
+        };
+        Prior {
+            dated_ms: self.dated_before_ms,
+            values,
+            was_cut,
+        }
+    }
+
+    /// Notes what the row was before the import gave it these values.
+    fn remember(&mut self, prior: Prior, values: &Entitlement) {
+        let is_replaced = prior.dated_ms.is_some() && prior.values != *values;
+        self.dated_before_ms = prior.dated_ms;
+        self.replaced = is_replaced.then_some((prior.values, prior.was_cut));
+    }
 }
 
-/// The record's mark, if it is that of this import.
+/// The marks of a record, newest first.
+pub(super) fn all(record: &CitizenRecord) -> impl Iterator<Item = &ImportMark> {
+    record
+        .import
+        .as_deref()
+        .into_iter()
+        .chain(&record.earlier_imports)
+}
+
+pub(super) fn all_mut(record: &mut CitizenRecord) -> impl Iterator<Item = &mut ImportMark> {
+    record
+        .import
+        .as_deref_mut()
+        .into_iter()
+        .chain(&mut record.earlier_imports)
+}
+
+/// The mark of this import, if the record has it.
 pub(super) fn own(record: &CitizenRecord, stamp: Stamp) -> Option<&ImportMark> {
-    let mark = record.import.as_deref();
-    mark.filter(|it| it.begun_ms == stamp.begun_ms)
+    all(record).find(|it| it.begun_ms == stamp.begun_ms)
+}
+
+fn own_mut(record: &mut CitizenRecord, stamp: Stamp) -> Option<&mut ImportMark> {
+    all_mut(record).find(|it| it.begun_ms == stamp.begun_ms)
+}
+
+/// Whether the newest mark is that of this import.
+pub(super) fn is_newest(record: &CitizenRecord, stamp: Stamp) -> bool {
+    record
+        .import
+        .as_ref()
+        .is_some_and(|it| it.begun_ms == stamp.begun_ms)
 }
 
 /// Whether the row is of a later day than the import, or of the same day and from an import that began no earlier.
 pub(super) fn is_up_to_date(record: &CitizenRecord, stamp: Stamp) -> bool {
     let dated_ms = row_of(record).dated_ms;
-    let is_no_earlier =
-        |it: &ImportMark| it.begun_ms >= stamp.begun_ms && it.fate != Some(Fate::Undone);
+    let is_no_earlier = |it: &ImportMark| it.begun_ms >= stamp.begun_ms && !it.is_undone();
     dated_ms > Some(stamp.dated_ms)
-        || dated_ms == Some(stamp.dated_ms) && record.import.as_deref().is_some_and(is_no_earlier)
+        || dated_ms == Some(stamp.dated_ms) && all(record).any(is_no_earlier)
 }
 
 /// The row before this import first wrote it. If it has not, that is the row as it is.
 pub(super) fn prior(record: &CitizenRecord, stamp: Stamp) -> Prior {
+    let now = present(record);
+    own(record, stamp).map_or(now, |mark| mark.prior(now))
+}
+
+fn present(record: &CitizenRecord) -> Prior {
     let row = row_of(record);
-    let now = (row.entitlement, record.was_cut);
-    let (dated_ms, (values, was_cut)) = match own(record, stamp) {
-        None => (row.dated_ms, now),
-        Some(mark) if mark.dated_before_ms.is_none() => (None, Default::default()),
-        Some(mark) => (mark.dated_before_ms, mark.replaced.unwrap_or(now)),
-    };
     Prior {
-        dated_ms,
-        values,
-        was_cut,
+        dated_ms: row.dated_ms,
+        values: row.entitlement,
+        was_cut: record.was_cut,
     }
 }
 
-/// Notes that a line of this import has written the row.
-pub(super) fn set(record: &mut CitizenRecord, stamp: Stamp, line: u64, prior: Prior) {
-    let is_replaced = prior.dated_ms.is_some() && prior.values != row_of(record).entitlement;
-    record.import = Some(Box::new(ImportMark {
+/// Notes that a line of this import has written the row. Before cluster version 7, a row has one mark.
+pub(super) fn set(
+    record: &mut CitizenRecord,
+    stamp: Stamp,
+    line: u64,
+    prior: Prior,
+    is_seventh: bool,
+) {
+    let mut mark = ImportMark {
         begun_ms: stamp.begun_ms,
         line,
-        dated_before_ms: prior.dated_ms,
-        replaced: is_replaced.then_some((prior.values, prior.was_cut)),
+        dated_before_ms: None,
+        replaced: None,
         fate: None,
-    }));
+    };
+    mark.remember(prior, &row_of(record).entitlement);
+    let before = record.import.replace(Box::new(mark));
+    if let Some(before) = before.filter(|it| is_seventh && it.begun_ms != stamp.begun_ms) {
+        record.earlier_imports.insert(0, *before);
+        record.earlier_imports.truncate(IMPORTS_REMEMBERED - 1);
+    }
 }
 
-/// Gives the row what it had before the import whose mark it has. Blocks and holds stay. So does the mark, for late attempts.
+/// Gives the row what it had before this import, unless a later one has written it. Blocks and holds stay. So does the mark, for
+/// late attempts.
 pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) {
-    let (prior, written) = (prior(record, stamp), row_of(record));
+    let Some(own) = own_mut(record, stamp) else {
+        return;
+    };
+    own.fate = Some(Fate::Covered);
+    let (written, mut taken_back) = (row_of(record).entitlement, 0);
+    while let Some(prior) = take_uncovered(record) {
+        restore(record, prior, has_two_peppers);
+        taken_back += 1;
+    }
+    // A repeated page counts the row by this mark, so the mark must show all that was taken back.
+    let restored = present(record);
+    if let Some(own) = own_mut(record, stamp).filter(|_| taken_back > 1) {
+        own.remember(restored, &written);
+    }
+}
+
+/// Takes back the mark of an undone import that nothing covers any more, and returns the row before it.
+fn take_uncovered(record: &mut CitizenRecord) -> Option<Prior> {
+    let now = present(record);
+    let newest = all_mut(record).find(|it| it.fate != Some(Fate::Undone));
+    let mark = newest.filter(|it| it.fate == Some(Fate::Covered))?;
+    mark.fate = Some(Fate::Undone);
+    Some(mark.prior(now))
+}
+
+fn restore(record: &mut CitizenRecord, prior: Prior, has_two_peppers: bool) {
+    let written = row_of(record);
     let row = RegisterRow {
         entitlement: prior.values,
         dated_ms: prior.dated_ms,
@@ -126,7 +222,15 @@ pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bo
     let is_needed = row != RegisterRow::default() || has_two_peppers;
     record.row = is_needed.then(|| Box::new(row));
     record.was_cut = prior.was_cut;
-    if let Some(mark) = &mut record.import {
-        mark.fate = Some(Fate::Undone);
-    }
+    record.scheme.take_if(|_| row.dated_ms.is_none());
+}
+
+/// Erases the newest mark of this instant or earlier, and all below it. Returns whether there was one.
+pub(super) fn erase(record: &mut CitizenRecord, erased_ms: i64) -> bool {
+    let Some(kept) = all(record).position(|it| it.begun_ms <= erased_ms) else {
+        return false;
+    };
+    record.import.take_if(|_| kept == 0);
+    record.earlier_imports.truncate(kept.saturating_sub(1));
+    true
 }

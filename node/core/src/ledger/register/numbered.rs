@@ -91,7 +91,13 @@ fn each_row(
 impl Register<'_> {
     /// Whether a complete file of this import would end the holder, unless it has named them.
     pub(super) fn is_endable(&self, record: &CitizenRecord, stamp: Stamp) -> bool {
-        self.gives_more(&row_of(record).entitlement) && !mark::is_up_to_date(record, stamp)
+        let is_foreign = stamp
+            .scheme
+            .zip(record.scheme)
+            .is_some_and(|(listed, own)| listed != own);
+        !is_foreign
+            && self.gives_more(&row_of(record).entitlement)
+            && !mark::is_up_to_date(record, stamp)
     }
 
     /// Applies one row to a record. Also returns whether the record has changed.
@@ -108,7 +114,9 @@ impl Register<'_> {
         };
         let edit = Edit::File(row.statement, stamp.dated_ms);
         match mark::own(record, stamp) {
-            Some(own) if own.fate.is_some() => return (effect, false),
+            Some(own) if own.fate.is_some() || !mark::is_newest(record, stamp) => {
+                return (effect, false);
+            }
             Some(own) if own.line > row.line => {
                 (effect.change, effect.stated) = (RowChange::Unchanged, None);
                 return (effect, false);
@@ -126,15 +134,15 @@ impl Register<'_> {
             Some(_) => {}
             None if stored.dated_ms > Some(stamp.dated_ms) => {
                 // The row stays, but may turn out to have cut this one short.
-                let was_cut = record.was_cut;
+                let before = (record.was_cut, record.scheme);
                 edit.apply(record, self.now_ms, true);
-                return (effect, record.was_cut != was_cut);
+                return (effect, (record.was_cut, record.scheme) != before);
             }
             None if mark::is_up_to_date(record, stamp) => return (effect, false),
             None => {}
         }
         effect.change = edit.apply(record, self.now_ms, true);
-        mark::set(record, stamp, row.line, prior);
+        mark::set(record, stamp, row.line, prior, self.facts.is_seventh());
         (effect, true)
     }
 }

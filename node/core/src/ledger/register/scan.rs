@@ -4,14 +4,16 @@
 
 use quorate_proto::{
     ids::RingPosition,
+    limits::UNDO_SLIPS_LISTED_MAX,
     outcome::Outcome,
     register::{
         Entitlement,
         import::Stamp,
-        scan::{ClassCount, Job, Scan, Scanned},
+        scan::{ClassCount, FlaggedSlip, Job, Scan, Scanned},
         statement::Statement,
     },
     ring::RingRange,
+    sale::SaleKind,
 };
 
 use super::{
@@ -21,10 +23,11 @@ use super::{
 };
 use crate::{
     codec,
+    error::CoreError,
     keys::{self, StateKind},
     ledger::{
         errors::{Undecided, check_owner, unknown_program},
-        pepper,
+        outside, pepper,
         record::CitizenRecord,
         rows::{self, Row},
         step::Step,
@@ -40,9 +43,12 @@ enum Found {
     Row(Entitlement),
     /// The same, for a row that an earlier attempt has changed.
     DoneBefore(Entitlement),
-    /// The job has changed only the date.
+    /// The job has changed only the date or the mark.
     Date,
+    /// A correction keeps the row from being restored.
     Superseded,
+    /// A later import does, and the mark notes that.
+    Covered,
 }
 
 /// Does the job.
@@ -59,7 +65,7 @@ pub(in crate::ledger) fn change(
         let mut record = record.map_err(|fault| rows::damaged(&key, fault))?;
         let found = register.visit(&mut record, scan.job);
         register.tally(&mut scanned, &key, &record, &found);
-        if scan.job != Job::Count && matches!(found, Found::Row(_) | Found::Date) {
+        if scan.job != Job::Count && matches!(found, Found::Row(_) | Found::Date | Found::Covered) {
             rows::store(step.overlay, key, &record);
         }
     }
@@ -76,7 +82,18 @@ pub(in crate::ledger) fn count(
     for (key, value) in page {
         let record = codec::decode_for_query(&value);
         let mut record = record.map_err(|fault| rows::damaged(&key, fault))?;
-        let found = match register.visit(&mut record, scan.job) {
+        let found = register.visit(&mut record, scan.job);
+        if let (
+            Job::Undo(stamp),
+            Found::Row(_) | Found::DoneBefore(_) | Found::Superseded | Found::Covered,
+        ) = (scan.job, &found)
+            && scanned.slips.len() < UNDO_SLIPS_LISTED_MAX
+        {
+            scanned
+                .slips
+                .extend(flagged_slips(state, &key, &record, stamp)?);
+        }
+        let found = match found {
             Found::DoneBefore(_) => Found::Nothing,
             found => found,
         };
@@ -138,12 +155,9 @@ impl Register<'_> {
                 } else {
                     Statement::MEMBERS
                 };
-                let none = Statement {
-                    values: Entitlement::default(),
-                    omitted,
-                };
+                let none = Statement::new(Entitlement::default(), omitted);
                 Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, true);
-                mark::set(record, stamp, LACKING, prior);
+                mark::set(record, stamp, LACKING, prior, self.facts.is_seventh());
                 Found::Row(prior.values)
             }
             _ => Found::Nothing,
@@ -162,7 +176,7 @@ impl Register<'_> {
             return;
         }
         scanned.copied += u64::from(frozen.is_some() && record.copied_serial.is_some());
-        scanned.superseded += u64::from(matches!(found, Found::Superseded));
+        scanned.superseded += u64::from(matches!(found, Found::Superseded | Found::Covered));
         if let Some(before) = before {
             let row = row_of(record);
             scanned.count(ClassCount {
@@ -172,24 +186,49 @@ impl Register<'_> {
                 members: before.members.into(),
                 held: row.is_held().into(),
                 not_begun: (before.from > Some(self.today)).into(),
+                scheme: record.scheme,
             });
         }
     }
 }
 
 fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) -> Found {
-    let Some(own) = mark::own(record, stamp) else {
-        return Found::Nothing;
-    };
-    let (fate, has_changed, written) = (own.fate, own.has_changed(), row_of(record).entitlement);
-    if fate.is_none() {
+    let written = row_of(record).entitlement;
+    let is_due = mark::own(record, stamp).is_some_and(|it| it.fate.is_none());
+    if is_due {
         mark::undo(record, stamp, has_two_peppers);
     }
-    match (fate, has_changed) {
-        (None, true) => Found::Row(written),
-        (None, false) => Found::Date,
-        (Some(Fate::Undone), true) => Found::DoneBefore(written),
-        (Some(Fate::Superseded), true) => Found::Superseded,
-        (Some(_), false) => Found::Nothing,
+    let changed = mark::own(record, stamp).filter(|it| it.has_changed());
+    match (changed.and_then(|it| it.fate), is_due) {
+        (Some(Fate::Undone), true) => Found::Row(written),
+        (Some(Fate::Undone), false) => Found::DoneBefore(written),
+        (Some(Fate::Superseded), _) => Found::Superseded,
+        (Some(Fate::Covered), _) => Found::Covered,
+        (None, true) => Found::Date,
+        (None, false) => Found::Nothing,
     }
+}
+
+/// The flagged slips of a holder that the row of this import may have judged.
+fn flagged_slips(
+    state: &dyn StateReader,
+    key: &[u8],
+    record: &CitizenRecord,
+    stamp: Stamp,
+) -> Result<Vec<FlaggedSlip>, CoreError> {
+    let in_rows = outside::recorded_since(state, key, record, stamp.begun_ms)?;
+    let flagged = in_rows.iter().chain(&record.sales).filter(|it| {
+        let is_flagged = it
+            .flags
+            .as_ref()
+            .is_some_and(|flags| flags.excess.over_by > 0 || it.irregularity.is_some());
+        let is_judged = it.recorded_at_ms >= stamp.begun_ms && it.sold_at_ms >= stamp.dated_ms;
+        it.kind == SaleKind::Paper && is_flagged && is_judged && it.void().is_none()
+    });
+    let slips = flagged.map(|it| FlaggedSlip {
+        site: it.site.code,
+        request_id: it.request_id,
+        sold_at_ms: it.sold_at_ms,
+    });
+    Ok(slips.collect())
 }

@@ -66,7 +66,15 @@ impl Attempt<'_> {
         let import = self.begun.lock()[&id].clone();
         let replies = self.write_rows(Some(import.stamp()), rows).await?;
         let (batch, counts) = (0, RowCounts::default());
-        self.advance(&import, Step::Wrote { batch, counts }).await?;
+        self.advance(
+            &import,
+            Step::Wrote {
+                batch,
+                counts,
+                scheme: None,
+            },
+        )
+        .await?;
         Ok(replies)
     }
 

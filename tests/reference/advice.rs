@@ -97,7 +97,22 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/unknown_columns.rs",
+        "deploy/files/src/table/dialect/suspects.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/columns.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/date_cells.rs",
+        " is missing in ",
+        TABLE_OPTIONS,
+    ),
+    (
+        "deploy/files/src/table/dialect/translator.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),

@@ -22,6 +22,15 @@ pub(crate) fn quantity(cell: &str) -> Option<u32> {
     quantity.filter(|quantity| *quantity > 0)
 }
 
+/// Whether a word in small letters stands for single pieces.
+pub(crate) fn names_pieces(word: &str) -> bool {
+    PIECES.contains(&word)
+        || [
+            "piece", "each", "unit", "units", "nos", "und", "unidad", "unidades",
+        ]
+        .contains(&word)
+}
+
 /// Reads `2.00E+00`. A number with more than two digits may have been rounded.
 fn small_scientific(text: &str) -> Option<u32> {
     let number = text.parse::<f64>().ok().filter(|_| is_scientific(text))?;

@@ -10,6 +10,7 @@ use crate::{
 };
 
 const LAYOUT: Layout = Layout {
+    name: "landmarks",
     columns: &[
         Column::required(
             &["name"],

@@ -29,6 +29,6 @@ pub mod tills;
 pub mod written;
 
 pub use table::{
-    BadLine, Calendar, DateOrder, DecimalMark, Dialect, Findings, Separator, Sheets, Source,
-    TableError, TableOptions, TextEncoding,
+    BadLine, Calendar, DateCells, DateOrder, DecimalMark, Dialect, Findings, SavedHeader,
+    Separator, Sheets, Source, TableError, TableOptions, TextEncoding,
 };

@@ -10,8 +10,8 @@ pub(crate) const LIST_BYTES_MAX: u64 = 64 << 20;
 /// Largest file of a register, bytes: a billion holders with 250 bytes each. It is never in memory as a whole.
 pub(crate) const REGISTER_BYTES_MAX: u64 = 256 << 30;
 
-/// Holders before a row of a register with whose rows it is compared, at least. They take 13 MiB.
-pub(crate) const HOLDERS_REMEMBERED: usize = 200_000;
+/// Different rows of one holder that are compared: a permit for each month of five years. Beyond that, the most distant go.
+pub(crate) const HOLDER_ROWS_MAX: usize = 64;
 
 /// Pairs of rows for one holder that a note names.
 pub(crate) const CONFLICTS_LISTED_MAX: usize = 20;

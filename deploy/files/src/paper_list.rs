@@ -30,6 +30,7 @@ pub use order_cells::Extended;
 
 /// With the columns of programs that take lines.
 const LAYOUT: Layout = Layout {
+    name: "paper list",
     columns: &[
         Column::required(
             &["date", "날짜"],
@@ -102,12 +103,14 @@ const UNIT: usize = 7;
 
 /// For a program that takes no lines.
 const LAYOUT_OF_PRODUCTS: Layout = Layout {
+    name: "paper list in the older form",
     columns: LAYOUT.columns.split_at(EXCEPTION).0,
     ..LAYOUT
 };
 
 /// For such a program with one product, which no column can change.
 const LAYOUT_OF_ONE_PRODUCT: Layout = Layout {
+    name: "paper list of one product",
     columns: LAYOUT.columns.split_at(PRODUCT).0,
     ..LAYOUT
 };

@@ -20,6 +20,7 @@ use crate::{
 const FAULTS_NAMED: usize = 5;
 
 const LAYOUT: Layout = Layout {
+    name: "record",
     columns: &[
         Column::required(&["site_code"], &["코드", "code", "판매처코드"]),
         Column::required(&["date"], &["날짜", "일자"]),

@@ -3,9 +3,10 @@
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
-mod conflicts;
 mod holder_ids;
 mod only_ids;
+mod permits;
+mod repeats;
 pub(crate) mod sample;
 #[cfg(test)]
 mod tests;
@@ -20,8 +21,8 @@ use quorate_proto::{
     register::statement::Statement,
 };
 
-pub use self::only_ids::read_ids;
-use self::{conflicts::Conflicts, holder_ids::HolderIds};
+pub(crate) use self::holder_ids::HolderIds;
+pub use self::{only_ids::read_ids, repeats::Repeats};
 use crate::{
     counts, dates,
     limits::REGISTER_BYTES_MAX,
@@ -58,7 +59,7 @@ pub struct RegisterContext<'a> {
     pub now_ms: i64,
 }
 
-/// Passes each valid row to `take`, in the order of the file, until that breaks.
+/// Passes each valid row to `take`, in the order of the file, until that breaks. [`Repeats`] passes one for each holder.
 ///
 /// # Errors
 /// See [`TableError`]. Rows may have been passed on before.
@@ -68,19 +69,7 @@ pub fn read<'a>(
     mut take: impl FnMut(FileRow) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let program = context.program;
-    let has_classes = !program.classes().is_empty();
-    let counts_members = per_member(program).next().is_some();
-    let layout = Layout {
-        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members)],
-        bytes_max: REGISTER_BYTES_MAX,
-        rows_max: usize::MAX,
-    };
     let (mut ids, classes) = (HolderIds::new(context), Classes::of(program));
-    let mut conflicts = Conflicts::default();
-    let mut take = |row| {
-        conflicts.add(&row);
-        take(row)
-    };
     // One row is held back, with whether it is short, until it is known whether the file ends within it.
     let (mut last, is_wanted) = (None, Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
@@ -90,6 +79,9 @@ pub fn read<'a>(
             citizen: Some(citizen),
             values: Some(values(row, &classes, program)?),
         };
+        if holder_ids::looks_like_date(row.text(ID)) {
+            row.note(ID, "it looks like a date: if a spreadsheet has made one of it, export the column again, as text");
+        }
         let until = read.values.as_ref().and_then(|it| it.until.as_deref());
         if until.is_some_and(|it| !it.is_empty() && it < PLAUSIBLE_DAY_MIN) {
             row.note(
@@ -103,7 +95,7 @@ pub fn read<'a>(
         Ok(())
     };
     let source = source.into().within(crate::settings::of_register(context));
-    let mut findings = table::read_while(source, &layout, || is_wanted.get(), read_row)?;
+    let mut findings = table::read_while(source, &layout(program), || is_wanted.get(), read_row)?;
     if let Some((row, is_short)) = last.filter(|_| is_wanted.get()) {
         let (line, is_open) = (row.line, findings.open_line == Some(row.line));
         if is_open && is_short {
@@ -115,14 +107,21 @@ pub fn read<'a>(
             }
         }
     }
-    findings.repeats = conflicts.repeats;
-    for note in [ids.doubt(), conflicts.note(&findings.sheets)]
-        .into_iter()
-        .flatten()
-    {
-        findings.note(|| note);
+    if let Some(doubt) = ids.doubt() {
+        findings.note(|| doubt);
     }
     Ok(findings)
+}
+
+fn layout(program: &Program) -> Layout {
+    let has_classes = !program.classes().is_empty();
+    let counts_members = per_member(program).next().is_some();
+    Layout {
+        name: "register",
+        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members)],
+        bytes_max: REGISTER_BYTES_MAX,
+        rows_max: usize::MAX,
+    }
 }
 
 const fn columns(needs_class: bool, needs_members: bool) -> [Column; 7] {
@@ -139,14 +138,10 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 7] {
                 "card_number",
             ],
         ),
-        Column {
-            is_required: needs_class,
-            ..Column::optional(&["class"], &["category"])
-        },
-        Column {
-            is_required: needs_members,
-            ..Column::optional(&["members"], &["household_size"]).holding(Holds::Number)
-        },
+        Column::optional(&["class"], &["category"]).required_if(needs_class),
+        Column::optional(&["members"], &["household_size"])
+            .holding(Holds::Number)
+            .required_if(needs_members),
         Column::optional(&["until"], &["valid_until", "last_day"]),
         Column::optional(&["then"], &["next_class"]),
         Column::optional(&["first_day"], &["valid_from"]),

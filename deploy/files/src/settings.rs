@@ -1,18 +1,38 @@
 //! What a program says about its registers and paper lists, for the inference of their dialect.
 
-use crate::{paper_list::ListContext, register::RegisterContext, table::Setting};
+use std::sync::Arc;
+
+use quorate_client::NationalId;
+
+use crate::{
+    paper_list::ListContext,
+    register::{HolderIds, RegisterContext},
+    table::{Setting, plain},
+};
 
 pub(crate) fn of_register(context: &RegisterContext) -> Setting {
     let (program, zone) = (context.program, context.program.zone());
     let languages = program.languages();
     let mut setting =
         Setting::new(zone, languages.iter().map(|it| &*it.language)).at(zone, context.now_ms);
-    let ids = program.classes().iter().map(|id| id.as_str());
-    let names = languages.iter().flat_map(|it| it.classes.values());
-    for name in ids.chain(names.map(String::as_str)) {
-        setting.add_choice("class", name, false);
-        setting.add_choice("then", name, false);
+    let ids = program
+        .classes()
+        .iter()
+        .map(|id| (id.as_str(), id.as_str()));
+    let names = languages.iter().flat_map(|it| &it.classes);
+    for (id, name) in ids.chain(names.map(|(id, name)| (&**id, &**name))) {
+        setting.add_choice("class", id, name, false);
+        setting.add_choice("then", id, name, false);
     }
+    let (program, scheme, now_ms) = (program.clone(), context.scheme.to_owned(), context.now_ms);
+    setting.is_id = Some(Arc::new(move |cell| {
+        let context = RegisterContext {
+            program: &program,
+            scheme: &scheme,
+            now_ms,
+        };
+        HolderIds::new(&context).read(cell).is_ok()
+    }));
     setting
 }
 
@@ -21,6 +41,14 @@ pub(crate) fn of_list(context: &ListContext) -> Setting {
     let languages = program.map_or(&[][..], |it| &it.languages);
     let tags = languages.iter().map(|it| &*it.language);
     let mut setting = Setting::new(context.zone, tags).at(context.zone, context.now_ms);
+    let (summary, scheme, now_ms) = (program.cloned(), context.scheme.to_owned(), context.now_ms);
+    setting.is_id = Some(Arc::new(move |cell| {
+        let id = NationalId::of_scheme(&plain(cell), &scheme, summary.as_ref());
+        match &summary {
+            Some(program) => id.read_for(program, &[], now_ms).is_ok(),
+            None => id.check_shape(now_ms).is_ok(),
+        }
+    }));
     let default = context.default_product();
     setting.has_named_product = context.product.is_some();
     for product in context.products {
@@ -28,7 +56,7 @@ pub(crate) fn of_list(context: &ListContext) -> Setting {
             .iter()
             .filter_map(|it| it.products.get(&product.id));
         for name in [&product.id, &product.name].into_iter().chain(names) {
-            setting.add_choice("product", name, product.id == default.as_str());
+            setting.add_choice("product", &product.id, name, product.id == default.as_str());
         }
     }
     let Some(program) = program else {
@@ -51,7 +79,7 @@ pub(crate) fn of_list(context: &ListContext) -> Setting {
     for (column, ground) in proxies.chain(exceptions) {
         let names = languages.iter().filter_map(|it| it.grounds.get(ground));
         for name in names.chain([ground]) {
-            setting.add_choice(column, name, false);
+            setting.add_choice(column, ground, name, false);
         }
     }
     setting

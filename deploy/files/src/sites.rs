@@ -26,7 +26,7 @@ use crate::{
     table::{self, BadLine, Column, Fault, Layout, Row, Sheets, Source, TableError},
 };
 
-/// The columns that the header must name, in any order. The public list of sites, saved as CSV, has them as well, with
+/// The columns of a full list, in any order. The public list of sites, saved as CSV, has them as well, with
 /// `address` for `addr`. A column `region` is optional.
 pub const COLUMNS: [&str; 6] = ["addr", "code", "latitude", "longitude", "name", "type"];
 
@@ -42,39 +42,18 @@ pub(crate) const CODE_COLUMN: Column = Column::required(
     ],
 );
 
-const LAYOUT: Layout = Layout {
-    columns: &[
-        Column::required(&["addr"], &["주소", "address", "소재지", "도로명주소"]),
-        CODE_COLUMN,
-        coordinates::LATITUDE,
-        coordinates::LONGITUDE,
-        Column::required(
-            &["name"],
-            &[
-                "이름",
-                "명칭",
-                "상호",
-                "상호명",
-                "판매처명",
-                "약국명",
-                "요양기관명",
-            ],
-        ),
-        Column::required(
-            &["type"],
-            &["유형", "site_type", "종류", "구분", "판매처유형"],
-        ),
-        Column::optional(&["region"], &["región"]),
-    ],
-    bytes_max: FILE_BYTES_MAX,
-    rows_max: usize::MAX,
-};
+/// By whether the coordinates are required, and then by whether the type is.
+static LAYOUTS: [[[Column; 9]; 2]; 2] = [
+    [columns(false, false), columns(false, true)],
+    [columns(true, false), columns(true, true)],
+];
 const ADDRESS: usize = 0;
 const CODE: usize = 1;
 const PLACE: [usize; 2] = [2, 3];
 const NAME: usize = 4;
 const TYPE: usize = 5;
 const REGION: usize = 6;
+const ADDRESS_PARTS: [usize; 3] = [ADDRESS, 7, 8];
 
 /// The types that have names.
 const TYPES: [(&str, [&str; 2]); 3] = [
@@ -82,6 +61,8 @@ const TYPES: [(&str, [&str; 2]); 3] = [
     ("02", ["우체국", "post office"]),
     ("03", ["마트", "mart"]),
 ];
+
+const NO_PLACES: &str = "without the columns `latitude` and `longitude`, stored sites keep their coordinates and new ones are on no map";
 
 /// Longest name that gateways accept, bytes.
 const NAME_BYTES_MAX: usize = 256;
@@ -103,6 +84,15 @@ pub struct SitesFile {
     pub sheets: Sheets,
     /// One for each of `sites`.
     origins: Vec<Origin>,
+}
+
+/// What is known about the types of sites beside the file.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Types<'a> {
+    /// Those of the cluster's programs. A type may have the name that one of them gives it.
+    pub languages: &'a [Names],
+    /// The number or the name of the type of new sites whose rows have none. `None`: every row needs its own.
+    pub default: Option<&'a str>,
 }
 
 /// A row that was left out.
@@ -147,23 +137,45 @@ impl From<BadLine> for BadRow {
 /// # Errors
 /// See [`TableError`].
 pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<SitesFile, TableError> {
-    read_with_names(source, &[])
+    read_with_types(source, Types::default())
 }
 
-/// As [`read`], but a type may have the name that one of these languages of the cluster's programs gives it.
+/// As [`read`], with further types.
 ///
 /// # Errors
 /// See [`TableError`].
-pub fn read_with_names<'a>(
+pub fn read_with_types<'a>(
     source: impl Into<Source<'a>>,
-    languages: &[Names],
+    types: Types<'_>,
 ) -> Result<SitesFile, TableError> {
+    if let Some(Err(why)) = types.default.map(|it| site_type(it, types.languages)) {
+        return Err(TableError::Options(format!("the default type {why}")));
+    }
+    let source = source.into().buffered()?;
+    // A sheet with coordinates goes before others that have only the remaining columns.
+    match read_sites(source.clone(), types, true) {
+        Err(TableError::NoHeader(_) | TableError::InSheet(..)) => read_sites(source, types, false),
+        read => read,
+    }
+}
+
+fn read_sites(
+    source: Source<'_>,
+    types: Types<'_>,
+    needs_place: bool,
+) -> Result<SitesFile, TableError> {
+    let layout = Layout {
+        name: "sites",
+        columns: &LAYOUTS[usize::from(needs_place)][usize::from(types.default.is_none())],
+        bytes_max: FILE_BYTES_MAX,
+        rows_max: usize::MAX,
+    };
     let (mut sites, mut origins) = (Vec::new(), Vec::new());
     let mut lines_by_code = HashMap::new();
     let mut regions = Spellings::default();
     let mut has_replaced = false;
-    let findings = table::read(source.into(), &LAYOUT, |row| {
-        let (code, site) = site(row, languages)?;
+    let mut findings = table::read(source, &layout, |row| {
+        let (code, site) = site(row, types)?;
         match lines_by_code.entry(code) {
             Entry::Vacant(new) => new.insert(row.line),
             Entry::Occupied(before) => {
@@ -178,6 +190,9 @@ pub fn read_with_names<'a>(
         sites.push(site);
         Ok(())
     })?;
+    if !needs_place {
+        findings.note(|| NO_PLACES.to_owned());
+    }
     Ok(SitesFile {
         sites,
         origins,
@@ -187,6 +202,36 @@ pub fn read_with_names<'a>(
         bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
         sheets: findings.sheets,
     })
+}
+
+const fn columns(needs_place: bool, needs_type: bool) -> [Column; 9] {
+    [
+        Column::required(&["addr"], &["주소", "address", "소재지", "도로명주소"]),
+        CODE_COLUMN,
+        coordinates::LATITUDE.required_if(needs_place),
+        coordinates::LONGITUDE.required_if(needs_place),
+        Column::required(
+            &["name"],
+            &[
+                "이름",
+                "명칭",
+                "상호",
+                "상호명",
+                "판매처명",
+                "약국명",
+                "요양기관명",
+            ],
+        ),
+        Column::required(
+            &["type"],
+            &["유형", "site_type", "종류", "구분", "판매처유형"],
+        )
+        .required_if(needs_type),
+        Column::optional(&["region"], &["región"]),
+        // No list has these headers, so only `--column` adds to an address.
+        Column::optional(&["addr_part_2"], &[]),
+        Column::optional(&["addr_part_3"], &[]),
+    ]
 }
 
 /// Reads the code of a site, and points out what a spreadsheet program does to codes.
@@ -217,16 +262,20 @@ pub(crate) fn code(row: &mut Row<'_>, column: usize) -> Result<SiteCode, Fault> 
     Ok(code)
 }
 
-fn site(row: &mut Row<'_>, languages: &[Names]) -> Result<(SiteCode, Site), Fault> {
+fn site(row: &mut Row<'_>, types: Types<'_>) -> Result<(SiteCode, Site), Fault> {
     let mut columns = [CODE, TYPE, PLACE[0], PLACE[1], NAME, ADDRESS].into_iter();
-    if let Some(column) = columns.find(|column| row.get(*column).is_none()) {
+    if let Some(column) = columns.find(|column| row.has(*column) && row.get(*column).is_none()) {
         let message = format!("the row ends before `{}`", COLUMNS[column]);
         return Err(Fault::new("", message));
     }
     let name = words(row, NAME, NAME_BYTES_MAX)?;
     let address = words(row, ADDRESS, SITE_TEXT_BYTES_MAX)?;
     let code = code(row, CODE)?;
-    let site_type = site_type(row, languages)?;
+    let written = types
+        .default
+        .filter(|_| row.text(TYPE).is_empty())
+        .unwrap_or(row.text(TYPE));
+    let site_type = site_type(written, types.languages).map_err(|why| row.fault(TYPE, why))?;
     let place = coordinates::read(row, PLACE)?.filter(|it| !coordinates::is_origin(*it));
     let site = Site {
         code: code.to_string(),
@@ -296,10 +345,26 @@ impl Spellings {
     }
 }
 
+/// The text of a cell. An address is joined from its parts.
+fn written(row: &Row<'_>, column: usize) -> String {
+    let columns = if column == ADDRESS {
+        &ADDRESS_PARTS[..]
+    } else {
+        &[column]
+    };
+    let parts = columns.iter().map(|it| spreadsheet::text(row.text(*it)));
+    parts
+        .filter(|it| !it.is_empty())
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
 /// A name or address without surplus spaces, a trailing comma, and what the public list has in front of formulas.
 fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, Fault> {
-    let words = spreadsheet::text(row.text(column)).split_whitespace();
-    let words = words.collect::<Vec<_>>().join(" ");
+    let words = written(row, column)
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ");
     let words = words.trim_end_matches([',', ' ']);
     if words.is_empty() {
         return Err(row.fault(column, "is empty"));
@@ -330,8 +395,8 @@ fn has_sign_in_word(words: &str) -> bool {
 }
 
 /// The names of the programs come before the Korean meanings of the numbers.
-fn site_type(row: &Row<'_>, languages: &[Names]) -> Result<SiteType, Fault> {
-    let text = counts::unformatted(row.text(TYPE)).to_lowercase();
+fn site_type(cell: &str, languages: &[Names]) -> Result<SiteType, String> {
+    let text = counts::unformatted(cell).to_lowercase();
     // Spreadsheet programs save `01` as `1`.
     if let Ok(site_type) = SiteType::parse(&format!("{text:0>2}")) {
         return Ok(site_type);
@@ -340,13 +405,13 @@ fn site_type(row: &Row<'_>, languages: &[Names]) -> Result<SiteType, Fault> {
     let first = own.next();
     if let Some((first, other)) = first.zip(own.find(|it| Some(*it) != first)) {
         let why = format!("is the name of both {first} and {other}: write the number");
-        return Err(row.fault(TYPE, why));
+        return Err(why);
     }
     let korean = TYPES.iter().find(|(_, names)| names.contains(&&*text));
     let digits = first.or(korean.map(|(digits, _)| *digits));
     digits.and_then(|it| SiteType::parse(it).ok()).ok_or_else(|| {
         let why = "must be a number from 01 to 99, such as 01 for a pharmacy, or a name under `site_types` in a program";
-        row.fault(TYPE, why)
+        why.to_owned()
     })
 }
 
@@ -360,6 +425,47 @@ mod tests {
 
     fn parse_text(text: &str) -> SitesFile {
         read(text.as_bytes()).unwrap()
+    }
+
+    #[test]
+    fn a_list_without_types_and_coordinates_keeps_the_stored_ones() {
+        let list = "code,name,address\nA1,North,Road 1\nA2,South,Road 2\n".as_bytes();
+        assert!(
+            read(list)
+                .unwrap_err()
+                .to_string()
+                .contains("no column `type`")
+        );
+        let with = |default| {
+            read_with_types(
+                list,
+                Types {
+                    default: Some(default),
+                    ..Types::default()
+                },
+            )
+        };
+        assert!(
+            with("kiosk")
+                .unwrap_err()
+                .to_string()
+                .starts_with("the default type must be")
+        );
+        let stored = parse_text(&format!("{HEAD}Road 1,A1,1.5,2.5,North,02\n")).sites;
+        let mut file = with("mart").unwrap();
+        let changes = file.compare(&stored, None).unwrap();
+        assert_eq!((changes.unchanged, changes.added), (1, 1));
+        assert_eq!(
+            (&*file.sites[1].site_type, file.sites[1].latitude),
+            ("03", None)
+        );
+    }
+
+    #[test]
+    fn an_address_is_joined_from_its_parts() {
+        let file =
+            parse_text("code,name,type,addr,addr_part_2,addr_part_3\nA1,North,1,,Road 1,Town\n");
+        assert_eq!(file.sites[0].address, "Road 1, Town");
     }
 
     #[test]
@@ -457,7 +563,14 @@ mod tests {
         let text = format!(
             "{HEAD}a,1,,,a,ESTACIÓN DE SERVICIO\na,2,,,a,filling-station\na,3,,,a,pharmacy\na,4,,,a,mart\na,5,,,a,kiosk\n"
         );
-        let file = read_with_names(text.as_bytes(), &languages).unwrap();
+        let file = read_with_types(
+            text.as_bytes(),
+            Types {
+                languages: &languages,
+                default: None,
+            },
+        )
+        .unwrap();
         let types: Vec<_> = file.sites.iter().map(|site| &*site.site_type).collect();
         assert_eq!(types, ["04", "04", "05", "03"]);
         assert!(
@@ -623,10 +736,14 @@ mod tests {
 
     #[test]
     fn a_missing_column_is_named() {
-        let error = read(&b"addr,code,y,longitude,name,type\n"[..]).unwrap_err();
+        let refusal = |text: &str| read(text.as_bytes()).unwrap_err().to_string();
         assert_eq!(
-            error.to_string(),
-            "the header in line 1 has no column `latitude`"
+            refusal("addr,code,latitude,longitude,type\n"),
+            "the header in line 1 has no column `name`"
+        );
+        assert!(
+            refusal("addr,code,y,longitude,name,type\na,1,1.5,2.5,b,1\n")
+                .starts_with("there is no column `latitude`, but column C")
         );
     }
 

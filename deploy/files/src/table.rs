@@ -31,7 +31,9 @@ use header::Header;
 pub(crate) use header::{Column, Holds};
 use names::Names;
 pub(crate) use names::{folded, usual_unit};
-pub use options::{Calendar, DateOrder, DecimalMark, Separator, TableOptions, TextEncoding};
+pub use options::{
+    Calendar, DateCells, DateOrder, DecimalMark, SavedHeader, Separator, TableOptions, TextEncoding,
+};
 pub(crate) use row::{Fault, Row, plain};
 pub(crate) use setting::Setting;
 use sheets::Choice;
@@ -103,6 +105,8 @@ pub enum TableError {
 
 /// What a kind of file looks like.
 pub(crate) struct Layout {
+    /// Says in a saved dialect to which kind of table its header belongs.
+    pub(crate) name: &'static str,
     /// A [`Row`] is indexed like these.
     pub(crate) columns: &'static [Column],
     pub(crate) bytes_max: u64,
@@ -112,8 +116,20 @@ pub(crate) struct Layout {
 /// The cells of a row, or what is wrong with it as a whole.
 type Cells<'a> = Result<&'a [String], &'static str>;
 
-/// Receives each row that has content, with its line in the file from 1.
-type Visitor<'a> = &'a mut dyn FnMut(u64, Cells<'_>) -> ControlFlow<()>;
+/// What a workbook knows of a cell beyond its text.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum CellKind {
+    /// A text or a number.
+    #[default]
+    Plain,
+    /// A date or a time, which the spreadsheet program may have made of something else.
+    Date,
+    /// The first day of a month, shown without the day.
+    Month,
+}
+
+/// Receives each row that has content, with its line in the file from 1, and the kinds of its cells. A text has no kinds.
+type Visitor<'a> = &'a mut dyn FnMut(u64, Cells<'_>, &[CellKind]) -> ControlFlow<()>;
 
 /// One way to see a file as rows: a sheet of a workbook, or a text with one of the separators.
 struct View {
@@ -168,7 +184,7 @@ pub(crate) fn read_while(
 ) -> Result<Findings, TableError> {
     let choice = std::mem::take(&mut source.sheets);
     let (setting, options) = (source.setting.clone(), source.options.clone());
-    let mut names = Names::new(layout.columns, &setting, options.as_ref())?;
+    let mut names = Names::new(layout, &setting, options.as_ref())?;
     if choice.is_all() {
         names.keep_usual_headers();
     }
@@ -199,11 +215,11 @@ pub(crate) fn read_while(
         };
         header.describe(&mut reader.findings);
         let mut is_too_long = false;
-        grid.scan(view, Some(&header), &mut |line, cells| {
+        grid.scan(view, Some(&header), &mut |line, cells, kinds| {
             rows += usize::from(line > header.line);
             is_too_long = sheet.is_some() && line > SHEET_LINES_MAX;
             if line != header.line && !is_too_long {
-                reader.row(line, cells, &mut take);
+                reader.row(line, cells, kinds, &mut take);
             }
             let is_hopeless = reader.taken == 0 && reader.findings.bad_count >= BAD_ROWS_LISTED_MAX;
             if is_hopeless {
@@ -246,7 +262,7 @@ fn find_headers(
     let mut found = Vec::new();
     for (index, view) in views.iter().enumerate() {
         let (mut header, mut rows) = (None, 0);
-        grid.scan(index, None, &mut |line, cells| {
+        grid.scan(index, None, &mut |line, cells, _| {
             rows += 1;
             if choice.wants(view) {
                 header = search.offer(line, cells);
@@ -305,12 +321,13 @@ impl Reader<'_> {
         &mut self,
         line: u64,
         cells: Cells<'_>,
+        kinds: &[CellKind],
         take: &mut impl FnMut(&mut Row<'_>) -> Result<(), Fault>,
     ) {
         let whole_line = |message| Fault::new("", message);
         let taken = cells.map_err(whole_line).and_then(|cells| {
             let row = Row::new(line, cells, self.header, &mut self.findings)?;
-            let translated = self.translator.row(cells, &self.used)?;
+            let translated = self.translator.row(cells, kinds, &self.used)?;
             take(&mut row.translated(&translated))?;
             self.note_unused(line, cells);
             Ok(())

@@ -18,6 +18,7 @@ use crate::{
 };
 
 const ORDERS: Layout = Layout {
+    name: "tills",
     columns: &[
         CODE_COLUMN,
         Column::optional(&["tills"], &["계산대수"]).holding(Holds::Number),
@@ -26,6 +27,7 @@ const ORDERS: Layout = Layout {
     rows_max: usize::MAX,
 };
 const WITHDRAWALS: Layout = Layout {
+    name: "withdrawals",
     columns: &[
         CODE_COLUMN,
         Column::optional(&["till"], &["계산대", "device", "device_id"]),

@@ -101,6 +101,7 @@ impl Register {
                 program: program.clone(),
                 scheme: self.id_scheme.clone(),
                 from_line: 1,
+                repeats: Default::default(),
             },
         };
         let mut done = Pass::default();

@@ -4,13 +4,14 @@ use std::{
     fs,
     ops::ControlFlow,
     path::{Path, PathBuf},
+    sync::{Arc, OnceLock},
 };
 
 use data_encoding::HEXLOWER;
 use jiff::{Timestamp, civil::Date};
 use quorate_files::{
     Findings, Source, TableError,
-    register::{self, RegisterContext},
+    register::{RegisterContext, Repeats},
 };
 use quorate_link::Env;
 use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
@@ -31,6 +32,8 @@ pub struct RegisterFile {
     pub scheme: String,
     /// Earlier lines are checked, but not passed on.
     pub from_line: u64,
+    /// Set by the first reading, so that all readings give a holder the same row, also across midnight.
+    pub repeats: Arc<OnceLock<Repeats>>,
 }
 
 /// A file that is being read. Dropping `batches` ends that.
@@ -81,7 +84,7 @@ impl RegisterFile {
                 now_ms,
             };
             let mut batch = Vec::new();
-            let read = register::read(file.source, &context, |row| {
+            let read = file.read_holders(&context, |row| {
                 if row.line >= file.from_line {
                     batch.push(row);
                 }
@@ -98,6 +101,21 @@ impl RegisterFile {
         env.spawn_blocking("register", read)
             .map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
         Ok(Reading { batches, findings })
+    }
+
+    fn read_holders(
+        &self,
+        context: &RegisterContext,
+        take: impl FnMut(FileRow) -> ControlFlow<()>,
+    ) -> Result<Findings, TableError> {
+        let repeats = match self.repeats.get() {
+            Some(known) => known,
+            None => {
+                let found = Repeats::find(&self.source, context)?;
+                self.repeats.get_or_init(|| found)
+            }
+        };
+        repeats.read(self.source.clone(), context, take)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The steps by which a file gets into a register: plan, begin and write. `quorate open` and `admin register import` both take them.
 //!
-//! Invariant: memory grows with the file only by one digest for each batch.
+//! Invariant: a pass keeps only one digest for each batch.
 
 use std::sync::mpsc;
 
@@ -249,7 +249,7 @@ impl Importer<'_> {
 }
 
 impl Pass {
-    /// The rows that were not refused.
+    /// The rows that were sent and not refused: one for each holder.
     #[must_use]
     pub fn rows(&self) -> u64 {
         self.effects.iter().map(|it| it.holders).sum()
@@ -286,6 +286,7 @@ impl Pass {
                     let sum = &mut self.effects[at];
                     sum.holders += effect.holders;
                     sum.endable += effect.endable;
+                    sum.made_permanent += effect.made_permanent;
                     sum.examples.extend(effect.examples);
                     sum.examples.truncate(EXAMPLES_KEPT);
                 }

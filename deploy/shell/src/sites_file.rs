@@ -4,24 +4,24 @@ use std::path::Path;
 
 use quorate_files::{
     Dialect, Source,
-    sites::{self, SitesFile},
+    sites::{self, SitesFile, Types},
 };
 use quorate_proto::program::Names;
 
 use crate::{exit::Failure, sheet_args::SheetArgs};
 
 /// Reads the file of sites at `path`, which `source` has opened. Bad rows are listed, not fatal. The caller shows them, the dialect
-/// and the notes. A type may have a name of the `languages`.
+/// and the notes.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
 pub fn read_source(
     path: &Path,
     source: Source<'_>,
-    languages: &[Names],
+    types: Types<'_>,
 ) -> Result<SitesFile, Failure> {
     let shown = path.display();
-    let file = sites::read_with_names(source, languages);
+    let file = sites::read_with_types(source, types);
     let file = file.map_err(|error| Failure::usage(format!("cannot read {shown}: {error}")))?;
     if file.sites.is_empty() {
         let first = file.bad_rows.first();
@@ -41,7 +41,14 @@ fn read_plainly(
 ) -> Result<SitesFile, Failure> {
     let source = Source::file(path)
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))?;
-    let file = read_source(path, sheets.choose(source), languages)?;
+    let file = read_source(
+        path,
+        sheets.choose(source),
+        Types {
+            languages,
+            default: None,
+        },
+    )?;
     log_dialect(path, &file.dialect);
     Ok(file)
 }

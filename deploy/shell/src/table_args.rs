@@ -7,7 +7,8 @@ use std::{
 
 use clap::Args;
 use quorate_files::{
-    Calendar, DateOrder, DecimalMark, Dialect, Separator, Source, TableOptions, TextEncoding,
+    Calendar, DateCells, DateOrder, DecimalMark, Dialect, Separator, Source, TableOptions,
+    TextEncoding,
 };
 
 use crate::{config_file, exit::Failure};
@@ -38,6 +39,10 @@ pub struct TableArgs {
     #[arg(long, value_name = "NAME", help_heading = HEADING)]
     calendar: Option<Calendar>,
 
+    /// What the date cells of a workbook mean: stored, or swapped if a spreadsheet has exchanged day and month [default: inferred]
+    #[arg(long, value_name = "MEANING", help_heading = HEADING)]
+    date_cells: Option<DateCells>,
+
     /// Read the column with this header as NAME, as in "until=expiry date"; can be repeated
     #[arg(long, value_name = "NAME=HEADER", value_parser = name_and_header, help_heading = HEADING)]
     column: Vec<(String, String)>,
@@ -46,11 +51,15 @@ pub struct TableArgs {
     #[arg(long, value_name = "HEADER", help_heading = HEADING)]
     ignore_column: Vec<String>,
 
+    /// Stop at every column that is neither read nor ignored
+    #[arg(long, help_heading = HEADING)]
+    refuse_unknown_columns: bool,
+
     /// Take these options from a file that --save-dialect wrote; those on the command line replace its values
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     dialect: Option<PathBuf>,
 
-    /// Write these options, and what was inferred, to a TOML file; also in a dry run
+    /// Write these options, what was inferred, and which columns were read to a TOML file; also in a dry run
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     save_dialect: Option<PathBuf>,
 }
@@ -61,6 +70,11 @@ impl TableArgs {
     /// # Errors
     /// The table or the file of `--dialect` cannot be read.
     pub fn open(&self, path: &Path) -> Result<Source<'static>, Failure> {
+        for (at, (name, _)) in self.column.iter().enumerate() {
+            if self.column[..at].iter().any(|it| it.0 == *name) {
+                tracing::warn!("--column names `{name}` several times, and only the last counts");
+            }
+        }
         let source = Source::file(path)
             .map_err(|error| Failure::usage(format!("cannot read {}: {error}", path.display())))?;
         Ok(source.options(self.options()?))
@@ -104,6 +118,8 @@ impl TableArgs {
             decimal_mark: self.decimal_mark.or(options.decimal_mark),
             date_order: self.date_order.or(options.date_order),
             calendar: self.calendar.or(options.calendar),
+            date_cells: self.date_cells.or(options.date_cells),
+            refuse_unknown_columns: self.refuse_unknown_columns || options.refuse_unknown_columns,
             ..options
         })
     }

@@ -81,8 +81,16 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
             "2099-01-31"
         );
         assert!(!sell(cluster, 0, 1).await? && sell(cluster, 9, 100).await?);
-        // The last good file is older, and a copy of it is no newer.
-        let again = registrar.import_with(0, &good, "")?;
+        // The last good file is older. Where a date is required, a copy of it is no newer.
+        registrar.run("register guards --require-date on")?;
+        for flags in [String::new(), format!("--dated {EARLIER} --strict")] {
+            assert!(
+                registrar
+                    .stopped(&good, &flags)?
+                    .contains("older than import 2")
+            );
+        }
+        let again = registrar.import_with(0, &good, &format!("--dated {EARLIER}"))?;
         assert_eq!(
             (changes(&again), &again["dated"]),
             ([0, 0, 3, 3], &json!(EARLIER))
@@ -93,6 +101,7 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
         assert_eq!(registrar.undo(2, "--dry-run")?["restored"], 3);
         assert_eq!(registrar.row(0)?, "other 1");
         let undone = registrar.undo(2, "--reason wrong")?;
+        assert_eq!(undone["import_again"][0]["number"], 3);
         assert_eq!(
             (&undone["import"]["restored"], &undone["superseded"]),
             (&json!(3), &json!(1))
@@ -141,10 +150,13 @@ fn a_complete_file_ends_those_it_lacks_but_stops_if_it_is_damaged() {
                 .stopped(&with_bad_row, &complete)?
                 .contains("left out")
         );
-        // The plan can only doubt that this is a whole file.
+        // A repeated row hides nobody whom the file lacks.
         let twice = format!("{half}{}", half.split_once('\n').context("no rows")?.1);
         let plan = registrar.import_with(0, &twice, &format!("{complete} --dry-run"))?;
-        assert_eq!(plan["perhaps_lacking"], 50);
+        assert_eq!(
+            (&plan["lacking"], &plan["repeated"]),
+            (&json!(49), &json!(50))
+        );
         assert!(
             registrar
                 .stopped(&twice, &complete)?
@@ -249,6 +261,55 @@ fn holds_first_days_and_guards_survive_imports_and_a_restore() {
             id(0)
         ))?;
         assert!(sell(&successor, 0, 20).await? && !sell(&successor, 0, 1).await?);
+        Ok(())
+    });
+}
+
+#[test]
+fn nightly_files_of_two_schemes_keep_to_their_own_holders() {
+    with_cluster(options(2), async |cluster| {
+        let registrar = Registrar::new(cluster.cli())?;
+        let program = GRAIN.replace(
+            "[{name: BOOK",
+            r#"[{name: PASS, shapes: ["A9"]}, {name: BOOK"#,
+        );
+        registrar.run(&format!(
+            "program apply {} --now",
+            registrar.save("grain.yaml", &program)?
+        ))?;
+        registrar.run("register guards --mass-change 10")?;
+        let books = |more: &str| format!("--id-scheme BOOK --dated {LATER} {more}");
+        let limited = |holders| file(holders, 4).replace(",,", ",2099-01-31,");
+        registrar.import_with(0, &limited(0..30), &books(""))?;
+        let passes = "id,class,members\nA1,small,1\nA2,small,1\nA3,small,1\nA4,small,1\n";
+        registrar.import_with(0, passes, &format!("--id-scheme PASS --dated {EARLIER}"))?;
+
+        for flags in ["--complete --dry-run --strict", "--complete"] {
+            assert_eq!(
+                registrar.import_with(0, &limited(0..29), &books(flags))?["lacking"],
+                1
+            );
+        }
+        assert_eq!(registrar.classes()?, "large 29, other 1, small 4");
+        assert!(
+            registrar
+                .stopped(&file(0..29, 4), &books(""))?
+                .contains("make permanent 29 of 29")
+        );
+        registrar.import_with(2, &file(0..29, 4), &books("--dry-run --strict"))?;
+
+        // Import 3 has stated all rows of import 1 again.
+        let undone = registrar.undo(1, "")?;
+        assert_eq!(
+            [
+                &undone["restored"],
+                &undone["superseded"],
+                &undone["forgotten"]
+            ],
+            [0, 30, 0]
+        );
+        registrar.undo(3, "")?;
+        assert_eq!(registrar.classes()?, "small 4");
         Ok(())
     });
 }

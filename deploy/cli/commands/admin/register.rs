@@ -5,6 +5,7 @@ mod guards;
 mod history;
 pub(super) mod import;
 mod row;
+mod undo;
 
 use clap::Subcommand;
 use quorate_policy::stored::Stored;
@@ -24,8 +25,8 @@ pub(crate) enum RegisterCommand {
     Import(Box<import::ImportArgs>),
     /// List the last imports, with their files and counts
     Imports(history::ImportsArgs),
-    /// Give the rows of the last import their earlier values; later corrections stay
-    Undo(history::UndoArgs),
+    /// Give the rows of an import their earlier values; later imports and corrections stay
+    Undo(undo::UndoArgs),
     /// Count the holders by class
     Count(count::CountArgs),
     /// Show or change what the cluster demands of imports
@@ -44,7 +45,7 @@ pub(crate) async fn run(command: RegisterCommand, context: &CliContext) -> Resul
     match command {
         RegisterCommand::Import(args) => import::run(*args, context).await,
         RegisterCommand::Imports(args) => history::list(args, context).await,
-        RegisterCommand::Undo(args) => history::undo(args, context).await,
+        RegisterCommand::Undo(args) => undo::run(args, context).await,
         RegisterCommand::Count(args) => count::run(args, context).await,
         RegisterCommand::Guards(args) => guards::run(args, context).await,
         RegisterCommand::Set(args) => row::set(args, context).await,

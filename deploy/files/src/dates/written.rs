@@ -3,8 +3,10 @@
 use std::ops::{Range, RangeInclusive};
 
 use jiff::{
-    ToSpan as _,
+    Timestamp, ToSpan as _,
     civil::{Date, Time},
+    fmt::temporal::Pieces,
+    tz::TimeZone,
 };
 
 use super::{DATE, NO_SUCH_DAY, is_digits, number, time};
@@ -124,6 +126,25 @@ impl Written {
         })
     }
 
+    /// Reads a whole day, and drops its time. It may be a timestamp with an offset, which counts in `zone`.
+    pub(crate) fn parse_day(
+        cell: &str,
+        today: Option<Date>,
+        zone: Option<&TimeZone>,
+    ) -> Result<Self, &'static str> {
+        match Self::parse(cell, today) {
+            Ok(written) => Ok(Self {
+                time: None,
+                ..written
+            }),
+            Err(why) => Ok(Self {
+                form: Form::Day(day_of_timestamp(cell, zone).ok_or(why)?),
+                weekday: None,
+                time: None,
+            }),
+        }
+    }
+
     /// The year, if it is written in full.
     pub(crate) const fn year(&self) -> Option<i16> {
         match self.form {
@@ -211,6 +232,20 @@ impl Parts {
             .day(year, self.month, self.day)
             .ok_or(NO_SUCH_DAY)
     }
+}
+
+/// Databases write a day as its first or its last moment, in any time zone. Every other time is an instant.
+fn day_of_timestamp(cell: &str, zone: Option<&TimeZone>) -> Option<Date> {
+    let text = cell
+        .replace(" UTC", "Z")
+        .replace(" +", "+")
+        .replace(" -", "-");
+    let pieces = Pieces::parse(&text).ok()?;
+    let time = pieces.time()?;
+    if time == Time::midnight() || (time.hour(), time.minute()) == (23, 59) {
+        return Some(pieces.date());
+    }
+    Some(zone?.to_datetime(text.parse::<Timestamp>().ok()?).date())
 }
 
 /// From 0 for Monday.

@@ -39,8 +39,12 @@ impl Extended<'_> {
         let (unit, decimals) = product.map_or(("", 0), |it| (&it.unit, it.decimals));
         let decimals = Decimals::new(decimals).unwrap_or_default();
         let text = plain(cell).to_lowercase();
-        let text = text
-            .strip_suffix(&plain(unit).to_lowercase())
+        let number = text.trim_end_matches(char::is_alphabetic);
+        let named = self
+            .is_name_of(&text[number.len()..], unit)
+            .then_some(number);
+        let text = named
+            .or_else(|| text.strip_suffix(&plain(unit).to_lowercase()))
             .unwrap_or(&text)
             .trim_end();
         if let Some(whole) = counts::quantity(text) {
@@ -71,18 +75,42 @@ impl Extended<'_> {
         }
     }
 
-    /// Refuses a measure that is not that of the product. Any other word may be the name of a department.
+    /// Refuses every word but the unit of the product: one that is unknown may be a measure too. A number is that of a pump or a ward.
     pub(super) fn check_unit(self, cell: &str, product: ProductId) -> Result<(), String> {
         let mut products = self.program.products.iter();
         let product = products.find(|it| it.id == product.as_str());
         let unit = product.map_or("", |it| &it.unit);
-        let measure = |word| usual_unit(&folded(word));
-        match (measure(cell), measure(unit)) {
-            (Some(given), Some(own)) if given != own => {
-                Err(format!("must be {unit}, the unit of this product"))
-            }
-            _ => Ok(()),
+        let is_counted =
+            || usual_unit(&folded(unit)).is_none() && counts::names_pieces(&folded(cell));
+        if !cell.contains(char::is_alphabetic) || self.is_name_of(cell, unit) || is_counted() {
+            return Ok(());
         }
+        let unit = if unit.is_empty() { "pieces" } else { unit };
+        Err(format!(
+            "must be {unit}, the unit of this product; if the column holds no measures, add --ignore-column with its header"
+        ))
+    }
+
+    /// Whether a word names a unit: as the program does in any language, in the plural, or by a usual word for it.
+    fn is_name_of(self, word: &str, unit: &str) -> bool {
+        let word = folded(word);
+        let translated = self
+            .program
+            .languages
+            .iter()
+            .filter_map(|it| it.units.get(unit));
+        let mut names = translated
+            .map(String::as_str)
+            .chain([unit])
+            .map(folded)
+            .filter(|it| !it.is_empty());
+        names.any(|name| {
+            let is_form =
+                |long: &str, short: &str| matches!(long.strip_prefix(short), Some("" | "s" | "es"));
+            is_form(&word, &name)
+                || is_form(&name, &word)
+                || usual_unit(&word).is_some_and(|it| usual_unit(&name) == Some(it))
+        })
     }
 
     pub(super) fn exception(
@@ -196,6 +224,7 @@ mod tests {
             "cab 1234;;12,5;",
             "CAB/1234;Petrol;12.500 L;",
             "CAB-1234;petrol;12.5;;Litres",
+            "CAB-1234;petrol;12.5 litros;;7",
             "C.A.B.1234;petrol;１２.５０l;",
         ] {
             assert_eq!(only(same).sale.request_id, first.sale.request_id, "{same}");
@@ -224,6 +253,10 @@ mod tests {
             ("CAB-1234;petrol;0.0;", "quantity", "above 0"),
             ("CAB-1234;petrol;5 gal;", "quantity", "in L"),
             ("CAB-1234;petrol;5;;ml", "unit", "must be L"),
+            ("CAB-1234;petrol;5;;gal", "unit", "must be L"),
+            ("CAB-1234;petrol;5;;jerrycan", "unit", "must be L"),
+            ("CAB-1234;petrol;5;;pcs", "unit", "must be L"),
+            ("CAB-1234;credit;5;;EUR", "unit", "must be USD"),
             ("CAB-1234;petrol;2000000;", "quantity", "1,000,000"),
             ("CAB-1234;petrol;1;hurry", "exception", "ambulance"),
         ] {

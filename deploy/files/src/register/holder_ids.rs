@@ -10,7 +10,7 @@ use quorate_proto::{id_scheme::DefinedScheme, limits::DEFINED_ID_CHARACTERS_MAX,
 use zeroize::Zeroizing;
 
 use super::RegisterContext;
-use crate::{counts, ids, table::plain};
+use crate::{DateOrder, counts, dates::Written, ids, table::plain};
 
 const EMPTY: &str = "is empty";
 const SCIENTIFIC: &str =
@@ -30,7 +30,7 @@ const STORED_DIGITS: usize = 15;
 const DOUBTFUL_IDS_MIN: u64 = 5;
 
 /// Reads the IDs of one file.
-pub(super) struct HolderIds<'a> {
+pub(crate) struct HolderIds<'a> {
     context: &'a RegisterContext<'a>,
     defined: Option<&'a DefinedScheme>,
     valid: u64,
@@ -39,7 +39,7 @@ pub(super) struct HolderIds<'a> {
 }
 
 impl<'a> HolderIds<'a> {
-    pub(super) fn new(context: &'a RegisterContext<'a>) -> Self {
+    pub(crate) fn new(context: &'a RegisterContext<'a>) -> Self {
         Self {
             context,
             defined: context.program.defined_scheme(context.scheme),
@@ -48,7 +48,7 @@ impl<'a> HolderIds<'a> {
         }
     }
 
-    pub(super) fn read(&mut self, cell: &str) -> Result<CitizenId, Cow<'static, str>> {
+    pub(crate) fn read(&mut self, cell: &str) -> Result<CitizenId, Cow<'static, str>> {
         let (scheme, now_ms) = (self.context.scheme, self.context.now_ms);
         if cell.is_empty() {
             return Err(EMPTY.into());
@@ -74,6 +74,15 @@ impl<'a> HolderIds<'a> {
             format!("{round} of {valid} IDs end in zeros, as if a spreadsheet had rounded them: export the column again, as text")
         })
     }
+}
+
+/// Whether a text is written as `2024-12-01` or `01/12/2024`. Unlike a workbook, a text cannot show that this is no ID.
+pub(super) fn looks_like_date(cell: &str) -> bool {
+    let written = (cell.matches(['/', '-']).count() == 2).then(|| Written::parse(cell, None).ok());
+    let day = written
+        .flatten()
+        .and_then(|it| it.day(Some(DateOrder::Dmy), None, None).ok());
+    day.is_some_and(|it| (1900..=2100).contains(&it.year()))
 }
 
 /// The ID as it is hashed.

@@ -18,13 +18,23 @@ use crate::{
 pub fn read_ids<'a>(
     source: impl Into<Source<'a>>,
     context: &RegisterContext,
-    mut take: impl FnMut(u64, CitizenId) -> ControlFlow<()>,
+    take: impl FnMut(u64, CitizenId) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let layout = Layout {
+        name: "holders of cards",
         columns: &COLUMNS[0][0],
         bytes_max: REGISTER_BYTES_MAX,
         rows_max: usize::MAX,
     };
+    read_column(source.into(), &layout, context, take)
+}
+
+pub(super) fn read_column(
+    source: Source<'_>,
+    layout: &Layout,
+    context: &RegisterContext,
+    mut take: impl FnMut(u64, CitizenId) -> ControlFlow<()>,
+) -> Result<Findings, TableError> {
     let (mut ids, is_wanted) = (HolderIds::new(context), std::cell::Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
         let id = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
@@ -33,8 +43,8 @@ pub fn read_ids<'a>(
     };
     let mut setting = crate::settings::of_register(context);
     setting.only_column = Some(ID);
-    let source = source.into().within(setting);
-    let mut findings = table::read_while(source, &layout, || is_wanted.get(), read_row)?;
+    let source = source.within(setting);
+    let mut findings = table::read_while(source, layout, || is_wanted.get(), read_row)?;
     if let Some(line) = findings.open_line {
         findings.note(|| {
             format!("no line break follows line {line}: check that the file was not cut off there")

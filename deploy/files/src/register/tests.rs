@@ -163,12 +163,40 @@ fn what_a_spreadsheet_has_done_to_an_id_is_named() {
 #[test]
 fn two_rows_of_one_holder_are_noted_if_they_differ() {
     let rows = "AB-1,small,1,,\nAB-2,small,1,,\nab 1,large,1,,\nAB2,Small,1,,\n";
-    let (rows, findings) = read_text(&["A{2}9"], &format!("{HEADER}{rows}"));
-    assert_eq!((rows.len(), findings.repeats), (4, 2));
+    let context = RegisterContext {
+        program: &sample::program(&["A{2}9"], true),
+        scheme: sample::SCHEME,
+        now_ms: 0,
+    };
+    let (text, mut taken) = (format!("{HEADER}{rows}AB3,small,1,,\n"), Vec::new());
+    let source = Source::from(text.as_bytes());
+    let findings = Repeats::find(&source, &context)
+        .unwrap()
+        .read(source, &context, |row| {
+            taken.push(format!("{} {}", row.line, row.values.unwrap().class));
+            ControlFlow::Continue(())
+        })
+        .unwrap();
+    assert_eq!(taken, ["4 large", "5 small", "6 small"]);
+    assert_eq!((findings.repeats, findings.conflicts), (2, 1));
     let notes = findings.notes();
     assert!(
         notes.len() == 1 && notes[0].ends_with(": 2 and 4"),
         "{notes:?}"
+    );
+}
+
+#[test]
+fn an_id_that_is_written_like_a_date_is_noted() {
+    let notes = |id| {
+        read_text(&["9{8}"], &format!("{HEADER}{id},small,1,,\n"))
+            .1
+            .notes()
+            .len()
+    };
+    assert_eq!(
+        ["01/12/2024", "2024-12-01", "20241201", "4587-22-13"].map(notes),
+        [1, 1, 0, 0]
     );
 }
 

@@ -6,12 +6,9 @@
 use std::collections::{HashMap, HashSet};
 
 use quorate_places::region::region_of;
-use quorate_proto::{
-    admin::{ImportSitesResponse, Site},
-    spreadsheet,
-};
+use quorate_proto::admin::{ImportSitesResponse, Site};
 
-use super::{ADDRESS, NAME, PLACE, REGION, SitesFile};
+use super::{ADDRESS, NAME, PLACE, REGION, SitesFile, TYPE};
 use crate::table::Row;
 
 /// Codes that an error names.
@@ -42,8 +39,9 @@ pub enum SimilarCodesError {
 pub(super) struct Origin {
     line: u64,
     has_region: bool,
-    /// Whether it has coordinates. Those of the site are empty for 0, 0.
-    has_place: bool,
+    has_type: bool,
+    /// Whether it has coordinates. Those of the site are empty for 0, 0. `None`: the table lacks their columns.
+    has_place: Option<bool>,
     /// The texts before they were cleaned up, as in [`texts`]. `None`: that changed none.
     written: Option<Box<[String; 3]>>,
 }
@@ -213,15 +211,16 @@ impl SitesFile {
 
 impl Origin {
     pub(super) fn new(row: &Row<'_>, site: &Site) -> Self {
-        let written = [NAME, ADDRESS, REGION].map(|it| spreadsheet::text(row.text(it)));
+        let written = [NAME, ADDRESS, REGION].map(|it| super::written(row, it));
         let has_region = row.get(REGION).is_some();
         let is_clean =
             written[..2] == texts(site)[..2] && (!has_region || written[2] == site.region);
         Self {
             line: row.line,
             has_region,
-            has_place: !row.text(PLACE[0]).is_empty(),
-            written: (!is_clean).then(|| Box::new(written.map(str::to_owned))),
+            has_type: !row.text(TYPE).is_empty(),
+            has_place: row.get(PLACE[0]).map(|it| !it.is_empty()),
+            written: (!is_clean).then(|| Box::new(written)),
         }
     }
 
@@ -245,8 +244,15 @@ impl Origin {
                 stored.region.clone()
             };
         }
+        if !self.has_type {
+            site.site_type.clone_from(&stored.site_type);
+        }
         let place = (stored.latitude, stored.longitude);
-        if self.has_place && site.latitude.is_none() && place == (Some(0.0), Some(0.0)) {
+        let is_origin = site.latitude.is_none() && place == (Some(0.0), Some(0.0));
+        if self
+            .has_place
+            .is_none_or(|has_place| has_place && is_origin)
+        {
             (site.latitude, site.longitude) = place;
         }
     }

@@ -3,14 +3,16 @@
 //!
 //! Invariant: if two readings remain that give different values, no row is passed on.
 
+mod columns;
+mod date_cells;
 mod days;
 mod numbers;
 mod question;
 mod survey;
+mod suspects;
 #[cfg(test)]
 mod tests;
 mod translator;
-mod unknown_columns;
 
 use std::{collections::BTreeMap, fmt};
 
@@ -18,7 +20,7 @@ use serde::Serialize;
 
 pub(super) use self::{survey::Survey, translator::Translator};
 use super::{
-    Calendar, DateOrder, DecimalMark, Separator, Setting, TableOptions, TextEncoding,
+    Calendar, DateOrder, DecimalMark, SavedHeader, Separator, Setting, TableOptions, TextEncoding,
     glossary::{Entry, Kind},
     header::Header,
 };
@@ -38,6 +40,9 @@ pub struct Dialect {
     pub calendar: Option<Calendar>,
     /// By the English name of a column, its header if an option or a translation names it.
     pub columns: BTreeMap<String, String>,
+    /// What became of each column.
+    #[serde(skip)]
+    pub header: Option<SavedHeader>,
 }
 
 /// A column whose cells a reader uses.
@@ -89,6 +94,7 @@ impl Dialect {
             decimal_mark: options.decimal_mark.or(self.decimal_mark),
             date_order: options.date_order.or(self.date_order),
             calendar: options.calendar.or(calendar),
+            header: self.header.clone(),
             ..options
         }
     }

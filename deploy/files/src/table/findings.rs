@@ -23,8 +23,12 @@ pub struct Findings {
     pub gave_up_at: Option<u64>,
     /// The quoted name of a visible sheet with content that is not read, although the user has not chosen another.
     pub missed_sheet: Option<String>,
-    /// Of a register: the rows whose holder is known to have an earlier row.
+    /// Of a register: the rows that are not passed on, because their holder has a later one.
     pub repeats: u64,
+    /// Of those holders, the ones whose rows contradict each other.
+    pub conflicts: u64,
+    /// The columns that the saved dialect reads, and that the file lacks.
+    pub lost_columns: u64,
     /// The name of the sheet that is being read.
     pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.

@@ -7,6 +7,8 @@
 pub(super) enum Kind {
     /// The dialect does not change it.
     Text,
+    /// A holder's ID, or the code of a site.
+    Id,
     /// The day of something that has happened, perhaps with its time.
     PastDay,
     FirstDay,
@@ -20,6 +22,8 @@ pub(super) enum Kind {
     Degrees,
     /// One of the program's classes, products or grounds.
     Choice,
+    /// The measure of a quantity.
+    Unit,
 }
 
 /// A column.
@@ -36,14 +40,26 @@ pub(super) struct Entry {
 
 /// Parts of the headers of dates that do not limit a ration.
 pub(super) const OTHER_DATES: &str = "birth born dob nacimiento geburt naissance lahir 생년 जन्म ميلاد created updated modified \
-    registered issued exported";
+    regist issue export import inspect review appointment visit service purchase refill payment billing deliver check test verif audit \
+    approv appli enrol join since start from begin effective next seen login print manufactur";
 
 /// Words for units, and the units as programs write them.
-pub(super) const UNITS: [(&str, &str); 4] = [
-    ("l", "litre|litres|liter|liters|litro|litros|ltr|lt"),
-    ("kg", "kilo|kilos|kgs|kilogram|kilograms|kilogramos"),
-    ("g", "gram|grams|gramos|gramm"),
+pub(super) const UNITS: [(&str, &str); 9] = [
+    (
+        "l",
+        "litre|litres|liter|liters|litro|litros|ltr|ltrs|lt|lts|ℓ",
+    ),
+    (
+        "kg",
+        "kilo|kilos|kgs|kilogram|kilograms|kilogramm|kilogramo|kilogramos",
+    ),
+    ("g", "gr|gm|gram|grams|gramos|gramm"),
     ("ml", "millilitre|millilitres|milliliter|mililitros"),
+    ("gal", "gallon|gallons|gals|usgal|impgal|galon|galones|gln"),
+    ("lb", "lbs|pound|pounds|libra|libras"),
+    ("oz", "ounce|ounces|onzas"),
+    ("mg", "milligram|milligrams"),
+    ("tonne", "tonnes|tonelada|toneladas"),
 ];
 
 impl Kind {
@@ -84,6 +100,7 @@ const TEXT: Entry = Entry {
 static ENTRIES: &[Entry] = &[
     Entry {
         name: "id",
+        kind: Kind::Id,
         translations: &[
             ("es", "documento|número de documento|identificación|cédula|dni|placa|matrícula"), ("de", "ausweisnummer|kennzeichen"),
             ("fr", "identifiant"), ("ar", "رقم الهوية|الهوية"), ("hi", "पहचान संख्या|आईडी"), ("ms", "no. pengenalan|no. kad pengenalan"),
@@ -108,7 +125,6 @@ static ENTRIES: &[Entry] = &[
             ("es", "miembros|integrantes"), ("de", "mitglieder|haushaltsgröße"), ("fr", "membres"), ("ar", "عدد الأفراد"),
             ("hi", "सदस्य"), ("ms", "bilangan ahli"), ("si", "සාමාජිකයන්"), ("ta", "உறுப்பினர்கள்"), ("zh", "人數"), ("ko", "가구원수"),
         ],
-        hints: "familysize familymembers householdmembers hhsize persons people personas personen",
         ..TEXT
     },
     Entry {
@@ -172,6 +188,13 @@ static ENTRIES: &[Entry] = &[
         ..TEXT
     },
     Entry {
+        name: "unit",
+        kind: Kind::Unit,
+        hints: "unit units measure medida",
+        needs_hint: false,
+        ..TEXT
+    },
+    Entry {
         name: "product",
         kind: Kind::Choice,
         translations: &[
@@ -200,6 +223,7 @@ static ENTRIES: &[Entry] = &[
     },
     Entry {
         name: "code",
+        kind: Kind::Id,
         translations: &[
             ("es", "código"), ("de", "kennung"), ("ar", "الرمز"), ("hi", "कोड"), ("ms", "kod"), ("si", "කේතය"), ("ta", "குறியீடு"),
             ("zh", "代碼"),
@@ -244,6 +268,7 @@ static ENTRIES: &[Entry] = &[
             ("es", "latitud"), ("de", "breitengrad|breite"), ("ar", "خط العرض"), ("hi", "अक्षांश"), ("ms", "latitud"), ("si", "අක්ෂාංශය"),
             ("ta", "அட்சரேகை"), ("zh", "緯度"),
         ],
+        hints: "latitud lat y",
         ..TEXT
     },
     Entry {
@@ -253,6 +278,7 @@ static ENTRIES: &[Entry] = &[
             ("es", "longitud"), ("de", "längengrad|länge"), ("ar", "خط الطول"), ("hi", "देशांतर"), ("ms", "longitud"), ("si", "දේශාංශය"),
             ("ta", "தீர்க்கரேகை"), ("zh", "經度"),
         ],
+        hints: "longitud lon lng long x",
         ..TEXT
     },
     Entry {

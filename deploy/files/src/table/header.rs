@@ -77,6 +77,13 @@ impl Column {
         }
     }
 
+    pub(crate) const fn required_if(self, is_required: bool) -> Self {
+        Self {
+            is_required,
+            ..self
+        }
+    }
+
     pub(crate) const fn holding(self, holds: Holds) -> Self {
         Self { holds, ..self }
     }
@@ -136,6 +143,22 @@ impl<'a> Search<'a> {
 
     /// The indices of the cells that name a column best, at least one.
     fn places(&self, column: usize, titles: &[String]) -> Option<(Likeness, Vec<usize>)> {
+        if let Some(saved) = self
+            .names
+            .saved_title(column)
+            .filter(|it| titles.contains(it))
+        {
+            let likeness = self
+                .names
+                .likeness(column, &saved)
+                .unwrap_or(Likeness::Given);
+            return Some((
+                likeness,
+                (0..titles.len())
+                    .filter(|it| titles[*it] == saved)
+                    .collect(),
+            ));
+        }
         let likeness: Vec<_> = titles
             .iter()
             .map(|it| self.names.likeness(column, it))
@@ -222,6 +245,11 @@ impl<'a> Search<'a> {
         if let Some(first) = missing.first().filter(|_| self.names.options.is_some()) {
             let name = self.names.columns[*first].name();
             text += &format!("; if a column has another header, add --column \"{name}=HEADER\"");
+            if missing.iter().any(|it| {
+                self.names.columns[*it].name() == "type" && self.names.given(*it).is_none()
+            }) {
+                text += "; if the list has no types, add --default-type";
+            }
             if self.unreadable.is_some_and(|(_, fault)| fault == NOT_TEXT) {
                 text += "; if letters are damaged, add --encoding";
             }
@@ -244,6 +272,11 @@ impl Header {
 
     pub(super) fn is_used(&self, index: usize) -> bool {
         self.places.contains(&Some(index))
+    }
+
+    /// The indices of the columns that have a header and are not read.
+    pub(super) fn unread(&self) -> impl Iterator<Item = usize> {
+        (0..self.width()).filter(|it| self.is_named(*it) && !self.is_used(*it))
     }
 
     /// What the cells at this index are. `None`: they are not used.
@@ -281,8 +314,10 @@ impl Header {
 
     /// Notes the columns that are not read, and those whose remark is not.
     pub(super) fn describe(&self, findings: &mut Findings) {
-        let unused = (0..self.width()).filter(|it| self.is_named(*it) && !self.is_used(*it));
-        let unused: Vec<_> = unused.map(|index| quoted(&self.cells[index])).collect();
+        let unused: Vec<_> = self
+            .unread()
+            .map(|index| quoted(&self.cells[index]))
+            .collect();
         match &unused[..] {
             [] => {}
             [one] => findings.note(|| format!("the column {one} is not read")),

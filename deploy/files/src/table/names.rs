@@ -1,7 +1,7 @@
 //! Which column a cell of a header names.
 
 use super::{
-    Column, DateOrder, Setting, TableError, TableOptions,
+    Column, DateOrder, Layout, SavedHeader, Setting, TableError, TableOptions,
     findings::quoted,
     glossary::{Entry, Kind, UNITS},
     row::plain,
@@ -9,6 +9,10 @@ use super::{
 
 /// The headers by which the columns of one table are known.
 pub(super) struct Names<'a> {
+    /// See [`Layout::name`].
+    pub(super) table: &'static str,
+    /// The header of the dialect, if that was saved from this kind of table.
+    pub(super) saved: Option<&'a SavedHeader>,
     pub(super) columns: &'static [Column],
     pub(super) setting: &'a Setting,
     /// `None`: the user cannot give any.
@@ -36,7 +40,11 @@ pub(super) enum Likeness {
 
 impl<'a> Names<'a> {
     pub(super) fn new(
-        columns: &'static [Column],
+        &Layout {
+            name: table,
+            columns,
+            ..
+        }: &Layout,
         setting: &'a Setting,
         options: Option<&'a TableOptions>,
     ) -> Result<Self, TableError> {
@@ -63,6 +71,10 @@ impl<'a> Names<'a> {
             }
             taken.push(folded(header));
         }
+        let saved = options
+            .and_then(|it| it.header.as_ref())
+            .filter(|it| it.table == table);
+        let ignored = ignored.chain(saved.into_iter().flat_map(|it| &it.ignored));
         taken.extend(ignored.map(|it| folded(it)));
         let known = columns.iter().map(|column| {
             if let Some((_, header)) = given().find(|(name, _)| *name == column.name()) {
@@ -71,6 +83,8 @@ impl<'a> Names<'a> {
             usual_headers(column).collect()
         });
         Ok(Self {
+            table,
+            saved,
             columns,
             setting,
             options,
@@ -93,6 +107,12 @@ impl<'a> Names<'a> {
     pub(super) fn given(&self, column: usize) -> Option<&'a str> {
         let header = self.options?.columns.get(self.columns[column].name());
         header.map(String::as_str)
+    }
+
+    /// The [`folded`] header that the saved dialect has for a column, unless an option says otherwise.
+    pub(super) fn saved_title(&self, column: usize) -> Option<String> {
+        let title = folded(self.saved?.read.get(self.columns[column].name())?);
+        (self.given(column).is_none() && !self.is_taken(&title)).then_some(title)
     }
 
     /// Whether the user has mapped this [`folded`] title, or wants it ignored.
@@ -262,9 +282,15 @@ mod tests {
     #[test]
     fn a_remark_that_may_change_the_meaning_names_no_column() {
         const COLUMNS: &[Column] = &[Column::required(&["quantity", "수량"], &[])];
+        let layout = Layout {
+            name: "test",
+            columns: COLUMNS,
+            bytes_max: 0,
+            rows_max: 0,
+        };
         let mut setting = Setting::default();
         setting.add_unit("L", "L");
-        let names = Names::new(COLUMNS, &setting, None).expect("there are no options");
+        let names = Names::new(&layout, &setting, None).expect("there are no options");
         let is_named = |title| names.likeness(0, &folded(title)).is_some();
         for title in [
             "수량(매)",

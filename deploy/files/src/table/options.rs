@@ -22,12 +22,41 @@ pub struct TableOptions {
     pub date_order: Option<DateOrder>,
     /// Decides what the year 1448 is.
     pub calendar: Option<Calendar>,
+    /// Decides what the date cells of a workbook are, if a spreadsheet program may have misread them.
+    pub date_cells: Option<DateCells>,
+    /// Whether a column that is neither read nor ignored stops the command.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub refuse_unknown_columns: bool,
     /// The headers of columns that are not read, whatever they hold.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub ignore_columns: Vec<String>,
     /// By the English name of a column, its header in the file.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, String>,
+    /// What became of each column when the dialect was saved. The other options outrank it.
+    pub header: Option<SavedHeader>,
+}
+
+/// The header of the file from which a dialect was saved.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct SavedHeader {
+    /// The kind of table. Other kinds can share the dialect, but not this part of it.
+    pub table: String,
+    /// The headers of the columns that were not read.
+    pub ignored: Vec<String>,
+    /// By the English name of each column that was read, its header.
+    pub read: BTreeMap<String, String>,
+}
+
+/// What the date cells of a workbook mean.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum DateCells {
+    /// The days that they store.
+    Stored,
+    /// Those with day and month exchanged: the spreadsheet program has read them in the wrong order.
+    Swapped,
 }
 
 /// An encoding, written as its name on the Web or as that of its Windows code page.
@@ -181,7 +210,7 @@ macro_rules! written_as_saved {
         }
     )*};
 }
-written_as_saved!(DecimalMark, DateOrder, Calendar);
+written_as_saved!(DateCells, DecimalMark, DateOrder, Calendar);
 
 fn variant<T: DeserializeOwned>(text: &str) -> Result<T, value::Error> {
     T::deserialize(value::StringDeserializer::new(text.to_lowercase()))

@@ -1,5 +1,7 @@
 //! What is known about a table before it is read: where it was probably made, and what its program has.
 
+use std::sync::Arc;
+
 use encoding_rs::{
     BIG5, EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_874, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252,
     WINDOWS_1253, WINDOWS_1254, WINDOWS_1255, WINDOWS_1256, WINDOWS_1258,
@@ -15,13 +17,16 @@ use super::{
 };
 
 /// The surroundings of a table. It is evidence only: a spreadsheet program may be set to any country.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Setting {
     /// Those of the program, without their regions.
     languages: Vec<String>,
     /// Those of the time zone, and then those of the languages.
     customs: Vec<&'static Customs>,
     pub(super) today: Option<Date>,
+    pub(super) zone: Option<TimeZone>,
+    /// `None`: any text can be an ID or a code.
+    pub(crate) is_id: Option<IdTest>,
     pub(super) choices: Vec<Choice>,
     /// The [`folded`] names of the units of the products, each with its unit.
     pub(super) units: Vec<(String, String)>,
@@ -33,10 +38,15 @@ pub(crate) struct Setting {
     pub(crate) only_column: Option<usize>,
 }
 
+/// Says whether a cell fits the scheme of the IDs.
+type IdTest = Arc<dyn Fn(&str) -> bool + Send + Sync>;
+
 /// A value that a column can have.
 #[derive(Clone, Debug)]
 pub(super) struct Choice {
     pub(super) column: &'static str,
+    /// What it stands for.
+    pub(super) id: String,
     /// [`folded`].
     pub(super) name: String,
     /// Whether a table without the column means the same.
@@ -70,6 +80,7 @@ impl Setting {
             .chain(languages.iter().filter_map(of_language));
         Self {
             customs: customs.collect(),
+            zone: Some(zone.clone()),
             languages,
             ..Self::default()
         }
@@ -83,15 +94,30 @@ impl Setting {
     }
 
     /// Adds an id or a name that the column can hold.
-    pub(crate) fn add_choice(&mut self, column: &'static str, name: &str, is_default: bool) {
+    pub(crate) fn add_choice(
+        &mut self,
+        column: &'static str,
+        id: &str,
+        name: &str,
+        is_default: bool,
+    ) {
         let name = folded(name);
         if !name.is_empty() {
             self.choices.push(Choice {
                 column,
+                id: id.to_owned(),
                 name,
                 is_default,
             });
         }
+    }
+
+    /// The value of a column that a cell names.
+    pub(super) fn choice(&self, column: &str, cell: &str) -> Option<&Choice> {
+        let name = folded(cell);
+        self.choices
+            .iter()
+            .find(|it| it.column == column && it.name == name)
     }
 
     /// Adds a name by which a header may give a unit.

@@ -136,6 +136,7 @@ mod tests {
     };
 
     const LAYOUT: Layout = Layout {
+        name: "test",
         columns: &[Column::required(&["a"], &[]), Column::optional(&["b"], &[])],
         bytes_max: 1 << 20,
         rows_max: 4,

@@ -40,7 +40,7 @@ pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
-/// Rows of cells. A cell is text, unless it begins with `number `, `date `, `time `, `formula ` (one without a result), `padded ` (a
+/// Rows of cells. A cell is text, unless it begins with `number `, `date `, `month `, `time `, `formula ` (one without a result), `padded ` (a
 /// number that is shown with six digits), `grams ` (one that is shown with ` g`) or `merged ` (text in this and the next two rows).
 pub(crate) type Sheet<'a> = &'a [&'a [&'a str]];
 
@@ -79,6 +79,7 @@ pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
     let cell = |cell: &str| match cell.split_once(' ') {
         Some(("number", value)) => format!("<c><v>{value}</v></c>"),
         Some(("date", days)) => format!("<c s='1'><v>{days}</v></c>"),
+        Some(("month", days)) => format!("<c s='4'><v>{days}</v></c>"),
         Some(("padded", value)) => format!("<c s='2'><v>{value}</v></c>"),
         Some(("grams", value)) => format!("<c s='3'><v>{value}</v></c>"),
         Some(("formula", formula)) => format!("<c><f>{formula}</f><v/></c>"),
@@ -105,7 +106,7 @@ pub(crate) fn xlsx(sheets: &[(&str, Sheet<'_>)]) -> Vec<u8> {
     }
     let root = link(0, "officeDocument", "xl/workbook.xml");
     let styles = "<styleSheet><numFmts><numFmt numFmtId='164' formatCode='000000'/><numFmt numFmtId='165' formatCode='0&quot; g&quot;'/></numFmts>\
-        <cellXfs><xf numFmtId='0'/><xf numFmtId='22'/><xf numFmtId='164'/><xf numFmtId='165'/></cellXfs></styleSheet>";
+        <cellXfs><xf numFmtId='0'/><xf numFmtId='22'/><xf numFmtId='164'/><xf numFmtId='165'/><xf numFmtId='17'/></cellXfs></styleSheet>";
     let others = [
         (
             "_rels/.rels",
@@ -132,6 +133,9 @@ pub(crate) fn ods(sheet: Sheet<'_>, repeats: u32) -> Vec<u8> {
         Some((kind @ ("date" | "time"), value)) => {
             format!("<table:table-cell office:{kind}-value='{value}'/>")
         }
+        Some(("month", value)) => format!(
+            "<table:table-cell office:date-value='{value}'><text:p>{value:.7}</text:p></table:table-cell>"
+        ),
         Some(("padded", value)) => format!(
             "<table:table-cell office:value='{value}'><text:p>{value:0>6}</text:p></table:table-cell>"
         ),
@@ -167,6 +171,7 @@ pub(crate) fn ods(sheet: Sheet<'_>, repeats: u32) -> Vec<u8> {
 }
 
 const LAYOUT: Layout = Layout {
+    name: "test",
     columns: &[
         Column::required(&["a"], &["가"]),
         Column::required(&["b"], &["나"]),

@@ -126,7 +126,7 @@ impl Grid for Text<'_> {
                 Ok(cells) => cells.iter().any(|cell| !cell.is_empty()),
                 Err(_) => true,
             };
-            if has_content && visit(line, cells.as_deref().map_err(|it| *it)).is_break() {
+            if has_content && visit(line, cells.as_deref().map_err(|it| *it), &[]).is_break() {
                 break;
             }
             line += lines as u64;

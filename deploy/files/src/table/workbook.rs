@@ -2,6 +2,7 @@
 //!
 //! Invariant: a cell whose value the file does not have, such as a formula that was never computed, is never read as an empty one.
 
+mod date_format;
 mod digit_format;
 mod ods;
 mod rows;

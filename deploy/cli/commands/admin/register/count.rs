@@ -3,8 +3,9 @@
 use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{ClassCount, CountRegisterRequest, count_register_request::Only},
+    admin::{ClassCount, CountRegisterRequest, FlaggedSlip, count_register_request::Only},
     ids::ProgramId,
+    limits::UNDO_SLIPS_LISTED_MAX,
 };
 use quorate_setup::register_import::Pass;
 use quorate_shell::{
@@ -34,6 +35,12 @@ pub(super) struct Counts {
     /// Rows that an undo leaves, because they were written again.
     #[serde(skip)]
     pub(super) superseded: u64,
+    /// Rows that are counted although they may be of another ID scheme.
+    #[serde(skip)]
+    pub(super) of_unknown_scheme: u64,
+    /// The first slips that stay flagged after an undo.
+    #[serde(skip)]
+    pub(super) slips: Vec<FlaggedSlip>,
 }
 
 /// As a [`ClassCount`].
@@ -49,7 +56,7 @@ struct Class {
 
 pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = super::with_register(context.program(args.program)?, context).await?;
-    let counts = count(program.id().as_str(), None, context).await?;
+    let counts = count(program.id().as_str(), None, None, context).await?;
     context.output.print(&counts, |painter| {
         let holders = counted(counts.holders(), "holder");
         let headline = format!("the register of {} has {holders}", program.id());
@@ -72,10 +79,11 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
     Ok(Exit::Ok)
 }
 
-/// Reads the whole register.
+/// Reads the whole register. With a `scheme`, it leaves out the rows that are known to have another.
 pub(super) async fn count(
     program: &str,
     only: Option<Only>,
+    scheme: Option<&str>,
     context: &CliContext,
 ) -> Result<Counts, Failure> {
     let bar =
@@ -90,7 +98,24 @@ pub(super) async fn count(
         let part = context
             .admin(request.clone(), AdminClient::count_register)
             .await?;
-        part.classes.into_iter().for_each(|it| counts.add(it));
+        // A gateway of 1.0.0 knows no schemes.
+        let classes = if part.classes_by_scheme.is_empty() {
+            part.classes
+        } else {
+            part.classes_by_scheme
+        };
+        let is_wanted = |it: &ClassCount| {
+            it.id_scheme.is_empty() || scheme.is_none_or(|own| own == it.id_scheme)
+        };
+        classes
+            .into_iter()
+            .filter(is_wanted)
+            .for_each(|it| counts.add(it));
+        for slip in part.flagged_slips {
+            if counts.slips.len() < UNDO_SLIPS_LISTED_MAX && !counts.slips.contains(&slip) {
+                counts.slips.push(slip);
+            }
+        }
         counts.superseded += part.superseded;
         previous += part.previous_rows;
         found += part.previous_found;
@@ -146,6 +171,7 @@ impl Counts {
                 .map(rest)
                 .filter(|it| it.holders > 0)
                 .collect(),
+            slips: Vec::new(),
             ..*self
         }
     }
@@ -161,6 +187,9 @@ impl Counts {
             self.classes.insert(at, new);
             at
         });
+        if part.id_scheme.is_empty() {
+            self.of_unknown_scheme += part.holders;
+        }
         let sum = &mut self.classes[at];
         sum.holders += part.holders;
         sum.members += part.members;

@@ -20,7 +20,7 @@ pub(crate) struct GuardsArgs {
     #[arg(long, value_name = "SWITCH")]
     second_operator: Option<Switch>,
 
-    /// Stop an import that ends, reduces or reclassifies more than this share of the holders; 0 stops only complete files
+    /// Stop an import that ends, reduces, reclassifies or makes permanent more than this share of the holders; 0 stops only complete files
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     mass_change: Option<u32>,
 

@@ -1,12 +1,9 @@
-//! `quorate admin register imports` and `undo`.
+//! `quorate admin register imports`, and how far an import is.
 
 use clap::Args;
 use quorate_client::AdminClient;
 use quorate_proto::{
-    admin::{
-        ImportState, ListImportsRequest, RegisterImport, UndoImportRequest,
-        count_register_request::Only,
-    },
+    admin::{ImportState, ListImportsRequest, RegisterImport},
     ids::ProgramId,
     limits::PAGE_ROWS_MAX,
 };
@@ -14,14 +11,10 @@ use quorate_shell::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
-        json,
-        output::{Painter, Style, counted, counted_as, enum_word, table, thousands},
+        output::{enum_word, table, thousands},
         progress, time,
     },
 };
-use serde::Serialize;
-
-use super::count::{self, Counts};
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportsArgs {
@@ -36,37 +29,6 @@ pub(crate) struct ImportsArgs {
     /// Leave out the imports after this one
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
     through: Option<u32>,
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct UndoArgs {
-    /// The import, as `quorate admin register imports` shows it
-    #[arg(value_parser = clap::value_parser!(u32).range(1..))]
-    number: u32,
-
-    /// The program [default: the context's]
-    #[arg(long, value_name = "ID")]
-    program: Option<ProgramId>,
-
-    /// Why; for the audit log
-    #[arg(long, value_name = "TEXT")]
-    reason: Option<String>,
-
-    /// Show the effect, but change nothing
-    #[arg(long)]
-    dry_run: bool,
-}
-
-/// What an undo would do, or has done.
-#[derive(Serialize)]
-struct Undo {
-    dry_run: bool,
-    awaits_approval: bool,
-    restored: u64,
-    superseded: u64,
-    restored_by_class: Counts,
-    /// As it is afterwards; `null` in a dry run.
-    import: serde_json::Value,
 }
 
 pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -121,42 +83,6 @@ pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit
     Ok(Exit::Ok)
 }
 
-pub(super) async fn undo(args: UndoArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let program = super::with_register(context.program(args.program)?, context).await?;
-    let (program, number) = (program.id().to_string(), args.number);
-    let counts = count::count(&program, Some(Only::UndoneWith(number)), context).await?;
-    let mut undo = Undo {
-        dry_run: args.dry_run,
-        awaits_approval: false,
-        restored: counts.holders(),
-        superseded: counts.superseded,
-        restored_by_class: counts,
-        import: serde_json::Value::Null,
-    };
-    if !args.dry_run {
-        let request = UndoImportRequest {
-            program: program.clone(),
-            number,
-            reason: args.reason.unwrap_or_default(),
-        };
-        let step = async || {
-            let undone = context.change(request.clone(), AdminClient::undo_import);
-            Ok(undone.await?.import.unwrap_or_default())
-        };
-        let import = until_scanned(step, context).await?;
-        undo.awaits_approval = import.state() != ImportState::Undone;
-        if !undo.awaits_approval {
-            // With what an earlier run has restored.
-            undo.restored = undo.restored.max(import.restored);
-        }
-        undo.import = json::value(&import);
-    }
-    context
-        .output
-        .print(&undo, |painter| undo.render(&program, number, painter))?;
-    Ok(Exit::Ok)
-}
-
 /// Repeats a call that ends holders or undoes an import, until it has seen the whole register.
 pub(super) async fn until_scanned(
     step: impl AsyncFn() -> Result<RegisterImport, Failure>,
@@ -183,38 +109,12 @@ pub(super) async fn until_scanned(
     }
 }
 
-impl Undo {
-    fn render(&self, program: &str, number: u32, painter: Painter) -> String {
-        let rows = counted(self.restored, "row");
-        let headline = if self.dry_run {
-            let text = format!(
-                "dry run: undoing import {number} would restore {rows}; nothing was changed"
-            );
-            painter.paint(Style::Good, &text)
-        } else if self.awaits_approval {
-            let text = format!(
-                "nothing is changed until another operator runs `quorate admin register undo {number} --program {program}`, which would restore {rows}"
-            );
-            painter.paint(Style::Warning, &text)
-        } else {
-            painter.paint(
-                Style::Good,
-                &format!("import {number} is undone: {rows} restored"),
-            )
-        };
-        let classes = self
-            .restored_by_class
-            .rows()
-            .map(|(class, holders)| [class, thousands(holders)]);
-        let classes = (self.restored_by_class.holders() > 0)
-            .then(|| table(["class today", "holders"], &[1], classes));
-        let superseded = (self.superseded > 0).then(|| {
-            let rows = counted_as(self.superseded, "row keeps", "rows keep");
-            format!("note: {rows} a later correction")
-        });
-        let lines = [Some(headline), classes, superseded];
-        lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
-    }
+/// Whether it has begun, and is not undone.
+pub(super) fn stands(import: &RegisterImport) -> bool {
+    !matches!(
+        import.state(),
+        ImportState::AwaitsApproval | ImportState::Undoing | ImportState::Undone
+    )
 }
 
 fn state(import: &RegisterImport) -> String {

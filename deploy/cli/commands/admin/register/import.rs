@@ -43,8 +43,8 @@ pub(crate) struct ImportArgs {
     #[arg(long, value_name = "ID")]
     program: Option<ProgramId>,
 
-    /// The day whose state the file has. Rows of later files, and corrections from that day on, stay [default: that of an earlier
-    /// import of the same file, or else the day on which the file was last changed]
+    /// The day whose state the file has. Rows of later files, and corrections from that day on, stay [default: the day on which
+    /// the file was last changed; where the guards require a date, that of an earlier import of the same file]
     #[arg(long, value_name = "DATE", value_parser = time::parse_date)]
     dated: Option<Date>,
 
@@ -63,13 +63,22 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// The file has every holder: end the rations of those that it lacks
+    /// The file has every holder of its ID scheme: end the rations of those that it lacks
     #[arg(long, conflicts_with = "from_line")]
     complete: bool,
 
-    /// Go on even if a large share of the holders is ended, reduced or given another class
+    /// Go on even if a large share of the holders is ended, reduced, given another class or made permanent
     #[arg(long)]
     allow_mass_change: bool,
+
+    /// With --complete: go on even if holders are ended whose rows do not know their ID scheme
+    #[arg(long)]
+    allow_unknown_schemes: bool,
+
+    /// Write nothing if a row is bad, rows contradict each other, a column of the dialect is missing, or a later file has other
+    /// values. Also end with exit code 2 if a dry run finds a stop, or the import awaits approval
+    #[arg(long)]
+    strict: bool,
 
     /// As the second operator: approve and make the import with this number, from your own copy of its file
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
@@ -111,6 +120,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
         scheme: scheme(args.id_scheme.clone(), &program, context)?,
         program,
         from_line: args.from_line,
+        repeats: Default::default(),
     };
     let mut run = Run {
         report: Report::new(&file, args.dry_run, args.complete)?,
@@ -133,7 +143,8 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     context
         .output
         .print(report, |painter| report.render(painter))?;
-    Ok(if report.left_out_count == 0 {
+    let is_held_up = args.strict && (report.would_stop.is_some() || report.awaits_approval);
+    Ok(if report.left_out_count == 0 && !is_held_up {
         Exit::Ok
     } else {
         Exit::Usage
@@ -168,14 +179,24 @@ impl Run<'_> {
         let Some(ListImportsResponse { imports, guards }) = history else {
             return self.import_unnumbered().await;
         };
-        let dated_by = self.recall(&imports)?;
+        let guards = guards.unwrap_or_default();
+        let dated_by = self.recall(&imports, guards.date_required)?;
         let plan = self.importer.plan().await?;
         self.note(&plan)?;
         if plan.rows() == 0 {
             return Ok(());
         }
+        let standing = || imports.iter().filter(|it| super::history::stands(it));
+        let has_schemes = self.importer.file.program.id_scheme_names().count() > 1;
         let stops = Stops {
-            guards: guards.unwrap_or_default(),
+            guards,
+            is_strict: self.args.strict,
+            newer: standing()
+                .find(|it| it.dated > self.importer.dated)
+                .map(|it| (it.number, it.dated.clone())),
+            doubts_schemes: has_schemes
+                && !self.args.allow_unknown_schemes
+                && !standing().any(|it| it.is_complete),
             is_complete: self.report.complete,
             allows_mass_change: self.args.allow_mass_change,
             dated_by,
@@ -190,7 +211,10 @@ impl Run<'_> {
             self.report.plan_lacking(&register, &plan);
         }
         self.report.note_date(dated_by);
-        let checked = stops.check(&plan, self.report.lacking, register.holders());
+        let lacking = self.report.lacking;
+        let checked = stops
+            .check_schemes(lacking.min(register.of_unknown_scheme))
+            .and_then(|()| stops.check(&plan, lacking, register.holders()));
         if self.args.dry_run {
             self.report.would_stop = checked.err().map(|stop| stop.to_string());
             return Ok(());
@@ -220,8 +244,8 @@ impl Run<'_> {
     }
 
     async fn import_unnumbered(&mut self) -> Result<(), Failure> {
-        if self.args.complete || self.args.approve.is_some() {
-            let what = "--complete and --approve need cluster version 6";
+        if self.args.complete || self.args.strict || self.args.approve.is_some() {
+            let what = "--strict, --complete and --approve need cluster version 6";
             return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
         }
         let importer = &self.importer;
@@ -234,8 +258,13 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Takes the date from an earlier import of the same bytes, and from a proposal also whether the file is complete.
-    fn recall(&mut self, newest_first: &[RegisterImport]) -> Result<DatedBy, Failure> {
+    /// Takes the date and whether the file is complete from a proposal. If the file system may not date the file, an earlier import of
+    /// the same bytes does.
+    fn recall(
+        &mut self,
+        newest_first: &[RegisterImport],
+        is_date_required: bool,
+    ) -> Result<DatedBy, Failure> {
         let (args, sha256) = (self.args, &self.report.sha256);
         if let Some(number) = args.approve {
             let proposal = newest_first
@@ -253,7 +282,10 @@ impl Run<'_> {
         if args.dated.is_some() || args.approve.is_some() {
             return Ok(DatedBy::Operator);
         }
-        let Some(original) = newest_first.iter().find(|it| it.file_sha256 == *sha256) else {
+        let Some(original) = newest_first
+            .iter()
+            .find(|it| is_date_required && it.file_sha256 == *sha256)
+        else {
             return Ok(DatedBy::FileSystem);
         };
         self.importer.dated.clone_from(&original.dated);
@@ -272,10 +304,14 @@ impl Run<'_> {
         }
         self.report.dated.clone_from(&self.importer.dated);
         self.report.set_rows(pass);
+        let file = &self.importer.file;
+        if pass.rows() == 0 && file.program.id_scheme_names().count() > 1 {
+            self.report.note_scheme(&file.scheme);
+        }
         self.args.table.save(&pass.findings.dialect)
     }
 
-    /// The plan cannot tell two holders from two rows of one, so those that the file lacks are counted again, now exactly.
+    /// The register may have changed since the plan, so the holders that the file lacks are counted again.
     async fn end_lacking(
         &mut self,
         import: &RegisterImport,
@@ -301,7 +337,15 @@ impl Run<'_> {
     }
 
     async fn count(&self, only: Only) -> Result<Counts, Failure> {
-        count::count(&self.report.program, Some(only), self.importer.context).await
+        // The count for an import that has begun already leaves out whom it spares.
+        let scheme = matches!(only, Only::EndableBy(_)).then_some(&*self.importer.file.scheme);
+        count::count(
+            &self.report.program,
+            Some(only),
+            scheme,
+            self.importer.context,
+        )
+        .await
     }
 
     /// Says how to continue, if any row may be in place.

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, ValueEnum};
 use quorate_client::{AdminClient, AdminError, Operator};
-use quorate_files::sites::{SimilarCodes, SimilarCodesError, SitesFile};
+use quorate_files::sites::{SimilarCodes, SimilarCodesError, SitesFile, Types};
 use quorate_policy::stored;
 use quorate_proto::{
     admin::{ImportSitesResponse, ListSitesRequest, Site},
@@ -32,11 +32,15 @@ const LIST_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx, .xls or .ods with the columns addr, code, latitude, longitude, name, type, and optionally region
+    /// CSV, .xlsx, .xls or .ods with the columns code, name, addr and type, and optionally latitude, longitude and region
     file: PathBuf,
 
     #[command(flatten)]
     sheets: SheetArgs,
+
+    /// The type of new sites whose rows have none, as a number or a name. The file then needs no column `type`
+    #[arg(long, value_name = "TYPE")]
+    default_type: Option<String>,
 
     /// What a new code means that differs only in leading zeros from that of a site with the same name or address [default: stop]
     #[arg(long, value_name = "MEANING", value_enum)]
@@ -66,8 +70,11 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     // A fault of the file is reported first, also without a cluster.
     let source = args.table.open(&args.file)?.local_to(&context.time_zone);
     let languages = languages(context).await;
-    let known = languages.as_deref().unwrap_or_default();
-    let mut file = sites_file::read_source(&args.file, args.sheets.choose(source), known)?;
+    let types = Types {
+        languages: languages.as_deref().unwrap_or_default(),
+        default: args.default_type.as_deref(),
+    };
+    let mut file = sites_file::read_source(&args.file, args.sheets.choose(source), types)?;
     languages?;
     args.table.save(&file.dialect)?;
     let operator = context.operator()?;

@@ -1,6 +1,6 @@
 //! What a table does not show by itself.
 
-use crate::table::TableError;
+use crate::table::{TableError, findings::quoted, folded};
 
 /// Two readings of a table remain.
 pub(super) struct Question {
@@ -40,4 +40,13 @@ pub(super) fn refusal(questions: &[Question], has_options: bool) -> TableError {
     };
     let texts: Vec<_> = questions.iter().map(text).collect();
     TableError::Unclear(texts.join("; and "))
+}
+
+/// A header as it is typed in an option. One that was shortened, or that a shell would change, is left to the user.
+pub(super) fn typed(title: &str) -> String {
+    let shown = quoted(title);
+    let typed = shown.strip_prefix('`').and_then(|it| it.strip_suffix('`'));
+    let is_whole =
+        |it: &&str| folded(it) == folded(title) && !it.contains(['"', '$', '`', '\\', '!']);
+    typed.filter(is_whole).unwrap_or("HEADER").to_owned()
 }

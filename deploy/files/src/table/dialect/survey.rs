@@ -4,10 +4,12 @@ use std::ops::ControlFlow;
 
 use super::{
     Dialect, Translator,
+    columns::Columns,
+    date_cells::Conversion,
     days::Days,
     numbers::{Number, Numbers},
     question::{self, Place, Question},
-    unknown_columns::{self, Suspect},
+    suspects::{self, Suspect},
 };
 use crate::{
     dates::Written,
@@ -32,6 +34,8 @@ pub(in crate::table) struct Survey<'a> {
     text: Option<TextForm>,
     dialect: Dialect,
     days: Days,
+    conversion: Conversion,
+    columns: Columns,
     numbers: Numbers,
     suspects: Vec<Suspect>,
     /// Whether a date has a time after it, so that no column of times is needed.
@@ -48,6 +52,8 @@ impl<'a> Survey<'a> {
             text: None,
             dialect: Dialect::default(),
             days: Days::default(),
+            conversion: Conversion::default(),
+            columns: Columns::default(),
             numbers: Numbers::default(),
             suspects: Vec::new(),
             has_times: false,
@@ -66,6 +72,7 @@ impl<'a> Survey<'a> {
         let setting = self.names.setting;
         self.text = grid.text_form(view);
         self.dialect.columns.extend(header.renamed());
+        self.columns.add(header);
         self.dialect.encoding = self.text.as_ref().map(|it| TextEncoding(it.encoding));
         let separated = self.text.as_ref().filter(|_| header.width() > 1);
         self.dialect.separator = separated.map(|it| Separator(it.separator));
@@ -87,13 +94,12 @@ impl<'a> Survey<'a> {
                 );
             }
         }
-        let mut suspects = unknown_columns::suspects(header, self.names);
-        suspects.retain(|_| setting.only_column.is_none());
+        let mut suspects = suspects::suspects(header, self.names);
         if used.is_empty() && suspects.is_empty() {
             return Ok(());
         }
         let mut rows = 0;
-        grid.scan(view, Some(header), &mut |line, cells| {
+        grid.scan(view, Some(header), &mut |line, cells, kinds| {
             // Titles and totals have dates and numbers too, and the cells of a shifted row are in other columns.
             let is_shifted =
                 |cells: &[String]| cells.iter().skip(header.width()).any(|it| !it.is_empty());
@@ -106,18 +112,17 @@ impl<'a> Survey<'a> {
                 for it in &used {
                     let cell = cells.get(it.place).filter(|cell| !cell.is_empty());
                     if let Some(cell) = cell {
-                        self.add_cell(
-                            cell,
-                            it.kind,
-                            Place {
-                                line,
-                                column: it.name,
-                            },
-                            is_unclear,
-                        );
+                        let place = Place {
+                            line,
+                            column: it.name,
+                        };
+                        self.add_cell(cell, it.kind, place, is_unclear);
+                        if let Some(kind) = kinds.get(it.place).filter(|_| it.kind.is_day()) {
+                            self.conversion.add(cell, *kind, place);
+                        }
                     }
                 }
-                suspects.iter_mut().for_each(|it| it.add(cells, setting));
+                suspects.iter_mut().for_each(|it| it.add(cells, self.names));
             }
             rows += usize::from(line > header.line);
             if rows > rows_max {
@@ -156,9 +161,12 @@ impl<'a> Survey<'a> {
     ) -> Result<Translator, TableError> {
         let (setting, options) = (self.names.setting, &self.options);
         let suspects = self.suspects.iter();
-        let mut questions = unknown_columns::questions(
-            suspects.filter(|it| it.kind != Kind::Time || !self.has_times),
-        );
+        let mut questions =
+            suspects::questions(suspects.filter(|it| it.kind != Kind::Time || !self.has_times));
+        if questions.is_empty() {
+            questions.extend(self.columns.question(self.names));
+        }
+        questions.extend(self.conversion.question(options.date_cells));
         questions.extend(self.encoding_question());
         let has_semicolons = self.dialect.separator == Some(Separator(';'));
         let mark = self
@@ -187,14 +195,18 @@ impl<'a> Survey<'a> {
             decimal_mark: mark,
             date_order: order.filter(|_| has_dates && orders.len() == 1),
             calendar: has_dates.then(|| calendar.unwrap_or(Calendar::Gregorian)),
+            header: Some(self.columns.conclude(self.names, &self.suspects, findings)),
             ..self.dialect
         };
         Ok(Translator {
             is_workbook: self.text.is_none(),
+            has_options: self.names.options.is_some(),
             mark,
             order,
             calendar,
             today: setting.today,
+            zone: setting.zone.clone(),
+            date_cells: options.date_cells,
         })
     }
 

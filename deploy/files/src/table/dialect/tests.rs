@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod columns;
+mod date_cells;
 mod random;
 
 use std::ops::ControlFlow;
@@ -32,6 +34,8 @@ const LIMA: &str = "America/Lima";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Reader {
     Register,
+    /// The register of a program whose rations are for each member.
+    Households,
     Ids,
     List,
     Sites,
@@ -50,7 +54,9 @@ fn read(reader: Reader, zone: &str, bytes: &[u8], options: &TableOptions) -> Out
         .local_to(&time_zone);
     let mut rows = Vec::new();
     let findings = match reader {
-        Reader::Register | Reader::Ids => holders(reader, zone, source, &mut rows),
+        Reader::Register | Reader::Households | Reader::Ids => {
+            holders(reader, zone, source, &mut rows)
+        }
         Reader::List => sales(&time_zone, source, &mut rows),
         Reader::Orders | Reader::Withdrawals => {
             let read = if reader == Reader::Orders {
@@ -102,7 +108,7 @@ fn holders(
     source: Source<'_>,
     rows: &mut Vec<String>,
 ) -> Result<Findings, TableError> {
-    let mut draft = sample::program(&["9{6}"], false).to_draft();
+    let mut draft = sample::program(&["9{6}"], reader == Reader::Households).to_draft();
     draft.time_zone = zone.to_owned();
     let context = RegisterContext {
         program: &Program::new(draft).unwrap(),
@@ -479,13 +485,13 @@ fn an_unknown_column_that_holds_a_missing_one_is_asked_about() {
         ),
         (
             Reader::Register,
-            "id,class,family size\n100001,small,4\n",
-            "members=family size",
-        ),
-        (
-            Reader::Register,
             "id,class,until,afterwards\n100001,small,2027-01-01,large\n",
             "then=afterwards",
+        ),
+        (
+            Reader::List,
+            "date,id,product,quantity,x\n2026-03-03 09:00,100001,petrol,5,gal\n",
+            "unit=x",
         ),
         (Reader::Orders, "code,counters\nA1,3\n", "tills=counters"),
     ] {

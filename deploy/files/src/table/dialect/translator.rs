@@ -1,25 +1,35 @@
 //! Writes the dates and numbers of a row as every reader takes them: `2026-12-31 09:05:00` and `1234.5`.
 
-use jiff::civil::{Date, Time};
+use jiff::{civil::Date, tz::TimeZone};
 
-use super::{UsedColumn, numbers::Number};
+use super::{UsedColumn, date_cells::swapped, numbers::Number};
 use crate::{
     dates::Written,
-    table::{Calendar, DateOrder, DecimalMark, Fault, glossary::Kind, text::NOT_TEXT},
+    table::{
+        Calendar, CellKind, DateCells, DateOrder, DecimalMark, Fault, glossary::Kind,
+        text::NOT_TEXT,
+    },
 };
 
 const LOST: &str =
     "has question marks, which may stand for lost letters: save the original as `CSV UTF-8`";
 const OTHER_CALENDAR: &str = "the year seems to be of another calendar";
+const DATE_AS_ID: &str = "a spreadsheet has made a date of it: export the column again, as text";
+const ONLY_MONTH: &str = "shows only a month: write the day too";
+const ONLY_MONTH_WITH_OPTIONS: &str = "shows only a month: write the day too, or add --date-cells stored if the first of the month is meant";
 
 /// Applies a dialect.
 pub(in crate::table) struct Translator {
     pub(super) is_workbook: bool,
+    /// Whether the user can give options.
+    pub(super) has_options: bool,
     pub(super) mark: Option<DecimalMark>,
     pub(super) order: Option<DateOrder>,
     /// `None`: the Gregorian one, because nothing spoke against it.
     pub(super) calendar: Option<Calendar>,
     pub(super) today: Option<Date>,
+    pub(super) zone: Option<TimeZone>,
+    pub(super) date_cells: Option<DateCells>,
 }
 
 impl Translator {
@@ -27,6 +37,7 @@ impl Translator {
     pub(in crate::table) fn row(
         &self,
         cells: &[String],
+        kinds: &[CellKind],
         used: &[UsedColumn],
     ) -> Result<Vec<(usize, String)>, Fault> {
         let mut changed = Vec::new();
@@ -37,8 +48,12 @@ impl Translator {
             if !self.is_workbook && cell.contains(char::REPLACEMENT_CHARACTER) {
                 return Err(Fault::new("", NOT_TEXT));
             }
+            let stored = kinds.get(column.place).copied().unwrap_or_default();
             let text = match column.kind {
-                Kind::Text | Kind::Choice => None,
+                Kind::Id if stored != CellKind::Plain => {
+                    return Err(Fault::new(column.name, DATE_AS_ID));
+                }
+                Kind::Id | Kind::Text | Kind::Choice | Kind::Unit => None,
                 // A code page has no Persian digits and no Arabic decimal mark.
                 _ if cell.len() > 1 && cell.contains('?') => {
                     return Err(Fault::new(column.name, LOST));
@@ -46,9 +61,9 @@ impl Translator {
                 Kind::Degrees => None,
                 Kind::Count | Kind::Amount => self.number(cell, column.unit.as_deref()),
                 // A time may have its date before it.
-                Kind::Time => self.day(cell, column.kind).unwrap_or_default(),
+                Kind::Time => self.day(cell, stored, column.kind).unwrap_or_default(),
                 Kind::PastDay | Kind::FirstDay | Kind::LastDay => self
-                    .day(cell, column.kind)
+                    .day(cell, stored, column.kind)
                     .map_err(|why| Fault::new(column.name, why))?,
             };
             changed.extend(text.map(|text| (column.column, text)));
@@ -66,8 +81,29 @@ impl Translator {
         }
     }
 
-    fn day(&self, cell: &str, kind: Kind) -> Result<Option<String>, &'static str> {
-        let Ok(written) = Written::parse(cell, self.today) else {
+    fn day(
+        &self,
+        cell: &str,
+        stored: CellKind,
+        kind: Kind,
+    ) -> Result<Option<String>, &'static str> {
+        // A class that begins in a month begins on its first day.
+        if stored == CellKind::Month
+            && kind != Kind::FirstDay
+            && self.date_cells != Some(DateCells::Stored)
+        {
+            return Err(if self.has_options {
+                ONLY_MONTH_WITH_OPTIONS
+            } else {
+                ONLY_MONTH
+            });
+        }
+        let written = if matches!(kind, Kind::FirstDay | Kind::LastDay) {
+            Written::parse_day(cell, self.today, self.zone.as_ref())
+        } else {
+            Written::parse(cell, self.today)
+        };
+        let Ok(written) = written else {
             return Ok(None);
         };
         // The survey does not see the rows above the header.
@@ -75,10 +111,9 @@ impl Translator {
             return Err(OTHER_CALENDAR);
         }
         let day = written.day(self.order, self.calendar, self.today)?;
-        // Databases write a last day as its last moment.
-        let is_end =
-            |time: &Time| kind == Kind::LastDay && (time.hour(), time.minute()) == (23, 59);
-        Ok(Some(match written.time.filter(|it| !is_end(it)) {
+        let is_swapped = stored == CellKind::Date && self.date_cells == Some(DateCells::Swapped);
+        let day = swapped(day).filter(|_| is_swapped).unwrap_or(day);
+        Ok(Some(match written.time {
             Some(time) => format!("{day} {time}"),
             None => day.to_string(),
         }))

@@ -1,5 +1,5 @@
 //! The number formats of `.xlsx` files that show a whole number as a code, such as `000000\-0000000` and `"P-"0000`, or that
-//! show a small unit, such as `0" g"`.
+//! show a rare unit, such as `0" g"`.
 
 use std::cmp::Ordering;
 
@@ -27,7 +27,7 @@ struct Section {
 }
 
 impl DigitFormat {
-    /// `None`: it adds nothing before any number, and no small unit after it.
+    /// `None`: it adds nothing before any number, and no rare unit after it.
     pub(super) fn parse(format: &str) -> Option<Self> {
         let (mut sections, mut section) = (Vec::new(), Section::default());
         let mut letters = format.chars().take(FORMAT_CHARACTERS_MAX);
@@ -52,13 +52,13 @@ impl DigitFormat {
         }
         sections.push(section);
         let adds = |it: &Section| !it.is_other && (it.digits_min > 1 || !it.prefix.is_empty());
-        let has_unit = value::small_unit(&sections[0].suffix).is_some();
+        let has_unit = value::rare_unit(&sections[0].suffix).is_some();
         (has_unit || sections.iter().any(adds)).then_some(Self(sections))
     }
 
-    /// See [`value::in_small_unit`].
-    pub(super) fn in_small_unit(&self, value: f64) -> Option<String> {
-        value::in_small_unit(value, &self.0.first()?.suffix)
+    /// See [`value::in_rare_unit`].
+    pub(super) fn in_rare_unit(&self, value: f64) -> Option<String> {
+        value::in_rare_unit(value, &self.0.first()?.suffix)
     }
 
     /// How it shows a number above 0, without the text after the first digit.
@@ -116,8 +116,8 @@ mod tests {
     }
 
     #[test]
-    fn only_a_small_unit_stays_with_its_quantity() {
-        let read = |format| DigitFormat::parse(format)?.in_small_unit(2.5);
+    fn only_a_rare_unit_stays_with_its_quantity() {
+        let read = |format| DigitFormat::parse(format)?.in_rare_unit(2.5);
         assert_eq!(read("0\" g\"").as_deref(), Some("2.5 g"));
         assert_eq!(read("#,##0.0\\ \"mL\";@").as_deref(), Some("2.5 ml"));
         assert_eq!(["0\" kg\"", "0\"매\"", "00"].map(read), [None, None, None]);

@@ -1,6 +1,9 @@
 //! The sheets of an `.ods` file. The library has their values, and a pass of our own adds what the cells show.
 
-use std::io::{BufRead, BufReader};
+use std::{
+    collections::BTreeMap,
+    io::{BufRead, BufReader},
+};
 
 use calamine::{Data, Dimensions, Ods, Reader as _};
 use quick_xml::events::{BytesStart, Event};
@@ -30,6 +33,8 @@ struct Look {
     merged: Vec<Dimensions>,
     /// The cells that show a code, or have a formula without a result.
     texts: Vec<(Dimensions, String)>,
+    /// The date cells that show no day, by their first position.
+    months: BTreeMap<Position, Dimensions>,
 }
 
 /// A cell whose end has not been read yet.
@@ -38,6 +43,7 @@ struct OpenCell {
     place: Dimensions,
     number: Option<f64>,
     is_uncomputed: bool,
+    is_date: bool,
     /// Its last paragraph: those of a comment come first.
     shown: String,
 }
@@ -75,7 +81,7 @@ impl Grid for Book<'_> {
         for (Dimensions { start, end }, text) in &look.texts {
             let is_wanted = |column: &u32| {
                 let holds = header.and_then(|it| it.holds(*column as usize));
-                let is_for = if value::small_unit(text).is_some() {
+                let is_for = if value::rare_unit(text).is_some() {
                     Holds::Quantity
                 } else {
                     Holds::Text
@@ -91,7 +97,9 @@ impl Grid for Book<'_> {
         let mut rows = Rows::new(header, look.merged.clone(), visit);
         for (row, column, value) in range.used_cells() {
             let position = (top + row as u32, left + column as u32);
-            if rows.add(position, value::typed(value, false)).is_break() {
+            let text = value::typed(value, false);
+            let kind = value::kind(value, &text, look.hides_day(position));
+            if rows.add(position, text, kind).is_break() {
                 return Ok(());
             }
         }
@@ -131,13 +139,16 @@ fn looks(content: impl BufRead) -> Result<Vec<Look>, TableError> {
                 _ => {}
             },
             Event::Text(text) => {
-                if let Some(cell) = cell.as_mut().filter(|it| it.number.is_some()) {
+                if let Some(cell) = cell.as_mut().filter(|it| it.number.is_some() || it.is_date) {
                     cell.shown += &text;
                 }
             }
             Event::End(element) => match element.name().as_ref() {
                 "table:table" => looks.push(std::mem::take(&mut look)),
                 "table:table-cell" | "table:covered-table-cell" => {
+                    let month = cell.as_ref().filter(|it| it.hides_day());
+                    look.months
+                        .extend(month.map(|it| (it.place.start, it.place)));
                     look.texts.extend(cell.take().and_then(OpenCell::end))
                 }
                 _ => {}
@@ -145,6 +156,20 @@ fn looks(content: impl BufRead) -> Result<Vec<Look>, TableError> {
             Event::Eof => return Ok(looks),
             _ => {}
         }
+    }
+}
+
+impl Look {
+    fn hides_day(&self, (row, column): Position) -> bool {
+        // The cells of a repeated row all begin in its first repetition.
+        let last = |row, column| {
+            self.months
+                .range(..=(row, column))
+                .next_back()
+                .map(|(_, it)| it)
+        };
+        let block = last(row, u32::MAX).and_then(|it| last(it.start.0, column));
+        block.is_some_and(|it| it.contains(row, column))
     }
 }
 
@@ -162,13 +187,27 @@ impl OpenCell {
             place,
             number,
             is_uncomputed: has_formula && !has_value && number.is_none(),
+            is_date: has_value
+                && matches!(element.try_get_attribute("office:date-value"), Ok(Some(_))),
             shown: String::new(),
         }
     }
 
+    /// Whether it is a date that is shown as `Mar-26` or `03/2026`: with two parts, of which one is too large for a first day or a month.
+    fn hides_day(&self) -> bool {
+        let parts = || {
+            self.shown
+                .split(|it: char| !it.is_alphanumeric())
+                .filter(|it| !it.is_empty())
+        };
+        self.is_date
+            && parts().count() == 2
+            && parts().any(|it| it.parse::<u16>().is_ok_and(|year| year > 12))
+    }
+
     fn end(self) -> Option<(Dimensions, String)> {
         let code = self.number.and_then(|it| {
-            value::code(it, &self.shown).or_else(|| value::in_small_unit(it, &self.shown))
+            value::code(it, &self.shown).or_else(|| value::in_rare_unit(it, &self.shown))
         });
         let text = code.or_else(|| self.is_uncomputed.then(|| UNCOMPUTED.to_owned()));
         Some((self.place, text?))

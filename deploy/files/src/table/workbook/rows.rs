@@ -7,7 +7,7 @@ use calamine::Dimensions;
 use crate::{
     limits::{ROW_BYTES_MAX, ROW_CELLS_MAX},
     table::{
-        Visitor,
+        CellKind, Visitor,
         header::{Header, Holds},
         text::TOO_LONG,
     },
@@ -23,11 +23,13 @@ pub(super) struct Rows<'a> {
     /// From 0.
     row: u32,
     cells: Vec<String>,
+    /// One for each of `cells`.
+    kinds: Vec<CellKind>,
     bytes: usize,
     /// The merged cells that have not begun yet, the next one last.
     merged: Vec<Dimensions>,
-    /// For each column, the last row and the text of its latest merged cell.
-    reaching_down: BTreeMap<usize, (u32, String)>,
+    /// For each column, the last row, the text and the kind of its latest merged cell.
+    reaching_down: BTreeMap<usize, (u32, (String, CellKind))>,
 }
 
 impl<'a> Rows<'a> {
@@ -48,13 +50,19 @@ impl<'a> Rows<'a> {
             visit,
             row: 0,
             cells: Vec::new(),
+            kinds: Vec::new(),
             bytes: 0,
             merged,
             reaching_down: BTreeMap::new(),
         }
     }
 
-    pub(super) fn add(&mut self, (row, column): Position, text: String) -> ControlFlow<()> {
+    pub(super) fn add(
+        &mut self,
+        (row, column): Position,
+        text: String,
+        kind: CellKind,
+    ) -> ControlFlow<()> {
         if row != self.row {
             self.end_row()?;
             self.row = row;
@@ -70,7 +78,8 @@ impl<'a> Rows<'a> {
         if self.bytes <= ROW_BYTES_MAX {
             let width = self.cells.len().max(self.width).max(column + 1);
             self.cells.resize(width, String::new());
-            self.cells[column] = text;
+            self.kinds.resize(width, CellKind::Plain);
+            (self.cells[column], self.kinds[column]) = (text, kind);
         }
         ControlFlow::Continue(())
     }
@@ -78,28 +87,30 @@ impl<'a> Rows<'a> {
     /// A row that has only the lower parts of merged cells is none: a record that is two rows high counts once.
     pub(super) fn end_row(&mut self) -> ControlFlow<()> {
         let (line, mut cells) = (u64::from(self.row) + 1, mem::take(&mut self.cells));
+        let mut kinds = mem::take(&mut self.kinds);
         match mem::take(&mut self.bytes) {
             0 => ControlFlow::Continue(()),
             1..=ROW_BYTES_MAX => {
-                self.fill_merged(&mut cells);
-                (self.visit)(line, Ok(&cells))
+                self.fill_merged(&mut cells, &mut kinds);
+                (self.visit)(line, Ok(&cells), &kinds)
             }
-            _ => (self.visit)(line, Err(TOO_LONG)),
+            _ => (self.visit)(line, Err(TOO_LONG), &[]),
         }
     }
 
     /// Also replaces what a merged cell hides.
-    fn fill_merged(&mut self, cells: &mut [String]) {
+    fn fill_merged(&mut self, cells: &mut [String], kinds: &mut [CellKind]) {
         while let Some(Dimensions { start, end }) = self.merged.pop_if(|it| it.start.0 <= self.row)
         {
             let column = start.1 as usize;
-            let text = (start.0 == self.row).then(|| cells[column].clone());
+            let cell = (start.0 == self.row).then(|| (cells[column].clone(), kinds[column]));
             self.reaching_down
-                .insert(column, (end.0, text.unwrap_or_default()));
+                .insert(column, (end.0, cell.unwrap_or_default()));
         }
         self.reaching_down.retain(|_, (last, _)| *last >= self.row);
-        for (column, (_, text)) in &self.reaching_down {
+        for (column, (_, (text, kind))) in &self.reaching_down {
             cells[*column].clone_from(text);
+            kinds[*column] = *kind;
         }
     }
 }

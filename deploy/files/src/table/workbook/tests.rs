@@ -8,6 +8,7 @@ use crate::table::{
 };
 
 const LAYOUT: Layout = Layout {
+    name: "test",
     columns: &[
         Column::required(&["id"], &[]),
         Column::optional(&["until"], &[]),
@@ -50,7 +51,7 @@ fn a_number_keeps_the_zeros_of_its_format() {
 }
 
 #[test]
-fn a_quantity_keeps_a_small_unit_of_its_format() {
+fn a_quantity_keeps_a_rare_unit_of_its_format() {
     assert_read(
         &[&["id", "quantity"], &["grams 7", "grams 25"]],
         &["7||25 g"],

@@ -3,7 +3,11 @@
 use calamine::{Data, ExcelDateTime, ExcelDateTimeType};
 use jiff::SignedDuration;
 
-use crate::table::row::{ROUNDED, cell};
+use crate::table::{
+    CellKind, folded,
+    row::{ROUNDED, cell},
+    usual_unit,
+};
 
 /// Stands for every failed formula: there are more kinds than a row knows by name.
 pub(super) const FAILED: &str = "#VALUE!";
@@ -31,6 +35,24 @@ pub(super) fn typed(value: &Data, is_1904: bool) -> String {
     }
 }
 
+/// The kind of a date cell with this [`typed`] text. Any day but the first was typed in full, even if the format hides it.
+pub(super) fn date_kind(text: &str, hides_day: bool) -> CellKind {
+    if hides_day && text.get(7..10) == Some("-01") {
+        CellKind::Month
+    } else {
+        CellKind::Date
+    }
+}
+
+pub(super) fn kind(value: &Data, text: &str, hides_day: bool) -> CellKind {
+    match value {
+        Data::DateTime(_) | Data::DateTimeIso(_) | Data::DurationIso(_) => {
+            date_kind(text, hides_day)
+        }
+        _ => CellKind::Plain,
+    }
+}
+
 /// The code that a format shows a whole number as: with its leading zeros, and after Latin letters. `None`: the format only
 /// decorates the number. Separators between the digits are always decoration, so that a column has one spelling.
 pub(super) fn code(value: f64, shown: &str) -> Option<String> {
@@ -48,20 +70,18 @@ pub(super) fn code(value: f64, shown: &str) -> Option<String> {
     ((is_name || is_padded) && is_same && is_whole).then(|| format!("{prefix}{digits}"))
 }
 
-/// A quantity with the unit that its format shows after it, if that is a thousandth of a usual one: 25 g must not become 25 kg.
-pub(super) fn in_small_unit(value: f64, shown: &str) -> Option<String> {
-    small_unit(shown).map(|unit| format!("{} {unit}", number(value)))
+/// A quantity with the unit that its format shows after it, unless that is a litre or a kilogram: 25 g must not become 25 kg.
+pub(super) fn in_rare_unit(value: f64, shown: &str) -> Option<String> {
+    rare_unit(shown).map(|unit| format!("{} {unit}", number(value)))
 }
 
 /// The unit at the end of a text, if it is one of those.
-pub(super) fn small_unit(shown: &str) -> Option<&'static str> {
+pub(super) fn rare_unit(shown: &str) -> Option<&'static str> {
     let word = shown
         .trim_end()
         .rsplit(|it: char| !it.is_alphabetic())
         .next()?;
-    ["g", "ml"]
-        .into_iter()
-        .find(|unit| word.eq_ignore_ascii_case(unit))
+    usual_unit(&folded(word)).filter(|unit| !["l", "kg"].contains(unit))
 }
 
 /// With 15 digits, so that `4.35-0.15` is 4.2. A sixteenth digit that is not 0 comes from a program that rounds nothing.

@@ -24,7 +24,7 @@ use super::{rows::Rows, unreadable, value};
 use crate::{
     limits::{UNPACKED_BYTES_MAX, XLS_BYTES_MAX},
     table::{
-        Grid, TableError, View, Visitor,
+        CellKind, Grid, TableError, View, Visitor,
         header::{Header, Holds},
         row::{UNCOMPUTED, cell},
         source::{Input, first_bytes},
@@ -73,7 +73,7 @@ impl Book {
             Value::Own(index) => cell(content.strings.get(index)?),
             Value::Number(number) => {
                 let (data, shown) = match self.globals.format(found.style)? {
-                    Format::Date => {
+                    Format::Date { .. } => {
                         let days = ExcelDateTime::new(number, ExcelDateTimeType::DateTime, is_1904);
                         (Data::DateTime(days), None)
                     }
@@ -85,7 +85,7 @@ impl Book {
                         )
                     }
                     Format::Digits(format) if holds == Some(Holds::Quantity) => {
-                        (Data::Float(number), format.in_small_unit(number))
+                        (Data::Float(number), format.in_rare_unit(number))
                     }
                     _ => (Data::Float(number), None),
                 };
@@ -128,8 +128,14 @@ impl Grid for Book {
             if text_bytes > self.text_bytes_max {
                 return Err(TableError::Expands);
             }
+            let kind = match (cell.value, self.globals.format(cell.style)) {
+                (Value::Number(_), Some(Format::Date { hides_day })) => {
+                    value::date_kind(&text, *hides_day)
+                }
+                _ => CellKind::Plain,
+            };
             if rows
-                .add((cell.row.into(), cell.column.into()), text)
+                .add((cell.row.into(), cell.column.into()), text, kind)
                 .is_break()
             {
                 return Ok(());

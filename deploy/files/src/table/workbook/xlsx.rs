@@ -3,6 +3,7 @@
 use calamine::{Data, DataRef, Xlsx};
 
 use super::{
+    date_format,
     digit_format::DigitFormat,
     rows::{Position, Rows},
     sheet_name, sheets, unreadable, value,
@@ -42,6 +43,13 @@ impl Grid for Xlsx<Input<'_>> {
             .iter()
             .map(|style| DigitFormat::parse(&style.number_format.as_ref()?.format_code));
         let formats: Vec<_> = formats.collect();
+        let codes = cells
+            .styles()
+            .iter()
+            .map(|style| style.number_format.as_ref());
+        let hides_day: Vec<_> = codes
+            .map(|it| it.is_some_and(|it| date_format::hides_day(&it.format_code)))
+            .collect();
         let holds = |column, what| header.and_then(|it| it.holds(column as usize)) == Some(what);
         while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(unreadable)? {
             let (position, value) = (cell.get_position(), Data::from(cell.get_value().clone()));
@@ -52,14 +60,15 @@ impl Grid for Xlsx<Input<'_>> {
                         .and_then(|it| value::code(*number, &it))
                 }
                 (Data::Float(number), Some(Some(format))) if holds(position.1, Holds::Quantity) => {
-                    format.in_small_unit(*number)
+                    format.in_rare_unit(*number)
                 }
                 _ => uncomputed
                     .next_if_eq(&position)
                     .map(|_| UNCOMPUTED.to_owned()),
             };
             let text = shown.unwrap_or_else(|| value::typed(&value, is_1904));
-            if rows.add(position, text).is_break() {
+            let kind = value::kind(&value, &text, hides_day.get(style) == Some(&true));
+            if rows.add(position, text, kind).is_break() {
                 return Ok(());
             }
         }

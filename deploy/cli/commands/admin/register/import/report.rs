@@ -51,8 +51,12 @@ pub(super) struct Report {
     /// Ended because a complete file lacks them.
     pub(super) lacking: u64,
     lacking_by_class: Counts,
-    /// In a plan: so many more may be lacking, because a repeated row counts as another holder.
+    /// Always 0, because a plan counts each holder once. Released scripts may read it.
     perhaps_lacking: u64,
+    /// Valid rows whose holder has a later one.
+    repeated: u64,
+    /// Holders whose class loses its last day.
+    made_permanent: u64,
     #[serde(serialize_with = "as_messages")]
     effects: Vec<ImportEffect>,
     /// In a dry run: why the import would stop.
@@ -89,7 +93,9 @@ impl Report {
     /// Replaces what an earlier pass has said.
     pub(super) fn set_rows(&mut self, pass: &Pass) {
         use EffectKind::{Added, Changed, Ended, Outdated, Reduced, Unchanged};
-        self.valid = pass.rows();
+        self.repeated = pass.findings.repeats;
+        self.valid = pass.rows() + self.repeated;
+        self.made_permanent = pass.effects.iter().map(|it| it.made_permanent).sum();
         self.added = pass.count(&[Added]);
         self.replaced = pass.count(&[Ended, Reduced, Changed]);
         self.ended = pass.count(&[Ended]);
@@ -100,6 +106,10 @@ impl Report {
         let findings = &pass.findings;
         self.notes = findings.notes();
         self.notes.extend(self.date_note.clone());
+        if self.made_permanent > 0 {
+            let permits = counted_as(self.made_permanent, "permit becomes", "permits become");
+            self.notes.push(format!("{permits} permanent: a new class, or an empty cell in `until`, removes the last day"));
+        }
         self.dialect = findings.dialect.clone();
         self.sheets = findings.sheets.clone();
         let refused = pass
@@ -125,8 +135,6 @@ impl Report {
     pub(super) fn plan_lacking(&mut self, register: &Counts, plan: &Pass) {
         self.lacking_by_class = register.without(plan);
         self.lacking = self.lacking_by_class.holders();
-        let others = register.holders().saturating_sub(self.lacking);
-        self.perhaps_lacking = plan.findings.repeats.min(others);
     }
 
     /// Replaces the plan by the exact count.
@@ -134,11 +142,12 @@ impl Report {
         let (planned, exact) = (self.lacking, lacking.holders());
         if exact > planned {
             let (exact, planned) = (counted(exact, "holder"), thousands(planned));
-            let note =
-                format!("the file lacks {exact}, not {planned}: it has several rows for others");
+            let note = format!(
+                "the file lacks {exact}, not {planned}: the register has changed since the plan"
+            );
             self.notes.push(note);
         }
-        (self.lacking, self.perhaps_lacking) = (exact, 0);
+        self.lacking = exact;
         self.lacking_by_class = lacking;
     }
 
@@ -148,6 +157,12 @@ impl Report {
             self.notes.push(note.clone());
             self.date_note = Some(note);
         }
+    }
+
+    pub(super) fn note_scheme(&mut self, scheme: &str) {
+        self.notes.push(format!(
+            "the IDs were read as {scheme}; --id-scheme names another scheme"
+        ));
     }
 
     pub(super) fn note_earlier_version(&mut self) {
@@ -189,6 +204,14 @@ impl Report {
                 "nothing is changed until another operator runs `quorate admin register import FILE --program {program} --approve {number}`"
             );
             (Style::Warning, headline)
+        } else if self.outdated > 0 && self.added + self.replaced + self.lacking == 0 {
+            about.extend(self.counts());
+            (
+                Style::Warning,
+                format!(
+                    "nothing was changed: the register of {program} has newer rows than this file"
+                ),
+            )
         } else {
             about.extend(self.counts());
             let rows = counted_as(self.valid, "row was", "rows were");
@@ -197,6 +220,7 @@ impl Report {
                 format!("{rows} imported into the register of {program}"),
             )
         };
+        about.extend((self.repeated > 0).then(|| ("repeat a holder", thousands(self.repeated))));
         about.push(("left out", thousands(self.left_out_count)));
         parts.insert(
             0,
@@ -257,10 +281,6 @@ impl Report {
                 thousands(holders),
             ]
         });
-        let hidden = (self.perhaps_lacking > 0).then(|| {
-            let effect = "perhaps ended: the file repeats others".to_owned();
-            [effect, "any".to_owned(), thousands(self.perhaps_lacking)]
-        });
         let rows = self.effects.iter().map(|it| {
             let class = match it.kind() {
                 EffectKind::Added => it.becomes.clone(),
@@ -271,7 +291,7 @@ impl Report {
         table(
             ["effect", "class today", "holders"],
             &[2],
-            lacking.chain(hidden).chain(rows),
+            lacking.chain(rows),
         )
     }
 

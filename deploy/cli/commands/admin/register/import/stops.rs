@@ -22,12 +22,17 @@ pub(super) struct Stops {
     pub(super) is_complete: bool,
     pub(super) allows_mass_change: bool,
     pub(super) dated_by: DatedBy,
+    pub(super) is_strict: bool,
+    /// The number and the date of an import of a later day.
+    pub(super) newer: Option<(u32, String)>,
+    /// Whether rows that do not know their ID scheme may have another. An earlier complete file would have ended those.
+    pub(super) doubts_schemes: bool,
 }
 
 impl Stops {
     /// Whether the register must be counted, which reads all of it.
     pub(super) fn needs_count(&self, plan: &Pass) -> bool {
-        self.is_complete || self.percent().is_some() && losers(plan) > FEW_HOLDERS
+        self.is_complete || self.percent().is_some() && affected(plan) > FEW_HOLDERS
     }
 
     /// `lacking`: the holders that a complete file would end. `holders`: all who have a ration.
@@ -41,7 +46,58 @@ impl Stops {
             );
             return Err(Failure::usage(what).next("give the day whose state it has with --dated"));
         }
+        self.check_outdated(plan, changed + lacking + plan.count(&[EffectKind::Added]))?;
+        let faults = [
+            (
+                plan.findings.lost_columns,
+                "column of the dialect is missing",
+                "columns of the dialect are missing",
+            ),
+            (plan.left_out(), "row is bad", "rows are bad"),
+            (
+                plan.findings.conflicts,
+                "holder has rows that contradict each other",
+                "holders have rows that contradict each other",
+            ),
+        ];
+        if let Some((count, one, many)) = faults.into_iter().find(|it| self.is_strict && it.0 > 0) {
+            return Err(Failure::usage(counted_as(count, one, many))
+                .next("correct the file, or import it without --strict"));
+        }
         self.check_ending(plan, lacking, holders)
+    }
+
+    /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
+    pub(super) fn check_schemes(&self, unknown: u64) -> Result<(), Failure> {
+        if unknown == 0 || !self.doubts_schemes {
+            return Ok(());
+        }
+        let what = format!(
+            "the file would end up to {} whose ID scheme the register does not know",
+            counted(unknown, "holder")
+        );
+        Err(Failure::usage(what).next("under cluster version 7, import the files of the other schemes again; if this stop remains, add --allow-unknown-schemes"))
+    }
+
+    /// An operator who gives an old date expects newer rows to stay. A date that was only guessed must not hide a whole file.
+    fn check_outdated(&self, plan: &Pass, changed: u64) -> Result<(), Failure> {
+        let outdated = plan.count(&[EffectKind::Outdated]);
+        let is_hidden = changed == 0 && self.dated_by != DatedBy::Operator;
+        let Some((number, dated)) = self
+            .newer
+            .as_ref()
+            .filter(|_| outdated > 0 && (is_hidden || self.is_strict))
+        else {
+            return Ok(());
+        };
+        let what = format!(
+            "the file is older than import {number} of {dated}, so {} not be applied",
+            counted_as(outdated, "row would", "rows would")
+        );
+        let next = format!(
+            "if it is newer, give its day with --dated; to take the other file back, run `quorate admin register undo {number}`"
+        );
+        Err(Failure::usage(what).next(next))
     }
 
     /// The same, without what only concerns the start.
@@ -70,13 +126,13 @@ impl Stops {
                 "read it with --all-sheets, or name the only sheet with holders with --sheet";
             return Err(Failure::usage(what).next(next));
         }
-        let affected = losers(rows) + lacking;
+        let affected = affected(rows) + lacking;
         match self.percent() {
             Some(percent) if affected > FEW_HOLDERS && affected * 100 > holders * percent => {
                 let what = format!(
-                    "the file would end, reduce or reclassify {} of {} whose rations it can change, which is more than {percent} %",
+                    "the file would end, reduce, reclassify or make permanent {} of {} whose rations it can change, which is more than {percent} %",
                     thousands(affected),
-                    counted(holders, "holder")
+                    counted(holders.max(affected), "holder")
                 );
                 Err(Failure::usage(what)
                     .next("check the file; if it is right, add --allow-mass-change"))
@@ -95,17 +151,22 @@ impl Stops {
     }
 }
 
-/// The holders who may get less. Nothing here knows which of two classes gets more.
-fn losers(rows: &Pass) -> u64 {
-    let may_lose = |it: &&ImportEffect| match it.kind() {
+/// The holders who may get less, or whose permits become permanent. Nothing here knows which of two classes gets more.
+fn affected(rows: &Pass) -> u64 {
+    let may_lose = |it: &ImportEffect| match it.kind() {
         EffectKind::Ended | EffectKind::Reduced => true,
         EffectKind::Changed => it.class != it.becomes && it.class != ClassId::other().as_str(),
         _ => false,
     };
     rows.effects
         .iter()
-        .filter(may_lose)
-        .map(|it| it.holders)
+        .map(|it| {
+            if may_lose(it) {
+                it.holders
+            } else {
+                it.made_permanent
+            }
+        })
         .sum()
 }
 
@@ -134,6 +195,9 @@ mod tests {
             is_complete,
             allows_mass_change: false,
             dated_by: DatedBy::FileSystem,
+            is_strict: false,
+            newer: None,
+            doubts_schemes: false,
         }
     }
 

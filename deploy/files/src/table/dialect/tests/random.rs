@@ -133,7 +133,7 @@ fn run(seed: u64) -> usize {
         rng,
         &[
             Register,
-            Register,
+            Households,
             Ids,
             List,
             List,
@@ -188,7 +188,8 @@ fn table(reader: Reader, words: &str, rng: &mut StdRng) -> Table {
         words.split(' ').collect::<Vec<_>>(),
     );
     let names: &[_] = match reader {
-        Reader::Register => &["id", "class", "members", "until", "remark"],
+        Reader::Register => &["id", "class", "until", "remark"],
+        Reader::Households => &["id", "class", "members", "until", "remark"],
         Reader::Ids => &["id", "remark"],
         Reader::List => &["date", "time", "id", "product", "quantity", "remark"],
         Reader::Sites => &["code", "name", "addr", "latitude", "longitude", "type"],

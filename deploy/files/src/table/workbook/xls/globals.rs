@@ -3,7 +3,13 @@
 use std::{collections::BTreeMap, ops::Range};
 
 use super::records::{BEGIN, END, Records, Strings};
-use crate::{limits::XLS_SHEETS_MAX, table::workbook::digit_format::DigitFormat};
+use crate::{
+    limits::XLS_SHEETS_MAX,
+    table::workbook::{
+        date_format::{hides_day, shows_date},
+        digit_format::DigitFormat,
+    },
+};
 
 /// The version of the records since Excel 97.
 const BIFF8: u16 = 0x0600;
@@ -40,7 +46,9 @@ pub(super) struct Sheet {
 /// What a number format does to the meaning of a number.
 pub(super) enum Format {
     /// Or a time.
-    Date,
+    Date {
+        hides_day: bool,
+    },
     Digits(DigitFormat),
     Nothing,
 }
@@ -103,7 +111,8 @@ impl Globals {
         let number = self.styles.get(usize::from(style))?;
         // The built-in ones, with those of East Asia and Thailand. None of the others adds anything before a number.
         let built_in = match number {
-            14..=22 | 27..=36 | 45..=47 | 50..=58 | 71..=81 => &Format::Date,
+            17 => &Format::Date { hides_day: true },
+            14..=22 | 27..=36 | 45..=47 | 50..=58 | 71..=81 => &Format::Date { hides_day: false },
             _ => &Format::Nothing,
         };
         Some(self.formats.get(number).unwrap_or(built_in))
@@ -113,62 +122,10 @@ impl Globals {
 impl Format {
     fn of(code: &str) -> Self {
         if shows_date(code) {
-            return Self::Date;
+            return Self::Date {
+                hides_day: hides_day(code),
+            };
         }
         DigitFormat::parse(code).map_or(Self::Nothing, Self::Digits)
-    }
-}
-
-/// Whether the first section of a format has a part of a date or a time, outside its texts, colours and conditions.
-fn shows_date(code: &str) -> bool {
-    let code = code.to_lowercase().replace("general", "");
-    let mut letters = code.chars();
-    while let Some(letter) = letters.next() {
-        let mut until = |end| -> String { letters.by_ref().take_while(|it| *it != end).collect() };
-        match letter {
-            ';' => break,
-            '"' => drop(until('"')),
-            // Such as `[h]`, the hours of a duration.
-            '[' => {
-                let inside = until(']');
-                if !inside.is_empty() && inside.chars().all(|it| "hms".contains(it)) {
-                    return true;
-                }
-            }
-            '\\' | '_' | '*' => drop(letters.next()),
-            // `b` is the Buddhist year and `g` an era.
-            'y' | 'm' | 'd' | 'h' | 's' | 'b' | 'g' => return true,
-            _ => {}
-        }
-    }
-    false
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn letters_make_a_date_only_outside_texts_and_brackets() {
-        for code in [
-            "DD/MM/YYYY",
-            "[$-412]yyyy\"년\"",
-            "[h]",
-            "h:mm AM/PM",
-            "[$-411]ggge",
-        ] {
-            assert!(shows_date(code), "{code}");
-        }
-        for code in [
-            "GENERAL",
-            "0.00E+00",
-            "\"DS-\"000",
-            "\\D\\S000",
-            "[Red]0",
-            "0_m",
-            "0;d",
-        ] {
-            assert!(!shows_date(code), "{code}");
-        }
     }
 }

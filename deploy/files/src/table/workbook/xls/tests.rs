@@ -13,9 +13,11 @@ const SAVED: &[u8] = include_bytes!("samples/saved.xls");
 const SAVED_1904: &[u8] = include_bytes!("samples/saved-1904.xls");
 
 const LAYOUT: Layout = Layout {
+    name: "test",
     columns: &[
         Column::required(&["id"], &[]),
-        Column::optional(&["until"], &[]),
+        // Under another name it is no last day, and keeps its time.
+        Column::optional(&["moment"], &["until"]),
         Column::optional(&["quantity"], &[]).holding(Holds::Quantity),
         Column::optional(&["remark"], &[]),
     ],
@@ -193,7 +195,7 @@ fn a_password_an_older_version_and_a_cut_off_sheet_are_refused() {
 }
 
 fn scan(mut book: Book) -> Result<(), TableError> {
-    book.scan(0, None, &mut |_, _| ControlFlow::Continue(()))
+    book.scan(0, None, &mut |_, _, _| ControlFlow::Continue(()))
 }
 
 #[test]

@@ -1,0 +1,191 @@
+//! Finds the holders that have several rows, anywhere in a file, so that each is planned and written once.
+//!
+//! That takes eight bytes for each row of the file, and the values of the rows that repeat a holder.
+
+use std::{
+    collections::HashSet,
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    ops::ControlFlow,
+    sync::Arc,
+};
+
+use jiff::{Timestamp, civil::Date};
+use quorate_proto::{
+    admin::{FileRow, RowValues},
+    id_scheme::DefinedScheme,
+    v1::CitizenId,
+};
+
+use super::{
+    RegisterContext, layout,
+    only_ids::read_column,
+    permits::{self, Conflict},
+};
+use crate::{Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX};
+
+/// What becomes of the rows of a file whose holders have several.
+#[derive(Debug, Default)]
+pub struct Repeats {
+    /// By line. The last row of a holder gets the values of all their rows together, and the others get none.
+    lines: Vec<(u64, Option<Arc<RowValues>>)>,
+    /// At most one for each holder, with its two lines.
+    conflicts: Vec<(Conflict, [u64; 2])>,
+}
+
+/// A row whose holder may have another.
+struct Candidate {
+    /// Two hashes of the ID. One alone would confuse two holders in one of 15,000 files of 50 million rows.
+    holder: [u64; 2],
+    line: u64,
+    values: Arc<RowValues>,
+}
+
+/// Keeps equal values once: most rows share theirs with many others.
+#[derive(Default)]
+struct Pool(HashSet<Arc<RowValues>>);
+
+impl Repeats {
+    /// Reads the IDs of a file, and the whole of it if any of them is repeated.
+    ///
+    /// # Errors
+    /// See [`TableError`].
+    pub fn find(source: &Source<'_>, context: &RegisterContext) -> Result<Self, TableError> {
+        let repeated = repeated_hashes(source, context)?;
+        if repeated.is_empty() {
+            return Ok(Self::default());
+        }
+        let (mut candidates, mut pool) = (Vec::new(), Pool::default());
+        super::read(source.clone(), context, |row| {
+            let id = row.citizen.unwrap_or_default();
+            let holder = [0, 1].map(|seed| hash(seed, &id));
+            if repeated.binary_search(&holder[0]).is_ok() {
+                let values = pool.share(row.values.unwrap_or_default());
+                candidates.push(Candidate {
+                    holder,
+                    line: row.line,
+                    values,
+                });
+            }
+            ControlFlow::Continue(())
+        })?;
+        let now = Timestamp::from_millisecond(context.now_ms).unwrap_or_default();
+        Ok(Self::of(
+            candidates,
+            pool,
+            context.program.zone().to_datetime(now).date(),
+        ))
+    }
+
+    /// As [`read`](super::read) for the same file, but with one row for each holder, at their last line.
+    ///
+    /// # Errors
+    /// See [`TableError`].
+    pub fn read(
+        &self,
+        source: Source<'_>,
+        context: &RegisterContext,
+        mut take: impl FnMut(FileRow) -> ControlFlow<()>,
+    ) -> Result<Findings, TableError> {
+        let mut findings = super::read(source, context, |row| {
+            let found = self
+                .lines
+                .binary_search_by_key(&row.line, |(line, _)| *line);
+            match found.map(|at| self.lines[at].1.as_deref().cloned()) {
+                Err(_) => take(row),
+                Ok(None) => ControlFlow::Continue(()),
+                Ok(values) => take(FileRow { values, ..row }),
+            }
+        })?;
+        findings.repeats = self
+            .lines
+            .iter()
+            .filter(|(_, values)| values.is_none())
+            .count() as u64;
+        findings.conflicts = self
+            .conflicts
+            .iter()
+            .filter(|it| it.0 == Conflict::Contradiction)
+            .count() as u64;
+        for alike in self.conflicts.chunk_by(|one, other| one.0 == other.0) {
+            let note = note(alike, &findings.sheets);
+            findings.note(|| note);
+        }
+        Ok(findings)
+    }
+
+    fn of(mut candidates: Vec<Candidate>, mut pool: Pool, today: Date) -> Self {
+        candidates.sort_unstable_by_key(|it| (it.holder, it.line));
+        let mut repeats = Self::default();
+        for rows in candidates.chunk_by(|one, other| one.holder == other.holder) {
+            let (values, conflict) =
+                permits::join(rows.iter().map(|it| (it.line, &*it.values)), today);
+            let mut values = Some(pool.share(values));
+            repeats
+                .lines
+                .extend(rows.iter().rev().map(|it| (it.line, values.take())));
+            repeats.conflicts.extend(conflict);
+        }
+        repeats.lines.sort_unstable_by_key(|(line, _)| *line);
+        repeats.conflicts.sort_unstable();
+        repeats
+    }
+}
+
+impl Pool {
+    fn share(&mut self, values: RowValues) -> Arc<RowValues> {
+        self.0.get(&values).cloned().unwrap_or_else(|| {
+            let shared = Arc::new(values);
+            self.0.insert(shared.clone());
+            shared
+        })
+    }
+}
+
+/// The hashes that several IDs have, ascending.
+fn repeated_hashes(source: &Source<'_>, context: &RegisterContext) -> Result<Vec<u64>, TableError> {
+    let mut hashes = Vec::new();
+    let read = read_column(
+        source.clone(),
+        &layout(context.program),
+        context,
+        |_, id| {
+            hashes.push(hash(0, &id));
+            ControlFlow::Continue(())
+        },
+    );
+    if let Err(TableError::Unclear(_)) = read {
+        // This asks the questions about all columns at once.
+        super::read(source.clone(), context, |_| ControlFlow::Break(()))?;
+    }
+    read?;
+    hashes.sort_unstable();
+    Ok(hashes
+        .chunk_by(u64::eq)
+        .filter_map(|equal| equal.get(1).copied())
+        .collect())
+}
+
+/// The IDs of the built-in schemes are passed on as they were typed, so their spelling is removed here.
+fn hash(seed: u8, id: &CitizenId) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::new()
+        .hash_one((seed, DefinedScheme::normalize(&id.number).as_str()))
+}
+
+/// `conflicts`: at least one, all of one kind.
+fn note(conflicts: &[(Conflict, [u64; 2])], sheets: &Sheets) -> String {
+    let pairs = conflicts.iter().take(CONFLICTS_LISTED_MAX);
+    let mut listed: Vec<_> = pairs
+        .map(|(_, lines)| lines.map(|it| sheets.short(it)).join(" and "))
+        .collect();
+    let more = conflicts.len() - listed.len();
+    listed.extend((more > 0).then(|| format!("and {more} more")));
+    let what = match conflicts[0].0 {
+        Conflict::Contradiction => {
+            "these lines give one holder different values, and the later one counts"
+        }
+        Conflict::Deferral => {
+            "these lines give one holder two permits that do not fit into one row, so import the file again on the day that the second begins"
+        }
+    };
+    format!("{what}: {}", listed.join(", "))
+}

@@ -1,0 +1,85 @@
+//! Whether a spreadsheet program has exchanged days and months.
+//!
+//! One that expects the other order turns `01/07/2026` into a date cell with the wrong day, and leaves `31/12/2026` as text. Both
+//! still look as they were typed.
+
+use jiff::civil::Date;
+
+use super::question::{Place, Question};
+use crate::{
+    dates::Written,
+    table::{CellKind, DateCells},
+};
+
+/// What the dates of a workbook show, in all columns together.
+#[derive(Default)]
+pub(super) struct Conversion {
+    /// Texts that have only one of the two orders.
+    texts: Sample,
+    /// Date cells that would be another day in the other order.
+    swappable: Sample,
+    /// Date cells that cannot come from the other order, because their day is after the twelfth.
+    certain: Sample,
+}
+
+#[derive(Default)]
+struct Sample {
+    count: u64,
+    first: Option<Place>,
+}
+
+/// The date with day and month exchanged, if there is one.
+pub(super) fn swapped(day: Date) -> Option<Date> {
+    Date::new(day.year(), day.day(), day.month()).ok()
+}
+
+impl Conversion {
+    pub(super) fn add(&mut self, cell: &str, kind: CellKind, place: Place) {
+        let Ok(written) = Written::parse(cell, None) else {
+            return;
+        };
+        let sample = match (kind, written.by_order(), written.day(None, None, None)) {
+            (CellKind::Plain, Some([dmy, mdy, _]), _) if dmy.is_some() != mdy.is_some() => {
+                &mut self.texts
+            }
+            (CellKind::Date, _, Ok(day)) if swapped(day).is_none() => &mut self.certain,
+            (CellKind::Date, _, Ok(day)) if swapped(day) != Some(day) => &mut self.swappable,
+            _ => return,
+        };
+        sample.count += 1;
+        sample.first.get_or_insert(place);
+    }
+
+    pub(super) fn question(&self, given: Option<DateCells>) -> Option<Question> {
+        let (what, options): (_, &[_]) = match given {
+            Some(DateCells::Stored) => return None,
+            // A saved option must not outlive a change of the export.
+            Some(DateCells::Swapped) => {
+                let place = self.certain.first?;
+                (
+                    format!("{place}: day and month of this date cell cannot have been swapped"),
+                    &[DateCells::Stored],
+                )
+            }
+            // In a sound workbook most date cells are certain. In a damaged one, only those that somebody has typed again.
+            None if self.certain.count >= self.texts.count.min(self.swappable.count) => {
+                return None;
+            }
+            None => {
+                let (cell, text) = (self.swappable.first?, self.texts.first?);
+                let what = format!(
+                    "{cell} is a date cell and {text} is text, as if a spreadsheet had swapped day and month where it could"
+                );
+                (what, &[DateCells::Swapped, DateCells::Stored])
+            }
+        };
+        Some(Question {
+            what,
+            options: options
+                .iter()
+                .map(|it| format!("--date-cells {it}"))
+                .collect(),
+            remedy: "import the original export instead".to_owned(),
+        })
+    }
+}

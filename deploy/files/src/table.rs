@@ -32,7 +32,8 @@ pub(crate) use header::{Column, Holds};
 use names::Names;
 pub(crate) use names::{folded, usual_unit};
 pub use options::{
-    Calendar, DateCells, DateOrder, DecimalMark, SavedHeader, Separator, TableOptions, TextEncoding,
+    Calendar, DateCells, DateOrder, DecimalMark, MonthCells, SavedHeader, Separator, TableOptions,
+    TextEncoding,
 };
 pub(crate) use row::{Fault, Row, plain};
 pub(crate) use setting::Setting;

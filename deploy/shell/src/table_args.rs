@@ -7,8 +7,8 @@ use std::{
 
 use clap::Args;
 use quorate_files::{
-    Calendar, DateCells, DateOrder, DecimalMark, Dialect, Separator, Source, TableOptions,
-    TextEncoding,
+    Calendar, DateCells, DateOrder, DecimalMark, Dialect, MonthCells, Separator, Source,
+    TableOptions, TextEncoding,
 };
 
 use crate::{config_file, exit::Failure};
@@ -42,6 +42,10 @@ pub struct TableArgs {
     /// What the date cells of a workbook mean: stored, or swapped if a spreadsheet has exchanged day and month [default: inferred]
     #[arg(long, value_name = "MEANING", help_heading = HEADING)]
     date_cells: Option<DateCells>,
+
+    /// Which day a workbook's cell means that shows only a month: first or last [default: refuse it, except as a first day]
+    #[arg(long, value_name = "DAY", help_heading = HEADING)]
+    month_cells: Option<MonthCells>,
 
     /// Read the column with this header as NAME, as in "until=expiry date"; can be repeated
     #[arg(long, value_name = "NAME=HEADER", value_parser = name_and_header, help_heading = HEADING)]
@@ -119,6 +123,7 @@ impl TableArgs {
             date_order: self.date_order.or(options.date_order),
             calendar: self.calendar.or(options.calendar),
             date_cells: self.date_cells.or(options.date_cells),
+            month_cells: self.month_cells.or(options.month_cells),
             refuse_unknown_columns: self.refuse_unknown_columns || options.refuse_unknown_columns,
             ..options
         })

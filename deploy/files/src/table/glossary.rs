@@ -55,7 +55,10 @@ pub(super) const UNITS: [(&str, &str); 9] = [
     ),
     ("g", "gr|gm|gram|grams|gramos|gramm"),
     ("ml", "millilitre|millilitres|milliliter|mililitros"),
-    ("gal", "gallon|gallons|gals|usgal|impgal|galon|galones|gln"),
+    (
+        "gal",
+        "gallon|gallons|gals|gls|usgal|impgal|galon|galones|gln",
+    ),
     ("lb", "lbs|pound|pounds|libra|libras"),
     ("oz", "ounce|ounces|onzas"),
     ("mg", "milligram|milligrams"),
@@ -190,7 +193,7 @@ static ENTRIES: &[Entry] = &[
     Entry {
         name: "unit",
         kind: Kind::Unit,
-        hints: "unit units measure medida",
+        hints: "unit units unitofmeasure medida",
         needs_hint: false,
         ..TEXT
     },

@@ -24,6 +24,8 @@ pub struct TableOptions {
     pub calendar: Option<Calendar>,
     /// Decides what the date cells of a workbook are, if a spreadsheet program may have misread them.
     pub date_cells: Option<DateCells>,
+    /// Decides what a cell of a workbook is that shows `Mar-26`, unless it is a first day.
+    pub month_cells: Option<MonthCells>,
     /// Whether a column that is neither read nor ignored stops the command.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub refuse_unknown_columns: bool,
@@ -57,6 +59,16 @@ pub enum DateCells {
     Stored,
     /// Those with day and month exchanged: the spreadsheet program has read them in the wrong order.
     Swapped,
+}
+
+/// Which day of its month a date cell means that shows no day.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum MonthCells {
+    /// The one that the workbook stores.
+    First,
+    /// As on a card that expires in that month.
+    Last,
 }
 
 /// An encoding, written as its name on the Web or as that of its Windows code page.
@@ -210,7 +222,7 @@ macro_rules! written_as_saved {
         }
     )*};
 }
-written_as_saved!(DateCells, DecimalMark, DateOrder, Calendar);
+written_as_saved!(DateCells, MonthCells, DecimalMark, DateOrder, Calendar);
 
 fn variant<T: DeserializeOwned>(text: &str) -> Result<T, value::Error> {
     T::deserialize(value::StringDeserializer::new(text.to_lowercase()))

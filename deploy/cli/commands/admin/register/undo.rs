@@ -172,6 +172,11 @@ impl Undo {
                 "nothing is changed until another operator runs `quorate admin register undo {number} --program {program}`, which would restore {rows}"
             );
             painter.paint(Style::Warning, &text)
+        } else if self.forgotten > 0 {
+            painter.paint(
+                Style::Warning,
+                &format!("import {number} could not be undone in full: {rows} restored"),
+            )
         } else {
             painter.paint(
                 Style::Good,

@@ -8,7 +8,7 @@ use jiff::civil::Date;
 use super::question::{Place, Question};
 use crate::{
     dates::Written,
-    table::{CellKind, DateCells},
+    table::{CellKind, DateCells, Findings},
 };
 
 /// What the dates of a workbook show, in all columns together.
@@ -50,6 +50,24 @@ impl Conversion {
         sample.first.get_or_insert(place);
     }
 
+    /// A file without a day after the twelfth cannot show whether a saved option still holds.
+    pub(super) fn note(&self, given: Option<DateCells>, findings: &mut Findings) {
+        if let Some(place) = self
+            .swappable
+            .first
+            .filter(|_| given == Some(DateCells::Swapped))
+        {
+            let proof = if self.texts.count == 0 {
+                ", although nothing in this file shows that they were swapped"
+            } else {
+                ""
+            };
+            findings.note(|| {
+                format!("from {place} on, day and month of the date cells are exchanged{proof}")
+            });
+        }
+    }
+
     pub(super) fn question(&self, given: Option<DateCells>) -> Option<Question> {
         let (what, options): (_, &[_]) = match given {
             Some(DateCells::Stored) => return None,
@@ -57,7 +75,9 @@ impl Conversion {
             Some(DateCells::Swapped) => {
                 let place = self.certain.first?;
                 (
-                    format!("{place}: day and month of this date cell cannot have been swapped"),
+                    format!(
+                        "{place}: day and month of this date cell cannot have been swapped. If only this cell was corrected, type it as text. If all date cells are right"
+                    ),
                     &[DateCells::Stored],
                 )
             }

@@ -184,6 +184,7 @@ impl<'a> Survey<'a> {
             return Err(question::refusal(&questions, self.names.options.is_some()));
         }
         self.days.note(findings);
+        self.conversion.note(options.date_cells, findings);
         if calendar == Some(Calendar::Hijri) && !self.days.is_empty() {
             findings.note(|| HIJRI_DIFFERS.to_owned());
         }
@@ -207,6 +208,7 @@ impl<'a> Survey<'a> {
             today: setting.today,
             zone: setting.zone.clone(),
             date_cells: options.date_cells,
+            month_cells: options.month_cells,
         })
     }
 

@@ -212,19 +212,22 @@ impl Suspect {
                         && !is_number(),
                 ),
             },
-            // A single letter may be a grade or a size.
-            Kind::Unit => match usual_unit(&folded(cell)).filter(|_| is_hinted || cell.len() > 1) {
-                None => Fit::No,
-                Some(unit)
-                    if setting
-                        .units
-                        .iter()
-                        .any(|(name, _)| usual_unit(name) == Some(unit)) =>
-                {
+            Kind::Unit => {
+                let (word, mut known) = (folded(cell), setting.units.iter().map(|(name, _)| name));
+                // A single letter may be a grade or a size.
+                let usual = usual_unit(&word).filter(|_| is_hinted || cell.len() > 1);
+                let is_word = word.starts_with(char::is_alphabetic) && !counts::names_pieces(&word);
+                if usual.is_none() && !(self.hint == Hint::Clear && is_word) {
+                    Fit::No
+                } else if known.any(|it| {
+                    word.trim_end_matches('s') == it.trim_end_matches('s')
+                        || usual.is_some() && usual_unit(it) == usual
+                }) {
                     Fit::Idle
+                } else {
+                    Fit::Matters
                 }
-                Some(_) => Fit::Matters,
-            },
+            }
             Kind::Text | Kind::Id | Kind::Degrees => Fit::Matters,
         }
     }

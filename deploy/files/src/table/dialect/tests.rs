@@ -493,6 +493,11 @@ fn an_unknown_column_that_holds_a_missing_one_is_asked_about() {
             "date,id,product,quantity,x\n2026-03-03 09:00,100001,petrol,5,gal\n",
             "unit=x",
         ),
+        (
+            Reader::List,
+            "date,id,product,quantity,units\n2026-03-03 09:00,100001,petrol,5,Can(s)\n",
+            "unit=units",
+        ),
         (Reader::Orders, "code,counters\nA1,3\n", "tills=counters"),
     ] {
         assert_has(

@@ -6,7 +6,7 @@ use super::{UsedColumn, date_cells::swapped, numbers::Number};
 use crate::{
     dates::Written,
     table::{
-        Calendar, CellKind, DateCells, DateOrder, DecimalMark, Fault, glossary::Kind,
+        Calendar, CellKind, DateCells, DateOrder, DecimalMark, Fault, MonthCells, glossary::Kind,
         text::NOT_TEXT,
     },
 };
@@ -14,9 +14,9 @@ use crate::{
 const LOST: &str =
     "has question marks, which may stand for lost letters: save the original as `CSV UTF-8`";
 const OTHER_CALENDAR: &str = "the year seems to be of another calendar";
-const DATE_AS_ID: &str = "a spreadsheet has made a date of it: export the column again, as text";
-const ONLY_MONTH: &str = "shows only a month: write the day too";
-const ONLY_MONTH_WITH_OPTIONS: &str = "shows only a month: write the day too, or add --date-cells stored if the first of the month is meant";
+const MADE_A_DATE: &str = "a spreadsheet has made a date of it: export the column again, as text";
+const ONLY_MONTH: &str = "shows no day of the month: write the whole date";
+const ONLY_MONTH_WITH_OPTIONS: &str = "shows no day of the month: write the whole date, or add --month-cells last or --month-cells first";
 
 /// Applies a dialect.
 pub(in crate::table) struct Translator {
@@ -30,6 +30,7 @@ pub(in crate::table) struct Translator {
     pub(super) today: Option<Date>,
     pub(super) zone: Option<TimeZone>,
     pub(super) date_cells: Option<DateCells>,
+    pub(super) month_cells: Option<MonthCells>,
 }
 
 impl Translator {
@@ -50,8 +51,8 @@ impl Translator {
             }
             let stored = kinds.get(column.place).copied().unwrap_or_default();
             let text = match column.kind {
-                Kind::Id if stored != CellKind::Plain => {
-                    return Err(Fault::new(column.name, DATE_AS_ID));
+                Kind::Id | Kind::Count | Kind::Amount if stored != CellKind::Plain => {
+                    return Err(Fault::new(column.name, MADE_A_DATE));
                 }
                 Kind::Id | Kind::Text | Kind::Choice | Kind::Unit => None,
                 // A code page has no Persian digits and no Arabic decimal mark.
@@ -88,10 +89,8 @@ impl Translator {
         kind: Kind,
     ) -> Result<Option<String>, &'static str> {
         // A class that begins in a month begins on its first day.
-        if stored == CellKind::Month
-            && kind != Kind::FirstDay
-            && self.date_cells != Some(DateCells::Stored)
-        {
+        let is_month = stored == CellKind::Month && kind != Kind::FirstDay;
+        if is_month && self.month_cells.is_none() {
             return Err(if self.has_options {
                 ONLY_MONTH_WITH_OPTIONS
             } else {
@@ -111,8 +110,11 @@ impl Translator {
             return Err(OTHER_CALENDAR);
         }
         let day = written.day(self.order, self.calendar, self.today)?;
-        let is_swapped = stored == CellKind::Date && self.date_cells == Some(DateCells::Swapped);
-        let day = swapped(day).filter(|_| is_swapped).unwrap_or(day);
+        let day = match (stored, self.date_cells, self.month_cells) {
+            (CellKind::Date, Some(DateCells::Swapped), _) => swapped(day).unwrap_or(day),
+            (.., Some(MonthCells::Last)) if is_month => day.last_of_month(),
+            _ => day,
+        };
         Ok(Some(match written.time {
             Some(time) => format!("{day} {time}"),
             None => day.to_string(),

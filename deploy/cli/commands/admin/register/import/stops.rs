@@ -62,7 +62,7 @@ impl Stops {
         ];
         if let Some((count, one, many)) = faults.into_iter().find(|it| self.is_strict && it.0 > 0) {
             return Err(Failure::usage(counted_as(count, one, many))
-                .next("correct the file, or import it without --strict"));
+                .next("correct what is named above; the permits of one holder are best sorted with the oldest first"));
         }
         self.check_ending(plan, lacking, holders)
     }

@@ -72,16 +72,20 @@ fn a_half_converted_workbook_is_asked_about() {
 fn a_month_is_no_last_day_and_a_date_is_no_id() {
     let months = ["month 2026-03-31", "month 2026-03-01"];
     assert_has(
-        &until(&months, ""),
-        "2026-03-31 | bad: line 3, until: shows only a month",
+        &until(&months, "'date_cells': 'stored'"),
+        "2026-03-31 | bad: line 3, until: shows no day",
     );
     assert_eq!(
-        until(&months, "'date_cells': 'stored'"),
+        until(&months, "'month_cells': 'first'"),
         "2026-03-31 | 2026-03-01"
     );
     assert_eq!(
         of_workbook(&[["id", "first_day"], ["100001", months[1]]], ""),
         "100001 small 1"
+    );
+    assert_eq!(
+        until(&months, "'month_cells': 'last'"),
+        "2026-03-31 | 2026-03-31"
     );
     for id in ["date 2024-12-05", "month 2024-12-01"] {
         assert_has(

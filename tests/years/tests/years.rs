@@ -85,6 +85,13 @@ fn seeds_with_rare_accidents_pass() {
     assert!(pass([27, 83], 2).days + pass([49, 66, 84], 1).days > 7 * 365);
 }
 
+/// A large slip is confirmed in place of a lost settlement; and the time zone takes the date back soon after the clock was set back.
+#[test]
+#[cfg(not(debug_assertions))]
+fn seeds_in_which_two_corrections_meet_pass() {
+    assert!(pass([474, 509], 2).days > 4 * 365);
+}
+
 #[test]
 fn the_faults_of_the_fifth_version_are_found() {
     for check in [

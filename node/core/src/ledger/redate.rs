@@ -31,11 +31,13 @@ pub(super) fn redate(
         .usage
         .as_ref()
         .and_then(|it| it.days().next_back());
-    // An update of the time zone can leave a sale one day ahead.
-    let tomorrow = known.calendar.day(account.now_ms)?.number.plus(1);
-    let is_ahead = account.decision_ms() > ahead_ms
-        || last_sale > Some(tomorrow)
-        || stamps(&mut account.record).any(|it| *it > ahead_ms);
+    // An update of the time zone can leave a sale one day ahead. The holder's next entries are then stamped with the start of that day.
+    let today = known.calendar.day(account.now_ms)?;
+    let start_of_tomorrow = today.span.end_ms..today.span.end_ms + 1000;
+    let is_wrong = |stamp: i64| stamp > ahead_ms && !start_of_tomorrow.contains(&stamp);
+    let is_ahead = is_wrong(account.decision_ms())
+        || last_sale > Some(today.number.plus(1))
+        || stamps(&mut account.record).any(|it| is_wrong(*it));
     if !is_ahead {
         return Ok(());
     }

@@ -243,6 +243,8 @@ impl World {
             if kept == Some(sale) {
                 continue;
             }
+            // A lost settlement of the granted quantity has booked no goods, so the site still takes a slip that is confirmed instead.
+            let has_booked = kept.is_none_or(|it| !it.counted_lines().eq(sale.counted_lines()));
             let has_moved = self.has_lost_goods_of(who, sale);
             // A site remembers for 35 days that it has counted a slip, so a lost confirmation is given again at once.
             let is_awaited = self.awaited(who).any(|it| it.number == sale.number);
@@ -261,7 +263,7 @@ impl World {
             let again = &mut holder.sales[index];
             again.is_disputed |= !again.counted_lines().eq(sale.counted_lines());
             again.flag.may_differ_at_site = true;
-            let at_site = if site_knows {
+            let at_site = if site_knows && (has_booked || !is_awaited) {
                 sale.clone()
             } else {
                 again.clone()

@@ -49,6 +49,10 @@ pub(super) fn join<'a>(
         .rposition(|it| (it.first..=it.last).contains(&today));
     let start = running.or_else(|| permits.iter().position(|it| it.first > today));
     let mut start = start.unwrap_or(permits.len().saturating_sub(1));
+    // The permit before a renewal may be that of a vehicle's previous owner.
+    let reference = permits
+        .get(start)
+        .and_then(|it| it.values.feed_reference.clone());
     // A row holds from the date of its file, so slips from before a renewal may be judged by it.
     while start > 0
         && permits[start].renews(&permits[start - 1])
@@ -60,6 +64,7 @@ pub(super) fn join<'a>(
     let Some(mut joined) = permits.next() else {
         return Default::default();
     };
+    joined.values.feed_reference = reference;
     let deferred = permits.find(|next| !joined.extend(next));
     let deferral = deferred.map(|next| (Conflict::Deferral, [joined.line, next.line]));
     (joined.values, conflict.or(deferral))
@@ -191,6 +196,19 @@ mod tests {
                 "{rows} reversed"
             );
         }
+    }
+
+    #[test]
+    fn joined_permits_have_the_reference_of_the_running_one() {
+        let rows = ["car 1 4", "car 5 20", "car 21 25"].map(|text| RowValues {
+            feed_reference: Some(text.to_owned()),
+            ..row(text)
+        });
+        let (values, _) = join((2..).zip(&rows), date(2026, 5, 10));
+        assert_eq!(
+            (values.first_day(), values.feed_reference()),
+            ("2026-05-01", "car 5 20")
+        );
     }
 
     #[test]

@@ -55,10 +55,7 @@ pub(super) const UNITS: [(&str, &str); 9] = [
     ),
     ("g", "gr|gm|gram|grams|gramos|gramm"),
     ("ml", "millilitre|millilitres|milliliter|mililitros"),
-    (
-        "gal",
-        "gallon|gallons|gals|gls|usgal|impgal|galon|galones|gln",
-    ),
+    ("gal", "gallon|gallons|gals|gls|usgal|galon|galones|gln"),
     ("lb", "lbs|pound|pounds|libra|libras"),
     ("oz", "ounce|ounces|onzas"),
     ("mg", "milligram|milligrams"),

@@ -428,7 +428,12 @@ fn nobody_is_ended_unless_all_rows_are_known_to_be_in_place() {
 
 #[test]
 fn an_import_is_counted_once_and_undone_only_while_its_rows_remember_it() {
-    use_version(ClusterVersion::SIXTH);
+    count_undo_and_erase(ClusterVersion::SIXTH);
+    count_undo_and_erase(ClusterVersion::SEVENTH);
+}
+
+fn count_undo_and_erase(version: ClusterVersion) {
+    use_version(version);
     let mut shard = Shard::extended();
     for _repeated in 0..2 {
         let import = shard.import_file(file(MONDAY_MS + DAY_MS, 1, false), &[(2, 1, "small")]);
@@ -447,11 +452,15 @@ fn an_import_is_counted_once_and_undone_only_while_its_rows_remember_it() {
     shard.import_file(file(MONDAY_MS, 2, false), &[(2, 1, "large")]);
     shard.clone().advanced("first", 1, Step::Undo);
     shard.import_file(file(MONDAY_MS + DAY_MS, 3, false), &[(2, 1, "other")]);
-    assert!(
-        shard
-            .refusal("first", 1, Step::Undo)
-            .contains("import 3 has followed")
-    );
+    if version == ClusterVersion::SIXTH {
+        assert!(
+            shard
+                .refusal("first", 1, Step::Undo)
+                .contains("import 3 has followed")
+        );
+    } else {
+        shard.clone().advanced("first", 1, Step::Undo);
+    }
 
     shard.pass_days(36);
     assert!(shard.refusal("first", 3, Step::Undo).contains("35 days"));

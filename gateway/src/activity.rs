@@ -25,7 +25,7 @@ use parking_lot::Mutex;
 use quorate_link::Env;
 use quorate_proto::{
     activity::{self, step_start_ms},
-    admin::{ArchiveReport, GetAdmissionResponse},
+    admin::{ArchiveReport, GetAdmissionResponse, KeyFile, TrustStatus},
     internal::{CallStep, GatewayReport, GatewaySighting, GatewaySummary},
     limits::ACTIVITY_STEP_MS,
 };
@@ -67,6 +67,7 @@ impl Activity {
             process: env.random_u64(),
             release: env!("CARGO_PKG_VERSION").to_owned(),
             address: address.to_string(),
+            host: quorate_link::env::host_name(),
             started_ms: env.unix_ms(),
             not_ready: NotReady::NoView.to_string(),
             ..GatewaySummary::default()
@@ -138,6 +139,14 @@ impl Activity {
         let now_ms = self.env.unix_ms();
         self.summary
             .send_modify(|summary| archives::keep(&mut summary.archives, report, now_ms));
+    }
+
+    /// Keeps them for the next report.
+    pub(crate) fn note_trust(&self, trust: TrustStatus, key_files: Vec<KeyFile>) {
+        self.summary.send_if_modified(|summary| {
+            (summary.trust, summary.key_files) = (Some(trust), key_files);
+            false
+        });
     }
 
     /// Whether an archiver reports to this gateway that its archive can be restored.

@@ -49,7 +49,7 @@ pub(crate) use token::{Tokens, session_of};
 
 use crate::{
     GatewayError, RotatingKeys, TerminalsConfig, directory::Directory, dispatch::RecordKeys,
-    errors, metrics::Metrics,
+    errors, metrics::Metrics, trust::ExpiringClients,
 };
 use keys::Keys;
 use national_id::{CardError, NationalIdError};
@@ -107,6 +107,7 @@ pub(crate) struct Auth {
     former_cluster_ids: Vec<String>,
     keys: watch::Sender<Arc<Keys>>,
     pub(crate) session_lifetime: Duration,
+    pub(crate) expiring: ExpiringClients,
     directory: Arc<Directory>,
     env: Env,
 }
@@ -123,6 +124,7 @@ impl Auth {
         Ok(Auth {
             keys: watch::Sender::new(Arc::new(keys)),
             session_lifetime: config.session_lifetime,
+            expiring: ExpiringClients::default(),
             former_cluster_ids: config.former_cluster_ids.clone(),
             cluster_id,
             directory,
@@ -234,6 +236,8 @@ impl Auth {
             );
             return Err(to_status(ErrorReason::RoleRequired, message, &[], None));
         }
+        self.expiring
+            .note(&system.name, request.extensions().get(), &self.env);
         Ok(system)
     }
 
@@ -296,6 +300,27 @@ impl Auth {
         let (id, _) = self.read_id("citizen", &scheme, number, program)?;
         let keys = self.keys().citizen_keys(&id);
         Ok(keys.iter().map(|(_, key)| audit::pseudonym(key)).collect())
+    }
+
+    /// Refuses a field whose text has this ID, or the ID on this card. An invalid ID is left to [`Self::person`].
+    pub(crate) fn refuse_mention(
+        &self,
+        id: &ClearId,
+        program: &str,
+        field: &str,
+        text: &str,
+    ) -> Result<(), Status> {
+        let read = self.read_id(
+            "citizen",
+            &id.scheme,
+            id.number.clone(),
+            ProgramId::parse(program).ok(),
+        );
+        if read.is_ok_and(|(id, _)| id.is_mentioned_in(text)) {
+            let why = "the reason or the case number contains the holder's ID, and would be stored: write it without the ID";
+            return Err(errors::invalid(field, why));
+        }
+        Ok(())
     }
 
     /// Signs a card for the holder of an ID, or of another card.

@@ -140,6 +140,8 @@ pub(crate) struct Revision(u64);
 /// The newest known view of the cluster, and the leader of each shard.
 pub(crate) struct Directory {
     cluster_id: String,
+    /// Whether the cluster was founded in order to be filled from a backup.
+    pub(crate) is_successor: bool,
     state: watch::Sender<State>,
 }
 
@@ -147,6 +149,7 @@ impl Directory {
     pub(crate) fn new(cluster_id: &str) -> Directory {
         Directory {
             cluster_id: cluster_id.to_owned(),
+            is_successor: false,
             state: watch::Sender::default(),
         }
     }
@@ -197,11 +200,17 @@ impl Directory {
         self.state.borrow().view.clone()
     }
 
-    /// Whether the newest view says that the cluster is being filled from a backup.
+    /// Whether the newest view says that the cluster is being filled from a backup, or waits for that.
     pub(crate) fn is_being_restored(&self) -> bool {
         let state = self.state.borrow();
         let view = state.view.as_ref();
-        view.is_some_and(|map| map.view().is_being_restored())
+        view.is_some_and(|map| map.view().is_being_restored() || self.awaits_restore(map))
+    }
+
+    /// Whether the cluster is a successor that is still empty. Its answers, such as "no such site", would be final and wrong.
+    pub(crate) fn awaits_restore(&self, map: &ShardMap) -> bool {
+        let view = map.view();
+        self.is_successor && view.restored.is_none() && view.all_programs().next().is_none()
     }
 
     /// The peppers that the newest view names.
@@ -480,16 +489,18 @@ pub(crate) mod tests {
     /// During an upgrade, nodes may be newer than gateways.
     #[test]
     fn new_fields_of_a_view_are_skipped() {
+        use quorate_proto::trust::{ChangeId, TrustMark};
+
         let known = ClusterView {
             chosen_default: "mask".parse().ok(),
             archive_expected: Some(true),
-            desk_guards: Some(Default::default()),
+            trust: Some(TrustMark::new(ChangeId::new(1), None)),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 27], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 28], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

@@ -42,6 +42,7 @@ mod run;
 pub mod seams;
 mod service;
 mod sites;
+mod trust;
 
 pub use auth::{key_name, korean_check_digit, pepper_name};
 pub use config::{

@@ -747,6 +747,21 @@ pub(crate) const REGISTER_SCAN_TIME: Duration = Duration::from_secs(1);
 /// Examples of each effect in a response about rows of a register.
 pub(crate) const REGISTER_EXAMPLES_MAX: usize = 3;
 
+/// The audit log names each holder of a table of up to this many rows. Each costs a write, and entries are never deleted.
+pub(crate) const AUDITED_HOLDERS_MAX: usize = 25;
+
+/// How often a gateway compares its keys and revocations with the newest that the cluster has seen. A rotation waits for it.
+pub(crate) const TRUST_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Clients with an expiring certificate that a gateway names. They must fit into its report to the nodes.
+pub(crate) const EXPIRING_CLIENTS_MAX: usize = 8;
+
+/// How long such a client is named after its last call. With its new certificate, it may call another gateway.
+pub(crate) const EXPIRING_CLIENT_KEPT: Duration = Duration::from_secs(600);
+
+/// Attempts to sign in that one browser keeps, one for each tab.
+pub(crate) const SIGN_IN_ATTEMPTS_MAX: usize = 8;
+
 /// Longest name of a site, bytes.
 pub(crate) const SITE_NAME_BYTES_MAX: usize = 256;
 /// Shards read at the same time for a report, so that it does not slow down sales.

@@ -1,6 +1,7 @@
 //! Requests as typed values. Every error names the field.
 
 pub(crate) mod dates;
+pub(crate) mod free_text;
 pub(crate) mod sites;
 pub(crate) mod slip;
 pub(crate) mod stock;

@@ -32,6 +32,7 @@ use crate::{
     readiness::{NotReady, Readiness},
     service::{self, Shared},
     sites::Snapshot,
+    trust,
 };
 
 /// Where a gateway accepts connections.
@@ -95,7 +96,12 @@ async fn run_until(
         listen(public.as_ref().map(|public| public.listen)).await?;
     let (metrics_listener, metrics_address) = listen(config.metrics_listen).await?;
 
-    let directory = Arc::new(Directory::new(&config.cluster_id));
+    let mut directory = Directory::new(&config.cluster_id);
+    directory.is_successor = config
+        .terminals
+        .iter()
+        .any(|it| !it.former_cluster_ids.is_empty());
+    let directory = Arc::new(directory);
     let snapshot = Arc::new(Snapshot::new(env.clone(), public.as_ref()));
     let activity = terminals.map(|address| Activity::new(&config.name, address, env.clone()));
     let nodes = Nodes::new(nodes::Context {
@@ -141,6 +147,9 @@ async fn run_until(
             let (auth, metrics) = (shared.auth.clone(), shared.metrics.clone());
             let rotation = auth.follow_keys(terminals.keys.changes, metrics);
             tasks.push(env.spawn("keys", rotation));
+            let (auth, activity) = (shared.auth.clone(), shared.activity.clone());
+            let reporting = trust::follow(certificates.clone(), auth, activity, dispatcher.clone());
+            tasks.push(env.spawn("trust", reporting));
             Some(shared)
         }
         None => None,

@@ -55,6 +55,7 @@ use crate::{
     errors, limits,
     lockout::{Lockout, Purpose},
     metrics::Metrics,
+    parse::free_text::{self, FreeText},
     parse::harmless_id,
     quota::{LookupKind, Lookups, PaperSales, Refused},
     readiness::Readiness,
@@ -167,6 +168,12 @@ impl Shared {
     ) -> Result<Person, Status> {
         let peppers = self.peppers(deadline).await?;
         self.identify(id, program, peppers)
+    }
+
+    /// See [`free_text::screen`].
+    fn screened<T: FreeText>(&self, mut request: Request<T>) -> Request<T> {
+        free_text::screen(request.get_mut(), self.shards.directory.view().as_deref());
+        request
     }
 
     fn identify(

@@ -292,7 +292,7 @@ pub(crate) const QUESTION_BYTES_MAX: usize = 1024;
 pub(crate) const GATEWAY_REPORT_BYTES_MAX: usize = 1 << 20;
 
 /// Largest summary in such a report, bytes. Those of all gateways are part of the node's status.
-pub(crate) const GATEWAY_SUMMARY_BYTES_MAX: usize = 4 << 10;
+pub(crate) const GATEWAY_SUMMARY_BYTES_MAX: usize = 8 << 10;
 
 /// Gateway processes whose reports a node keeps, and names of gateways that it lists. Beyond that, it forgets the one that has
 /// been gone longest.

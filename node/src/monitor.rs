@@ -75,7 +75,8 @@ impl Monitor {
         let (outbox_pending, outbox_oldest) = outboxes(node);
         let has_earlier_disk = |map: &ShardMap| has_earlier_disk(map, node);
         Reading {
-            is_ready: readiness::check(node, &health, &replicas).is_ok(),
+            is_ready: readiness::check(node, &health, &replicas).is_ok()
+                && self.certificates.check_unexpired().is_ok(),
             usage: Some(node.usage.read()),
             is_disk_replaced: self.is_disk_new && view.as_deref().is_some_and(has_earlier_disk),
             clock_ahead_ms: clock.ahead_ms(),
@@ -107,6 +108,7 @@ impl Monitored for Monitor {
     }
 
     fn readiness(&self) -> Result<(), String> {
+        self.certificates.check_unexpired()?;
         let checked = self.node().ok_or(NotReady::Starting).and_then(|node| {
             let replicas = ShardHealth::of_all(&node.replicas);
             readiness::check(&node, &node.health_report(), &replicas)

@@ -23,6 +23,7 @@ use crate::{
     program::Program,
     repair::{RepairSource, ShardRepair},
     ring::RingRange,
+    trust::TrustMark,
     version::SupportedVersions,
 };
 
@@ -113,6 +114,9 @@ pub struct ClusterView {
     /// The limits of the help desk; `None`: there are none.
     #[n(26)]
     pub desk_guards: Option<DeskGuards>,
+    /// `None` until a gateway has had a change of keys, certificates or revocations in [`ClusterVersion::SEVENTH`].
+    #[n(27)]
+    pub trust: Option<TrustMark>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.

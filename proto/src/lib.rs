@@ -18,6 +18,7 @@
 #![forbid(unsafe_code)]
 
 pub mod activity;
+pub mod actor;
 mod answers;
 pub mod audit;
 pub mod backup;
@@ -67,6 +68,7 @@ pub mod status;
 pub mod stock;
 pub mod text;
 pub mod time;
+pub mod trust;
 pub mod version;
 
 /// Generated code. The modules are nested like the packages, because messages refer to each other by relative path.

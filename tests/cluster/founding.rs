@@ -1,6 +1,7 @@
 //! The life of a cluster from an inventory, on loopback: founding, operators, a new authority and keys, lost disks, a restore.
 
 mod recovery;
+mod trust;
 
 use std::{
     fs::{self, File},
@@ -73,6 +74,14 @@ async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()
     site.run(0, "deploy --ssh ./login --dir second --replace")?;
     site.start()?;
     site.run(0, "open --dir second")?;
+    // An empty successor gives no final answer.
+    site.until(
+        5,
+        "stock show --timeout 1s --context quorate-cluster/terminal/context.toml",
+        "being restored",
+    )
+    .await?;
+    site.until(5, "admin status --check", "RESTORING").await?;
     site.run(
         0,
         "restore backups --key backup.key --config second/context.toml",

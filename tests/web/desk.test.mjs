@@ -119,6 +119,12 @@ test("masks: a denial is explained, and a correction whose answer is lost is sen
   await says("denials", /Deciding limit.* 1 of 2 left/);
   assert.deepEqual(await barriers(page), []);
 
+  const dialog = page.locator("dialog");
+  await press("Undo");
+  await dialog.getByLabel("Reason").fill(`sold to ${PERSON}`);
+  await dialog.getByLabel("Case number").fill(HOSTILE);
+  for (const name of ["Continue", "Confirm"]) await press(name, dialog);
+  await dialog.getByText("write it without the ID").waitFor();
   const sent = [];
   await page.route("**/call", async (route) => {
     const { method, request } = route.request().postDataJSON();
@@ -126,12 +132,6 @@ test("masks: a denial is explained, and a correction whose answer is lost is sen
     await route.fetch();
     return route.abort();
   });
-  const dialog = page.locator("dialog");
-  await press("Undo");
-  await dialog.getByLabel("Reason").fill(`sold to ${PERSON}`);
-  await dialog.getByLabel("Case number").fill(HOSTILE);
-  await press("Continue", dialog);
-  await dialog.getByText("Take the ID out").waitFor();
   await dialog.getByLabel("Reason").fill("wrong person");
   for (const name of ["Continue", "Confirm", "Send again"]) await press(name, dialog);
   await dialog.getByText("Recorded.", { exact: true }).waitFor();

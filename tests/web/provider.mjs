@@ -8,6 +8,9 @@ import Provider from "oidc-provider";
 
 export const CLIENT = { id: "quorate-console", secret: "a secret: with & signs" };
 
+/** Other names that the provider sends for accounts. */
+export const ALIASES = {};
+
 const LOGIN_PAGE = `<!doctype html><title>Provider</title>
   <form method="post"><label>Account <input name="account"></label><button>Continue</button></form>`;
 
@@ -64,7 +67,7 @@ const configuration = (key, claimsInToken, origins, accounts) => ({
   conformIdTokenClaims: !claimsInToken,
   findAccount: (_, name) => ({
     accountId: name,
-    claims: () => ({ sub: name, preferred_username: name, groups: accounts[name.toLowerCase()] }),
+    claims: () => ({ sub: name, preferred_username: ALIASES[name] ?? name, groups: accounts[name.toLowerCase()] }),
   }),
   cookies: { keys: [randomUUID()] },
   ttl: { AccessToken: 600, Grant: 600, IdToken: 600, Interaction: 600, Session: 600 },

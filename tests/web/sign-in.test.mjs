@@ -9,7 +9,7 @@ import { createInterface } from "node:readline";
 import { after, before, test } from "node:test";
 import { barriers, launch, quorate, startConsole, until } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
-import { CLIENT, newKey, startProvider } from "./provider.mjs";
+import { ALIASES, CLIENT, newKey, startProvider } from "./provider.mjs";
 
 const portBase = Number(process.env.QUORATE_PORT_BASE ?? 27400);
 /** The console that serves HTTPS itself. */
@@ -189,10 +189,14 @@ test("the page has only what the roles allow, and the gateway refuses the rest",
 });
 
 test("only the page itself can use a session, and the server has no other files", async () => {
-  const cookies = await desk.context().cookies(SECURE);
+  // Waiting for the provider has begun an attempt that was never finished.
+  const cookies = (await desk.context().cookies(SECURE)).sort((one, other) => one.name.localeCompare(other.name));
   assert.deepEqual(
     cookies.map(({ name, httpOnly, secure, sameSite, expires }) => [name, httpOnly, secure, sameSite, expires]),
-    [["__Host-quorate-session", true, true, "Strict", -1]],
+    [
+      ["__Host-quorate-attempt", true, true, "Lax", -1],
+      ["__Host-quorate-session", true, true, "Strict", -1],
+    ],
   );
   assert.equal(await status(desk), 200);
   for (const path of ["/call", "/sign-out"]) {
@@ -278,7 +282,7 @@ test("a token with another nonce or of an unknown key is refused, and a new key 
   };
   await signIn(DESK, page);
   await alerts("could not be signed in", page);
-  await logs(/nonce mismatch/);
+  await logs(/has another nonce/);
 
   const [key, { d: _, ...other }] = [newKey("ES256"), newKey("ES256")];
   provider.restart(key, true);
@@ -287,7 +291,7 @@ test("a token with another nonce or of an unknown key is refused, and a new key 
     request.url === "/jwks" && response.setHeader("content-type", "application/json").end(published);
   await signIn(DESK, page);
   await alerts("could not be signed in", page);
-  await logs(/Signature verification failed/);
+  await logs(/has no valid signature/);
 
   provider.intercept = null;
   await signIn(DESK, page);
@@ -295,7 +299,7 @@ test("a token with another nonce or of an unknown key is refused, and a new key 
   await page.context().close();
 });
 
-test("a change needs another person, and not another session or spelling", async () => {
+test("a change needs another person, and not another session, spelling or name", async () => {
   quorate("admin", "program", "approval", "require");
   const first = await signedIn("rules-1");
   const text = await ask(first, "program-text", "lk-fuel-2026");
@@ -308,11 +312,31 @@ test("a change needs another person, and not another session or spelling", async
   const again = await signedIn("RULES-1");
   await again.getByText("another operator must approve it").waitFor();
   assert.equal(await ask(again, "ApproveChange", { number }), "INVALID_FIELD");
+  ALIASES["rules-1"] = "policy-officer";
+  const renamed = await signIn("rules-1", await open());
+  await showsPerson("policy-officer", renamed);
+  assert.equal(await ask(renamed, "ApproveChange", { number }), "INVALID_FIELD");
   assert.equal(pending().length, 1);
   const second = await signedIn("rules-2");
   assert.deepEqual(await ask(second, "ApproveChange", { number }), {});
   assert.deepEqual(pending(), []);
-  await Promise.all([first, again, second].map((page) => page.context().close()));
+  await Promise.all([first, again, renamed, second].map((page) => page.context().close()));
+});
+
+test("sign-ins in two tabs both succeed, and a later refusal ends their sessions", async () => {
+  const first = await open();
+  const tabs = [first, await first.context().newPage()];
+  for (const tab of tabs) await tab.goto(`${SECURE}/sign-in`);
+  for (const tab of tabs) {
+    await tab.getByLabel("Account").fill("rules-2");
+    await press("Continue", tab);
+    await showsPerson("rules-2", tab);
+  }
+  ACCOUNTS["rules-2"] = [];
+  const leaver = await signIn("rules-2", await open());
+  await alerts("in no group", leaver);
+  assert.equal(await status(first), 401);
+  await Promise.all([first, leaver].map((page) => page.context().close()));
 });
 
 test("a session ends although its page keeps calling, and the page says so and forgets its holder", async () => {

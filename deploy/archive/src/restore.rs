@@ -109,7 +109,7 @@ pub async fn run(
             .next("name its context with --context")
     })?;
     let archive = args.archive.open(&env)?;
-    let context = CliContext::from_file(path, common.timeout, output, env)?;
+    let context = CliContext::at(path, common, output, env)?;
     let method = AdminClient::get_status;
     let status = context.admin(GetStatusRequest {}, method).await;
     let interrupted = status.as_ref().ok().filter(|it| it.being_restored);

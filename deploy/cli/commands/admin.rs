@@ -17,7 +17,6 @@ mod majority;
 mod operations;
 mod pepper;
 mod program;
-mod reason;
 mod record;
 pub(super) mod register;
 mod repair;

@@ -42,7 +42,7 @@ pub(crate) async fn run(
     let archive = place::open(&file.place(), &file.resolve(&file.value.key), &env)?;
     file.check_place()?;
     let context = file.resolve(&file.value.context);
-    let context = CliContext::from_file(&context, common.timeout, output, env)?;
+    let context = CliContext::at(&context, common, output, env)?;
     let settings = Settings {
         place: file.value.place.display().to_string(),
         base_every_ms: file.value.base_every_ms(),

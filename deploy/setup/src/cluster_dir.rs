@@ -6,6 +6,9 @@
 pub mod authority;
 pub(crate) mod bundle;
 pub(crate) mod card_keys;
+pub(crate) mod history;
+pub(crate) mod key_file;
+pub(crate) mod rehearsal_copy;
 pub mod secrets;
 pub(crate) mod subject;
 pub(crate) mod succession;

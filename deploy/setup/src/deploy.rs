@@ -89,14 +89,34 @@ pub fn run(args: &DeployArgs, output: Output) -> Result<Exit, Failure> {
     })
 }
 
+/// Installs on all machines, and fails with what those have printed on which it could not.
+pub(crate) fn install_everywhere(
+    dir: &ClusterDir,
+    ssh: &SshArg,
+    advice: &str,
+    output: Output,
+) -> Result<(), Failure> {
+    let results = install_all(dir, &[], ssh, false, output)?;
+    let failed = results.iter().filter(|it| !it.installed);
+    let failed: Vec<_> = failed
+        .map(|it| format!("{}: {}", it.machine, it.output))
+        .collect();
+    if failed.is_empty() {
+        return Ok(());
+    }
+    Err(Failure::unexpected(format!("cannot install on {}", failed.join("; "))).next(advice))
+}
+
 /// Tries every one of these machines, or all: one that is down must not keep a revocation from the others.
-pub(crate) fn install_all(
+fn install_all(
     dir: &ClusterDir,
     machines: &[String],
     SshArg { ssh }: &SshArg,
     replace: bool,
     output: Output,
 ) -> Result<Vec<Deployed>, Failure> {
+    // A bundle may have been edited.
+    dir.update_rehearsal_copies()?;
     let mut results = Vec::new();
     for bundle in bundles(dir, machines)? {
         let label = &bundle.label;

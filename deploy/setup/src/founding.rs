@@ -81,9 +81,10 @@ impl Founder {
             if upgrade.held || Some(upgrade.cluster_version) >= latest {
                 return Ok(());
             }
-            Err(not_yet(
-                "some node has not joined, or runs an earlier release",
-            ))
+            let silent = silent_nodes(&self.status().await?);
+            Err(not_yet(format!(
+                "some node has not joined, or runs an earlier release{silent}"
+            )))
         })
         .await
     }
@@ -131,7 +132,7 @@ impl Founder {
         self.await_status(|status| {
             let shards = &status.shards;
             let are_led = !shards.is_empty() && shards.iter().all(|it| it.leader().is_some());
-            (!are_led).then(|| "some shards have no leader".to_owned())
+            (!are_led).then(|| format!("some shards have no leader{}", silent_nodes(status)))
         })
         .await
     }
@@ -235,6 +236,17 @@ impl Founder {
             self.env.sleep(POLL_INTERVAL).await;
         }
     }
+}
+
+/// Completes a sentence with the nodes that do not answer.
+fn silent_nodes(status: &GetStatusResponse) -> String {
+    let silent = status
+        .nodes
+        .iter()
+        .filter(|it| it.health() == admin::Health::Unknown);
+    silent
+        .map(|it| format!("; node {} ({}) does not answer", it.node_id, it.address))
+        .collect()
 }
 
 fn not_yet(what: impl Into<String>) -> Failure {

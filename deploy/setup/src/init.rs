@@ -83,7 +83,8 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
         tree.create(root)?;
         plan
     };
-    print(args, &plan, output)?;
+    ClusterDir::open(root)?.update_rehearsal_copies()?;
+    print(args, &plan, inventory.value.kubernetes, output)?;
     Ok(Exit::Ok)
 }
 
@@ -107,7 +108,14 @@ fn restoring(
     let opening = Opening::read(inventory, false, env)?;
     let backup_key = archiver::key_in(heritage.old)?;
     let keys = (&heritage.authority, &heritage.secrets, backup_key);
-    let mut tree = new_cluster(&inventory.value, plan, opening, keys, env)?;
+    let mut tree = new_cluster(
+        &inventory.value,
+        plan,
+        opening,
+        keys,
+        heritage.old.certificate_days()?,
+        env,
+    )?;
     plan.warnings.extend(heritage.hand_down(&mut tree)?);
     Ok(tree)
 }
@@ -117,7 +125,7 @@ fn founding(inventory: &Loaded<InventoryFile>, plan: &Plan, env: &Env) -> Result
     let validity = authority::valid_for(AUTHORITY_DAYS, env);
     let ca = CertificateAuthority::new_valid(&inventory.value.cluster_id, validity)?;
     let keys = (&ca, &Secrets::generate(env), None);
-    new_cluster(&inventory.value, plan, opening, keys, env)
+    new_cluster(&inventory.value, plan, opening, keys, CERTIFICATE_DAYS, env)
 }
 
 /// All files. Without keys for backups, an archiver gets a new one.
@@ -126,6 +134,7 @@ fn new_cluster(
     plan: &Plan,
     opening: Opening,
     (ca, secrets, mut backup_key): (&CertificateAuthority, &Secrets, Option<Vec<Key>>),
+    default_days: u16,
     env: &Env,
 ) -> Result<Tree, Failure> {
     let mut tree = Tree::default();
@@ -134,7 +143,16 @@ fn new_cluster(
     tree.add_tree(Path::new(SECRETS), secrets.files());
     tree.add(CLUSTER_FILE, &plan.cluster_text);
 
-    let mut issuer = Issuer::new(ca, authority::valid_for(CERTIFICATE_DAYS, env));
+    if let Some(days) = inventory.certificate_days {
+        tree.add(
+            authority::SETTINGS_FILE,
+            format!("certificate_days = {days}\n"),
+        );
+    }
+    let mut issuer = Issuer::new(
+        ca,
+        authority::valid_for(inventory.certificate_days.unwrap_or(default_days), env),
+    );
     let context = opening.context(plan, inventory.purpose);
     for machine in &plan.machines {
         let mut bundle = machine.bundle(&plan.cluster_text, secrets, &mut issuer, env)?;
@@ -171,7 +189,7 @@ fn new_cluster(
 fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     let (ca, secrets) = (dir.authority(KEY_FILE)?, Secrets::read(dir)?);
     for machine in &plan.machines {
-        let mut issuer = Issuer::new(&ca, authority::valid_for(CERTIFICATE_DAYS, env));
+        let mut issuer = Issuer::new(&ca, authority::valid_for(dir.certificate_days()?, env));
         let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
             let context = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?.value;
@@ -195,9 +213,9 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     Ok(())
 }
 
-fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
+fn print(args: &InitArgs, plan: &Plan, are_pods: bool, output: Output) -> Result<(), Failure> {
     let root = &args.dir.dir;
-    let steps = next_steps(args)?;
+    let steps = next_steps(args, are_pods)?;
     let machines = plan.machines.iter().map(|machine| {
         let bundle = root.join(MACHINES).join(&machine.name);
         json!({
@@ -255,7 +273,7 @@ fn print(args: &InitArgs, plan: &Plan, output: Output) -> Result<(), Failure> {
 }
 
 /// Commands, and what they do.
-fn next_steps(args: &InitArgs) -> Result<Vec<Step>, Failure> {
+fn next_steps(args: &InitArgs, are_pods: bool) -> Result<Vec<Step>, Failure> {
     let root = &args.dir.dir;
     let command = |name| cluster_dir::command(name, root);
     let context = |directory: &str| shell_word(&root.join(directory).join(CONTEXT_FILE));
@@ -263,10 +281,24 @@ fn next_steps(args: &InitArgs) -> Result<Vec<Step>, Failure> {
         command("deploy"),
         "install each bundle over SSH, and start its services",
     )];
+    if are_pods {
+        let helm = "helm upgrade -i quorate CHART -f values.yaml".to_owned();
+        steps[0] = (
+            helm,
+            "start the pods, once each bundle is a Secret: see docs/operating/containers.md",
+        );
+    }
     if args.add {
         return Ok(steps);
     }
-    steps.push((command("open"), "found the cluster"));
+    steps.push((
+        command(if are_pods {
+            "open --gateway HOST:PORT"
+        } else {
+            "open"
+        }),
+        "found the cluster",
+    ));
     let first_day = first_day::steps(root)?;
     if args.restoring.is_some() {
         let restore = format!(

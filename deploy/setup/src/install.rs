@@ -1,6 +1,8 @@
 //! `quorate install`: puts a bundle into `/etc/quorate`, and starts or reloads its services.
 
+mod console_user;
 mod mount;
+mod order;
 mod services;
 mod target;
 
@@ -55,7 +57,7 @@ pub fn run(args: &InstallArgs, output: Output, env: &Env) -> Result<Exit, Failur
         Bundle::from_archive(io::stdin().lock())?
     };
     let is_root = rustix::process::geteuid().is_root();
-    let group = is_root.then(group_of_services).flatten();
+    let group = is_root.then(|| Some(ids_of(USER)?.1)).flatten();
     if args.to.is_none() && !is_root {
         return Err(Failure::usage(format!("only root can install into {ETC}"))
             .next("use sudo, or name another directory with --to"));
@@ -65,9 +67,9 @@ pub fn run(args: &InstallArgs, output: Output, env: &Env) -> Result<Exit, Failur
             .next("install the package first (docs/operating/install.md)"));
     }
     let directory = args.to.as_deref().unwrap_or(Path::new(ETC));
-    let placed = Target::open(directory, group)?.place(&bundle, args.replace, env)?;
+    let mut placed = Target::open(directory, group)?.place(&bundle, args.replace, env)?;
     let services = match args.to {
-        None => services::bring_up(&bundle, &placed.written)?,
+        None => services::bring_up(&bundle, &mut placed)?,
         Some(_) => Vec::new(),
     };
     let result = json!({
@@ -77,6 +79,7 @@ pub fn run(args: &InstallArgs, output: Output, env: &Env) -> Result<Exit, Failur
         "kept": placed.kept,
         "copies": placed.copies.as_ref().map(|path| path.display().to_string()),
         "services": services,
+        "warnings": placed.warnings,
     });
     output.print(&result, |_| {
         let mut lines = vec![match &placed.written[..] {
@@ -96,13 +99,17 @@ pub fn run(args: &InstallArgs, output: Output, env: &Env) -> Result<Exit, Failur
                 .map(|path| format!("the files that were replaced are in {}", path.display())),
         );
         lines.extend(services.iter().map(ToString::to_string));
+        lines.extend(placed.warnings.iter().map(|it| format!("warning: {it}")));
         lines.join("\n")
     })?;
     Ok(Exit::Ok)
 }
 
-/// `id` also knows users that are not in `/etc/passwd`.
-fn group_of_services() -> Option<u32> {
-    let printed = Command::new("id").args(["-g", USER]).output().ok()?;
-    String::from_utf8_lossy(&printed.stdout).trim().parse().ok()
+/// The ids of a user and of its group. `id` also knows users that are not in `/etc/passwd`.
+fn ids_of(user: &str) -> Option<(u32, u32)> {
+    let id = |option| {
+        let printed = Command::new("id").args([option, user]).output().ok()?;
+        String::from_utf8_lossy(&printed.stdout).trim().parse().ok()
+    };
+    id("-u").zip(id("-g"))
 }

@@ -40,10 +40,6 @@ pub struct OpenArgs {
     #[command(flatten)]
     dir: DirArg,
 
-    /// Call this gateway and not those of the context, such as one behind a load balancer that waits for it to be ready
-    #[arg(long, value_name = "HOST:PORT")]
-    gateway: Option<String>,
-
     /// How long each step waits for the nodes and the gateway
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = time::parse_span)]
     wait: Span,
@@ -57,13 +53,7 @@ pub async fn run(
     env: Env,
 ) -> Result<Exit, Failure> {
     let dir = ClusterDir::open_current(&args.dir.dir)?;
-    let context = |path: &Path| {
-        let mut context = CliContext::from_file(path, common.timeout, output, env.clone())?;
-        if let Some(gateway) = &args.gateway {
-            context.file.value.gateways = vec![gateway.clone()];
-        }
-        Ok::<_, Failure>(context)
-    };
+    let context = |path: &Path| CliContext::at(path, common, output, env.clone());
     let terminal = dir.path(TERMINAL).join(CONTEXT_FILE);
     let terminal = terminal.exists().then(|| context(&terminal)).transpose()?;
     let operator = context(&dir.path(CONTEXT_FILE))?;

@@ -3,10 +3,14 @@
 
 mod authority;
 mod backup_key;
+mod catch_up;
 mod issue;
 mod key;
 mod list;
 mod revoke;
+mod rotate;
+#[cfg(test)]
+mod tests;
 
 use clap::{
     Args, Subcommand,
@@ -33,6 +37,8 @@ pub struct PkiArgs {
 
 #[derive(Debug, Subcommand)]
 enum PkiCommand {
+    /// Replace certificates, keys or the authority while the cluster sells; run it again to go on where it has had to wait
+    Rotate(rotate::RotateArgs),
     /// Issue a certificate with a new key; an operator or a connected system also gets a context
     Issue(issue::IssueArgs),
     /// Replace certificates by new ones for the same holders and keys
@@ -41,10 +47,12 @@ enum PkiCommand {
     List(list::ListArgs),
     /// Revoke all certificates of an operator or a connected system; gateways that get the list close their connections
     Revoke(revoke::RevokeArgs),
-    /// Replace the certificate authority
+    /// Bring an older copy of the directory up to date from what is installed on the machines
+    CatchUp(catch_up::CatchUpArgs),
+    /// The single steps of `rotate authority`
     #[command(subcommand)]
     Authority(authority::AuthorityCommand),
-    /// The gateways' secrets, and keys for backups
+    /// The single steps of `rotate` for keys, and a way back after the last
     #[command(subcommand)]
     Key(key::KeyCommand),
 }
@@ -59,12 +67,14 @@ pub async fn run(
     let root = &args.dir.dir;
     let dir = || ClusterDir::open_current(root);
     match args.command {
+        PkiCommand::Rotate(args) => rotate::run(&args, root, common, output, env).await,
+        PkiCommand::CatchUp(args) => catch_up::run(&args, &dir()?, output, env),
         PkiCommand::Issue(args) => issue::issue(args, &dir()?, output, env),
         PkiCommand::Renew(args) => issue::renew(&args, &dir()?, output, env),
         PkiCommand::List(args) => list::run(&args, root, output, env),
         PkiCommand::Revoke(args) => revoke::run(&args, &dir()?, output, env),
         PkiCommand::Authority(command) => authority::run(&command, &dir()?, output, env),
-        PkiCommand::Key(command) => key::run(command, root, common.timeout, output, env).await,
+        PkiCommand::Key(command) => key::run(command, root, common, output, env).await,
     }?;
     Ok(Exit::Ok)
 }

@@ -6,6 +6,7 @@
 //! cannot write to the archive.
 
 mod keys;
+mod old_cluster;
 mod plan;
 mod rehearsal;
 mod source;
@@ -30,7 +31,7 @@ use quorate_shell::{
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use self::{plan::Plan, source::Source};
+use self::{old_cluster::Finding, plan::Plan, source::Source};
 use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, DirArg, MACHINES, shell_word,
@@ -108,6 +109,10 @@ struct MachineArgs {
     #[arg(long, value_name = "MACHINE", conflicts_with_all = ["inventory", "rehearse"])]
     without: Vec<String>,
 
+    /// Confirm that all gateways of the old cluster are stopped, where a load balancer could hide one
+    #[arg(long, conflicts_with = "rehearse")]
+    gateways_stopped: bool,
+
     /// Install nothing: wait for machines that you install and start yourself, from the new directory's bundles
     #[arg(long, conflicts_with = "rehearse")]
     no_deploy: bool,
@@ -135,7 +140,7 @@ impl Begun {
 /// What every step needs.
 struct Recoverer<'a> {
     args: &'a RecoverArgs,
-    time_limit: Span,
+    common: &'a CommonOptions,
     output: Output,
     env: Env,
 }
@@ -149,11 +154,15 @@ pub async fn run(
 ) -> Result<Exit, Failure> {
     let recoverer = Recoverer {
         args: &args,
-        time_limit: common.timeout,
+        common,
         output,
         env,
     };
     if args.rehearsal.rehearse {
+        if common.gateway.is_some() {
+            return Err(Failure::usage("a rehearsal calls only its own gateway")
+                .next("leave --gateway out"));
+        }
         return rehearsal::run(&recoverer).await;
     }
     let into = args.machines.into.clone();
@@ -177,7 +186,7 @@ pub async fn run(
     };
     let recovered = recoverer.carry_out(&source, &into).await;
     recovered.map_err(|failure| match (failure.exit, &failure.next) {
-        (Exit::Unavailable, _) => failure.next("start the new cluster's nodes and gateways, and run the same command again: it goes on"),
+        (Exit::Unavailable, _) => failure.next("start the new cluster's nodes and gateways, and run the same command again: it goes on. Behind a load balancer, name one gateway with --gateway"),
         (_, None) => failure.next("correct the cause, and run the same command again: it goes on"),
         (_, Some(_)) => failure,
     })
@@ -192,22 +201,20 @@ impl Recoverer<'_> {
         let archive = source::open(self.args, &old, &self.env)?;
         let source = Source::choose(self, archive, &old).await?;
         let mut plan = Plan::new(self, &source, &old, into).await?;
+        let finding = Finding::of(self, &old).await?;
+        plan.notes.extend(finding.note());
         if self.args.dry_run {
-            let running = self.probe(&old.path(CONTEXT_FILE)).await;
-            plan.notes.extend(running.map(|it| {
-                format!(
-                    "a gateway of cluster {} answers; stop it before the recovery",
-                    it.cluster_id
-                )
-            }));
             self.output
                 .print(&plan.json(&source), |_| plan.text(&source))?;
             return Ok(None);
         }
         self.output.print_progress(&plan.text(&source));
         self.require_yes()?;
-        let (verified, stopped) =
-            tokio::join!(source.verify(self.output), source.check_stopped(self, &old));
+        finding.require_stopped()?;
+        let (verified, stopped) = tokio::join!(
+            source.verify(self.output),
+            source.check_unchanged(&self.env)
+        );
         stopped.and(verified)?;
         plan.files.add(BEGUN_FILE, self.begun(&source, None).text());
         plan.files.create(into)?;
@@ -255,6 +262,7 @@ impl Recoverer<'_> {
 
     async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {
         let (dir, output) = (ClusterDir::open(into)?, self.output);
+        dir.update_rehearsal_copies()?;
         if self.args.machines.no_deploy {
             output.print_progress(&format!(
                 "waiting for the machines: install the bundles in {} on them, and start their services",
@@ -306,18 +314,9 @@ impl Recoverer<'_> {
     }
 
     fn deploy(&self, dir: &ClusterDir) -> Result<(), Failure> {
-        let results = deploy::install_all(dir, &[], &self.args.machines.ssh, false, self.output)?;
-        let failed = results.iter().filter(|it| !it.installed);
-        let failed: Vec<_> = failed
-            .map(|it| format!("{}: {}", it.machine, it.output))
-            .collect();
-        if failed.is_empty() {
-            return Ok(());
-        }
-        Err(Failure::unexpected(format!("cannot install on {}", failed.join("; "))).next(
-            "each machine needs the package, and nothing of the old cluster. Correct that and run the same command again, or add \
-             --no-deploy to go on without a gateway or the archiver",
-        ))
+        let advice = "each machine needs the package, and nothing of the old cluster. Correct that and run the same command again, or add \
+             --no-deploy to go on without a gateway or the archiver";
+        deploy::install_everywhere(dir, &self.args.machines.ssh, advice, self.output)
     }
 
     /// The steps from running processes to a verified cluster.
@@ -353,7 +352,7 @@ impl Recoverer<'_> {
             worst.map(|it| it.detail.clone())
         };
         let sells = async {
-            Founder::of_context(context, self.time_limit)?
+            Founder::of_context(context, self.common.timeout)?
                 .await_status(problem)
                 .await
         };
@@ -362,14 +361,14 @@ impl Recoverer<'_> {
 
     /// The status of the cluster of a context, if it answers soon.
     async fn probe(&self, context: &Path) -> Option<GetStatusResponse> {
-        let context =
-            CliContext::from_file(context, PROBE_TIME, self.output, self.env.clone()).ok()?;
+        let mut context = self.context(context).ok()?;
+        context.time_limit = PROBE_TIME;
         let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
         status.await.ok()
     }
 
     fn context(&self, path: &Path) -> Result<CliContext, Failure> {
-        CliContext::from_file(path, self.time_limit, self.output, self.env.clone())
+        CliContext::at(path, self.common, self.output, self.env.clone())
     }
 
     fn require_yes(&self) -> Result<(), Failure> {

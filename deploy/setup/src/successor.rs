@@ -6,13 +6,13 @@
 mod machines;
 mod settings;
 
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 
 use quorate_archive::key_names;
 use quorate_backup::KeyNames;
 use quorate_link::{
     Env, Role,
-    certs::{Certificate, CertificateAuthority, Trust},
+    certs::{Certificate, CertificateAuthority, Change, Trust},
 };
 use quorate_shell::{
     context_file,
@@ -28,9 +28,11 @@ pub(crate) use self::{
 use crate::cluster_dir::{
     CONTEXT_FILE, ClusterDir, FORMER_IDS_FILE, INTEGRATIONS, OPERATORS, TERMINAL,
     authority::{
-        self, ARCHIVER, AUTHORITY_DAYS, CONSOLE, ISSUED, KEY_FILE, OLD_KEY_FILE, TRUST_COPY,
+        self, ARCHIVER, AUTHORITY_DAYS, CONSOLE, ISSUED, KEY_FILE, OLD_KEY_FILE, SETTINGS_FILE,
+        TRUST_COPY,
     },
     bundle::CONSOLE_FILE,
+    history,
     secrets::{SEALING_PUBLIC_FILE, SECRETS, Secrets},
 };
 
@@ -69,22 +71,37 @@ impl<'d> Heritage<'d> {
         let (mut trust, signing) = (old.trust()?, old.authority(KEY_FILE)?);
         if let Some(archived) = archived {
             notes.extend(secrets.catch_up(archived, env));
-            notes.extend(update_trust(&mut trust, &signing, archived)?);
+            notes.extend(update_trust(
+                &mut trust,
+                &old.authorities()?,
+                archived,
+                env,
+            )?);
         }
         // The new archiver and the new console have certificates of their own.
         let had_console = old
             .bundles()?
             .iter()
             .any(|it| it.join(CONSOLE_FILE).exists());
+        let mut replaced = BTreeSet::new();
         for certificate in old.recorded()? {
             let is_archiver = operator_name(old, &certificate).as_deref() == Some(ARCHIVER);
             let subject = old.subject_of(&certificate);
             let is_console =
                 had_console && subject.is_ok_and(|it| it.client() == Some((INTEGRATIONS, CONSOLE)));
+            replaced.extend(
+                is_archiver
+                    .then_some(ARCHIVER)
+                    .or(is_console.then_some(CONSOLE)),
+            );
             if (is_archiver || is_console) && signing.has_issued(&certificate) {
                 let revoked = trust.revoke(&certificate, &signing, env.unix_ms());
                 revoked.map_err(unusable_trust)?;
             }
+        }
+        // A newer copy of the directory may have renewed them.
+        for name in replaced {
+            trust.record(history::new_change(&Change::revoking(name), env));
         }
         Ok(Self {
             authority: authority::with_key(cluster_id, &trust.pem(), &old.path(KEY_FILE))?,
@@ -126,11 +143,19 @@ impl<'d> Heritage<'d> {
         for directory in [ISSUED, SECRETS] {
             self.copy_directory(Path::new(directory), tree)?;
         }
-        if self.old.path(OLD_KEY_FILE).exists() {
-            tree.add(
-                OLD_KEY_FILE,
-                keys::read_secret(&self.old.path(OLD_KEY_FILE))?,
-            );
+        if self.old.path(SETTINGS_FILE).exists() && tree.get(SETTINGS_FILE).is_none() {
+            tree.add(SETTINGS_FILE, keys::read(&self.old.path(SETTINGS_FILE))?);
+        }
+        // The archive may have shown that its authority is retired.
+        let old_key = self.old.path(OLD_KEY_FILE);
+        if authority::with_key(
+            self.authority.cluster_id(),
+            self.authority.cert_pem(),
+            &old_key,
+        )
+        .is_ok()
+        {
+            tree.add(OLD_KEY_FILE, keys::read_secret(&old_key)?);
         }
         for kind in [OPERATORS, INTEGRATIONS] {
             for home in self.old.directories_in(kind)? {
@@ -208,21 +233,24 @@ pub(crate) fn gateways_in(tree: &Tree) -> Result<Vec<String>, Failure> {
     Ok(gateways.unwrap_or_default())
 }
 
-/// Drops the authorities that were retired, and takes newer revocation lists. No authority is added: whoever has the key of the
-/// backups could have written one into the archive.
+/// Drops the authorities that were retired, and takes later revocations. No authority is added: whoever has the key of the
+/// backups could have written one into the archive. The first of `own` signs.
 fn update_trust(
     trust: &mut Trust,
-    signing: &CertificateAuthority,
+    own: &[CertificateAuthority],
     archived: &KeyNames,
+    env: &Env,
 ) -> Result<Vec<String>, Failure> {
     let mut notes = Vec::new();
     let before = trust.authorities().len();
-    trust.retain(|it| signing.has_issued(it) || !archived.retired.contains(&it.serial()));
+    trust.retain(|it| own[0].has_issued(it) || !archived.retired.contains(&it.serial()));
     if trust.authorities().len() < before {
         notes.push("an authority that was retired is left out of ca.pem".to_owned());
     }
     if let Some(later) = key_names::trust_of(archived)
-        && trust.add_lists_of(&later).map_err(unusable_trust)?
+        && trust
+            .merge_revocations(&later, own, env.unix_ms())
+            .map_err(unusable_trust)?
     {
         notes.push(
             "operators who were revoked after this directory was copied stay revoked".to_owned(),

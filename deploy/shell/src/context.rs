@@ -45,6 +45,10 @@ pub struct CommonOptions {
     #[arg(skip)]
     pub is_context_typed: bool,
 
+    /// Call this gateway and not those of the context, such as one that a load balancer hides while it is not ready
+    #[arg(long, global = true, help_heading = COMMON, value_name = "HOST:PORT")]
+    pub gateway: Option<String>,
+
     /// How long to wait for an answer, retries included, such as 500ms or 10s; reports, audits and verify get at least 5m
     #[arg(long, global = true, help_heading = COMMON, value_name = "TIME", default_value = "10s", value_parser = time::parse_span)]
     pub timeout: Span,
@@ -92,7 +96,21 @@ impl CliContext {
     /// Reads the context that the options name, or else that of a demo in this directory.
     pub fn new(options: &CommonOptions, output: Output, env: Env) -> Result<Self, Failure> {
         let path = context_path(options.context.as_deref())?;
-        Self::from_file(&path, options.timeout, output, env)
+        Self::at(&path, options, output, env)
+    }
+
+    /// Reads a context that the command has chosen, and applies the other options to it.
+    pub fn at(
+        path: &Path,
+        options: &CommonOptions,
+        output: Output,
+        env: Env,
+    ) -> Result<Self, Failure> {
+        let mut context = Self::from_file(path, options.timeout, output, env)?;
+        if let Some(gateway) = &options.gateway {
+            context.file.value.gateways = vec![gateway.clone()];
+        }
+        Ok(context)
     }
 
     /// With a context file that the command line does not name. `time_limit` is for one call.

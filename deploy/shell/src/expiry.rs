@@ -12,7 +12,7 @@ use crate::ui::time;
 /// How an operator gets a certificate with new dates.
 pub(crate) const RENEWAL: &str = "have it renewed with `quorate pki renew` in the cluster's directory, and copy the new operator.pem here";
 
-const NEW_AUTHORITY: &str = "have it replaced, starting with `quorate pki authority add` in the cluster's directory, and copy the new ca.pem here";
+const NEW_AUTHORITY: &str = "have it replaced, with `quorate pki rotate authority` in the cluster's directory, and copy the new ca.pem here";
 
 /// A date that needs action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]

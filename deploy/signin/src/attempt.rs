@@ -41,8 +41,13 @@ impl Attempts {
     pub(crate) fn resume(&self, attempt: &str, state: &str, now: Duration) -> Option<Secrets> {
         let state = BASE64URL_NOPAD.decode(state.as_bytes()).ok()?;
         self.hash("state", attempt).verify_slice(&state).ok()?;
+        (Self::age(attempt, now)? <= ATTEMPT_TIME_MAX).then(|| self.secrets(attempt))
+    }
+
+    /// How long ago an attempt says that it began.
+    pub(crate) fn age(attempt: &str, now: Duration) -> Option<Duration> {
         let began = Duration::from_secs(attempt.split_once('.')?.0.parse().ok()?);
-        (now.saturating_sub(began) <= ATTEMPT_TIME_MAX).then(|| self.secrets(attempt))
+        Some(now.saturating_sub(began))
     }
 
     fn secrets(&self, attempt: &str) -> Secrets {

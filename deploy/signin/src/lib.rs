@@ -29,7 +29,7 @@ use quorate_link::{Env, Staff};
 
 use attempt::Attempts;
 use people::{People, PersonError};
-use provider::{Provider, ProviderError};
+use provider::{Provider, ProviderError, token};
 use sessions::{Lifetimes, Sessions};
 
 /// Signs people in at one provider, and keeps their sessions in memory.
@@ -71,18 +71,28 @@ impl StaffSignIn {
         let claims = self.provider.redeem(code, &secrets, self.people.claims());
         let claims = claims.await.map_err(refusal_of)?;
         let subject = claims["sub"].as_str().unwrap_or_default();
-        let person = self.people.person(&claims).map_err(|error| {
+        let registration = &self.provider.registration;
+        let person = self
+            .people
+            .person(&claims)
+            .map(|it| it.with_account(&registration.issuer, subject));
+        self.sessions.lock().update(subject, person.as_ref().ok());
+        let person = person.map_err(|error| {
             tracing::warn!(subject, "a person is not signed in: {error}");
             match error {
                 PersonError::NoRole { .. } => Refusal::NoRole,
                 _ => Refusal::Failed,
             }
         })?;
+        if !registration.single_sign_on {
+            let age = Attempts::age(attempt, self.env.monotonic()).unwrap_or_default();
+            check_fresh(subject, token::is_fresh(&claims, age))?;
+        }
         let (secret, operator) = (random_text(&self.env), person.to_operator());
         if !self
             .sessions
             .lock()
-            .open(&secret, person, self.env.monotonic())
+            .open(&secret, subject, person, self.env.monotonic())
         {
             tracing::warn!(person = %operator, "a person is not signed in: there are too many sessions");
             return Err(Refusal::Full);
@@ -121,6 +131,25 @@ impl SignIn for StaffSignIn {
             tracing::info!(person = %person.to_operator(), "signed out");
         }
     }
+}
+
+/// Refuses a person whom the provider has only remembered: somebody else may sit at their computer now.
+fn check_fresh(subject: &str, is_fresh: Option<bool>) -> Result<(), Refusal> {
+    match is_fresh {
+        Some(true) => {}
+        None => tracing::warn!(
+            subject,
+            "the provider sends no `auth_time`, so it may not have asked for credentials"
+        ),
+        Some(false) => {
+            tracing::warn!(
+                subject,
+                "a person is not signed in: the provider has not asked for credentials; see `single_sign_on`"
+            );
+            return Err(Refusal::Remembered);
+        }
+    }
+    Ok(())
 }
 
 /// Logs the cause, which the browser is not shown.

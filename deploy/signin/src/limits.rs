@@ -19,3 +19,6 @@ pub const PROVIDER_ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// How long the provider's description, or its silence, is remembered. Anybody can begin to sign in, and must not be able to flood it.
 pub const DISCOVERY_AGE_MAX: Duration = Duration::from_secs(2);
+
+/// Credentials that were shown this long before an attempt still count for it. The provider's times are rounded, and of several servers.
+pub const AUTHENTICATION_SLACK: Duration = Duration::from_secs(10);

@@ -25,6 +25,10 @@ pub(crate) enum PersonError {
         "none of the {groups} groups in the claim `{claim}` has a role: see [roles], `groups_claim` and `scopes`"
     )]
     NoRole { claim: String, groups: usize },
+    #[error(
+        "they are in too many groups for a token, so the provider has left out `{0}`: let it send only the groups of this application"
+    )]
+    TooManyGroups(String),
     #[error(transparent)]
     Invalid(#[from] StaffError),
 }
@@ -38,7 +42,8 @@ impl People {
     pub(crate) fn person(&self, claims: &Value) -> Result<Staff, PersonError> {
         let name = claim(claims, &self.name_claim).and_then(Value::as_str);
         let name = name.ok_or_else(|| PersonError::NoName(self.name_claim.clone()))?;
-        if self.name_claim == "email" && claims["email_verified"] == false {
+        let verified = &claims["email_verified"];
+        if self.name_claim == "email" && (*verified == false || *verified == "false") {
             return Err(PersonError::Unverified);
         }
         let groups: Vec<&str> = match claim(claims, &self.groups_claim) {
@@ -51,12 +56,15 @@ impl People {
             .iter()
             .filter(|(_, group)| groups.contains(&group.as_str()));
         let roles = held.map(|(role, _)| *role).collect();
-        // Some providers repeat a login as it was typed. One person must not approve their own change in another spelling.
+        // Some providers repeat a login as it was typed. The audit log should have one spelling.
         let name = match &*self.name_claim {
             "sub" => name.to_owned(),
             _ => name.to_lowercase(),
         };
         Staff::new(&name, roles).map_err(|error| match error {
+            StaffError::Roles if claims["_claim_names"].get(&self.groups_claim).is_some() => {
+                PersonError::TooManyGroups(self.groups_claim.clone())
+            }
             StaffError::Roles => PersonError::NoRole {
                 claim: self.groups_claim.clone(),
                 groups: groups.len(),

@@ -3,42 +3,31 @@
 //! Its keys are fetched for each token, and never kept. So a new key works at once, and a withdrawn one stops at once.
 
 mod connection;
+pub(crate) mod token;
 
 use std::{error::Error, iter, time::Duration};
 
+use data_encoding::BASE64;
 use openidconnect::{
-    AdditionalClaims, AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
-    EndpointMaybeSet, EndpointNotSet, EndpointSet, IdToken, IssuerUrl, Nonce,
-    OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope,
-    TokenResponse as _, UserInfoClaims,
+    ClientId, CsrfToken, IssuerUrl, Nonce, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope,
     core::{
-        CoreAuthPrompt, CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod, CoreGenderClaim,
-        CoreIdToken, CoreIdTokenVerifier, CoreJsonWebKeySet, CoreJweContentEncryptionAlgorithm,
-        CoreJwsSigningAlgorithm as Algorithm, CoreProviderMetadata,
+        CoreAuthPrompt, CoreAuthenticationFlow, CoreClient, CoreClientAuthMethod,
+        CoreJsonWebKeySet, CoreProviderMetadata,
+    },
+    http::{
+        Request,
+        header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE},
+        request::Builder,
     },
 };
 use quorate_gateway::console::staff::SIGNED_IN;
 use quorate_link::Env;
-use serde::{Deserialize, Serialize};
-use serde_json::{Map, Value};
+use serde_json::Value;
 use tokio::sync::Mutex;
 use zeroize::Zeroizing;
 
 use crate::{address, attempt::Secrets, limits::DISCOVERY_AGE_MAX, people};
 use connection::{Connection, NoAnswer};
-
-/// Only those with a public key: with a shared secret, the console could sign tokens itself.
-const ALGORITHMS: [Algorithm; 9] = [
-    Algorithm::RsaSsaPkcs1V15Sha256,
-    Algorithm::RsaSsaPkcs1V15Sha384,
-    Algorithm::RsaSsaPkcs1V15Sha512,
-    Algorithm::RsaSsaPssSha256,
-    Algorithm::RsaSsaPssSha384,
-    Algorithm::RsaSsaPssSha512,
-    Algorithm::EcdsaP256Sha256,
-    Algorithm::EcdsaP384Sha384,
-    Algorithm::EdDsa,
-];
 
 /// How the console is registered at its provider.
 pub struct Registration {
@@ -71,7 +60,7 @@ pub enum ProviderError {
 
 /// One provider.
 pub struct Provider {
-    registration: Registration,
+    pub(crate) registration: Registration,
     issuer: IssuerUrl,
     redirect: RedirectUrl,
     connection: Connection,
@@ -79,26 +68,6 @@ pub struct Provider {
     discovered: Mutex<Option<(Duration, Result<CoreProviderMetadata, ProviderError>)>>,
     env: Env,
 }
-
-type Client = CoreClient<
-    EndpointSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointNotSet,
-    EndpointMaybeSet,
-    EndpointMaybeSet,
->;
-
-/// The claims that the standard does not define, such as groups.
-#[derive(Debug, Deserialize, Serialize)]
-struct OtherClaims {
-    #[serde(flatten)]
-    claims: Map<String, Value>,
-}
-
-impl AdditionalClaims for OtherClaims {}
-
-type Token = IdToken<OtherClaims, CoreGenderClaim, CoreJweContentEncryptionAlgorithm, Algorithm>;
 
 impl Provider {
     /// Calls nobody yet.
@@ -131,7 +100,9 @@ impl Provider {
 
     /// The page at which a person signs in.
     pub(crate) async fn address(&self, secrets: &Secrets) -> Result<String, ProviderError> {
-        let client = self.client(self.discover().await?);
+        let id = ClientId::new(self.registration.client_id.clone());
+        let client = CoreClient::from_provider_metadata(self.discover().await?, id, None)
+            .set_redirect_uri(self.redirect.clone());
         let state = CsrfToken::new(secrets.state.clone());
         let nonce = Nonce::new(secrets.nonce.clone());
         let verifier = PkceCodeVerifier::new(secrets.verifier.clone());
@@ -145,7 +116,10 @@ impl Provider {
             .add_scopes(scopes.cloned().map(Scope::new))
             .set_pkce_challenge(PkceCodeChallenge::from_code_verifier_sha256(&verifier));
         if !self.registration.single_sign_on {
-            request = request.add_prompt(CoreAuthPrompt::Login);
+            // A provider may ignore the prompt. `max_age` obliges it to say when it last saw the credentials.
+            request = request
+                .add_prompt(CoreAuthPrompt::Login)
+                .set_max_age(Duration::ZERO);
         }
         Ok(request.url().0.into())
     }
@@ -158,33 +132,37 @@ impl Provider {
         needed: [&str; 2],
     ) -> Result<Value, ProviderError> {
         let description = self.discover().await?;
-        let keys_url = description.jwks_uri().clone();
-        let client = self.client(description);
-        let exchange = client.exchange_code(AuthorizationCode::new(code.to_owned()))?;
-        let tokens = exchange
-            .set_pkce_verifier(PkceCodeVerifier::new(secrets.verifier.clone()))
-            .request_async(&self.connection)
-            .await
-            .map_err(failed)?;
-        let token = tokens
-            .id_token()
+        let tokens = self.exchange(code, secrets, &description).await?;
+        let token = tokens["id_token"]
+            .as_str()
             .ok_or_else(|| invalid("it has no ID token"))?;
-        let keys = CoreJsonWebKeySet::fetch_async(&keys_url, &self.connection).await;
-        let mut claims = self.verify(token, keys.map_err(failed)?, secrets)?;
+        let keys = CoreJsonWebKeySet::fetch_async(description.jwks_uri(), &self.connection);
+        let keys = keys.await.map_err(failed)?;
+        let mut claims = token::claims_of(token, &keys, &self.registration)?;
+        token::check_current(&claims, &secrets.nonce, self.env.wall_time().machine_ms)?;
 
         let is_complete = needed
             .iter()
             .all(|name| people::claim(&claims, name).is_some());
-        if is_complete || client.user_info_url().is_none() {
+        let Some(url) = description.userinfo_endpoint().filter(|_| !is_complete) else {
             return Ok(claims);
+        };
+        let bearer = format!(
+            "Bearer {}",
+            tokens["access_token"].as_str().unwrap_or_default()
+        );
+        let answer = self
+            .call(
+                Request::get(url.as_str()).header(AUTHORIZATION, bearer),
+                String::new(),
+            )
+            .await?;
+        // The user info is plain JSON, or a signed token.
+        let more: Value = serde_json::from_str(&answer)
+            .or_else(|_| token::claims_of(answer.trim(), &keys, &self.registration))?;
+        if more["sub"] != claims["sub"] {
+            return Err(invalid("the user info is about another subject"));
         }
-        let subject = serde_json::from_value(claims["sub"].clone()).map_err(failed)?;
-        let request = client.user_info(tokens.access_token().clone(), Some(subject))?;
-        let more: UserInfoClaims<OtherClaims, CoreGenderClaim> = request
-            .request_async(&self.connection)
-            .await
-            .map_err(failed)?;
-        let more = serde_json::to_value(more).map_err(failed)?;
         for (name, value) in more.as_object().into_iter().flatten() {
             if claims.get(name).is_none() {
                 claims[name] = value.clone();
@@ -193,31 +171,67 @@ impl Provider {
         Ok(claims)
     }
 
-    /// Checks the signature, the issuer, the audience, the expiry and the nonce.
-    fn verify(
+    /// Exchanges a code for tokens (RFC 6749, section 4.1.3). The library would refuse an answer whose unused fields have other types.
+    async fn exchange(
         &self,
-        token: &CoreIdToken,
-        keys: CoreJsonWebKeySet,
+        code: &str,
         secrets: &Secrets,
+        description: &CoreProviderMetadata,
     ) -> Result<Value, ProviderError> {
-        // The library's client has dropped the claims that it does not know.
-        let token: Token = token.to_string().parse().map_err(failed)?;
-        let own = ClientId::new(self.registration.client_id.clone());
-        let verifier =
-            CoreIdTokenVerifier::new_public_client(own.clone(), self.issuer.clone(), keys)
-                .set_allowed_algs(ALGORITHMS)
-                .set_other_audience_verifier_fn(|_| true);
-        let nonce = Nonce::new(secrets.nonce.clone());
-        let claims = token.claims(&verifier, &nonce).map_err(failed)?;
-        // A token for several audiences must say that it was issued to this one. The library leaves that to its caller.
-        let is_own = match claims.authorized_party() {
-            Some(party) => *party == own,
-            None => claims.audiences().len() == 1,
-        };
-        if !is_own {
-            return Err(invalid("the ID token was issued to another client"));
+        let url = description
+            .token_endpoint()
+            .ok_or_else(|| invalid("it has no token endpoint"))?;
+        let mut request =
+            Request::post(url.as_str()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let mut form = vec![
+            ("grant_type", "authorization_code"),
+            ("code", code),
+            ("code_verifier", &secrets.verifier),
+            ("redirect_uri", &self.redirect),
+        ];
+        // The standard's default is the header, and a few providers take the secret only in the body.
+        let methods = description.token_endpoint_auth_methods_supported();
+        let takes_header =
+            methods.is_none_or(|it| it.contains(&CoreClientAuthMethod::ClientSecretBasic));
+        let id = self.registration.client_id.as_str();
+        match self.registration.client_secret.as_deref() {
+            Some(secret) if takes_header => {
+                let pair = [id, secret]
+                    .map(|it| String::from_iter(form_urlencoded::byte_serialize(it.as_bytes())));
+                request = request.header(
+                    AUTHORIZATION,
+                    format!("Basic {}", BASE64.encode(pair.join(":").as_bytes())),
+                );
+            }
+            Some(secret) => form.extend([("client_id", id), ("client_secret", secret)]),
+            None => form.push(("client_id", id)),
         }
-        serde_json::to_value(claims).map_err(failed)
+        let body = form_urlencoded::Serializer::new(String::new())
+            .extend_pairs(form)
+            .finish();
+        serde_json::from_str(&self.call(request, body).await?).map_err(failed)
+    }
+
+    /// The body of a successful answer.
+    async fn call(&self, request: Builder, body: String) -> Result<String, ProviderError> {
+        let request = request
+            .header(ACCEPT, "application/json")
+            .body(body.into_bytes());
+        let answer = self
+            .connection
+            .send(request.map_err(failed)?)
+            .await
+            .map_err(failed)?;
+        if !answer.status().is_success() {
+            let said: Value = serde_json::from_slice(answer.body()).unwrap_or_default();
+            return Err(invalid(&format!(
+                "{}: {} {}",
+                answer.status(),
+                said["error"],
+                said["error_description"]
+            )));
+        }
+        String::from_utf8(answer.into_body()).map_err(failed)
     }
 
     /// Callers that arrive meanwhile share the result.
@@ -237,29 +251,6 @@ impl Provider {
         });
         *last = Some((self.env.monotonic(), result.clone()));
         result
-    }
-
-    fn client(&self, description: CoreProviderMetadata) -> Client {
-        // The standard's default is the header, and a few providers take the secret only in the body.
-        let methods = description.token_endpoint_auth_methods_supported();
-        let lacks_header =
-            methods.is_some_and(|it| !it.contains(&CoreClientAuthMethod::ClientSecretBasic));
-        let place = if lacks_header {
-            AuthType::RequestBody
-        } else {
-            AuthType::BasicAuth
-        };
-        let id = ClientId::new(self.registration.client_id.clone());
-        let secret = self.registration.client_secret.as_deref().cloned();
-        CoreClient::from_provider_metadata(description, id, secret.map(ClientSecret::new))
-            .set_auth_type(place)
-            .set_redirect_uri(self.redirect.clone())
-    }
-}
-
-impl From<openidconnect::ConfigurationError> for ProviderError {
-    fn from(error: openidconnect::ConfigurationError) -> Self {
-        failed(error)
     }
 }
 

@@ -23,6 +23,8 @@ pub(crate) struct Sessions {
 }
 
 struct Session {
+    /// The provider's `sub`.
+    subject: String,
     person: Staff,
     opened_at: Duration,
     active_at: Duration,
@@ -41,12 +43,15 @@ impl Sessions {
     }
 
     /// False: there are too many. Nobody else's session is ended to make room.
-    pub(crate) fn open(&mut self, secret: &str, person: Staff, now: Duration) -> bool {
+    pub(crate) fn open(
+        &mut self,
+        secret: &str,
+        subject: &str,
+        person: Staff,
+        now: Duration,
+    ) -> bool {
         self.open.retain(|_, it| it.lasts(self.lifetimes, now));
-        let own = self
-            .open
-            .iter()
-            .filter(|(_, it)| it.person.name() == person.name());
+        let own = self.open.iter().filter(|(_, it)| it.subject == subject);
         let own: Vec<_> = own.map(|(key, it)| (it.opened_at, *key)).collect();
         if own.len() >= SESSIONS_PER_PERSON_MAX
             && let Some((_, oldest)) = own.iter().min()
@@ -57,6 +62,7 @@ impl Sessions {
             return false;
         }
         let session = Session {
+            subject: subject.to_owned(),
             person,
             opened_at: now,
             active_at: now,
@@ -75,6 +81,15 @@ impl Sessions {
             session.active_at = now;
         }
         Some(session.person.clone())
+    }
+
+    /// Gives all sessions of a subject the name and roles that the provider states now. `None` ends them.
+    pub(crate) fn update(&mut self, subject: &str, person: Option<&Staff>) {
+        let Some(person) = person else {
+            return self.open.retain(|_, it| it.subject != subject);
+        };
+        let own = self.open.values_mut().filter(|it| it.subject == subject);
+        own.for_each(|it| it.person = person.clone());
     }
 
     /// Returns whose it was.
@@ -112,7 +127,7 @@ mod tests {
     fn only_activity_keeps_a_session_and_not_beyond_its_limit() {
         let mut sessions = sessions();
         for secret in ["watching", "working", "leaving"] {
-            assert!(sessions.open(secret, person(secret), at(0)));
+            assert!(sessions.open(secret, secret, person(secret), at(0)));
         }
         assert_eq!(sessions.end("leaving"), Some(person("leaving")));
         for (secret, is_active, seconds, lasts) in [
@@ -138,18 +153,18 @@ mod tests {
     fn a_person_displaces_only_their_own_sessions() {
         let mut sessions = sessions();
         for number in 0..SESSIONS_PER_PERSON_MAX {
-            assert!(sessions.open(&format!("own-{number}"), person("desk"), at(number)));
+            assert!(sessions.open(&format!("own-{number}"), "desk", person("desk"), at(number)));
         }
         for name in (SESSIONS_PER_PERSON_MAX..SESSIONS_MAX).map(|it| it.to_string()) {
-            assert!(sessions.open(&name, person(&name), at(5)));
+            assert!(sessions.open(&name, &name, person(&name), at(5)));
         }
-        assert!(!sessions.open("late", person("late"), at(6)));
-        assert!(sessions.open("again", person("desk"), at(6)));
+        assert!(!sessions.open("late", "late", person("late"), at(6)));
+        assert!(sessions.open("again", "desk", person("desk"), at(6)));
         assert_eq!(sessions.open.len(), SESSIONS_MAX);
         assert!(sessions.person("own-0", false, at(6)).is_none());
         assert!(sessions.person("own-1", false, at(6)).is_some());
         // Sessions that have ended make room, also if nobody asks for them again.
-        assert!(sessions.open("late", person("late"), at(15)));
+        assert!(sessions.open("late", "late", person("late"), at(15)));
         assert_eq!(sessions.open.len(), 2);
     }
 }

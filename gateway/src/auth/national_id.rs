@@ -21,6 +21,9 @@ pub(crate) use card::{CardError, Cards, Printed};
 pub use national_id::korean_check_digit;
 pub(crate) use voucher::Vouchers;
 
+/// A shorter ID is too likely to be a part of an innocent text.
+const MENTION_CHARACTERS_MIN: usize = 6;
+
 /// A well-formed national ID.
 pub(crate) struct NationalId {
     pub(crate) scheme: IdScheme,
@@ -111,6 +114,13 @@ impl NationalId {
             claims: reading.claims,
             checksum_matches: true,
         })
+    }
+
+    /// Whether a text contains it, in any case and with any separators.
+    pub(crate) fn is_mentioned_in(&self, text: &str) -> bool {
+        let (id, mut text) = (self.canonical.as_slice(), DefinedScheme::normalize(text));
+        text.retain(char::is_alphanumeric);
+        id.len() >= MENTION_CHARACTERS_MIN && text.as_bytes().windows(id.len()).any(|it| it == id)
     }
 
     /// The name under which a program lists its scheme.

@@ -46,6 +46,8 @@ const ATTEMPT: Cookie = Cookie {
     same_site: "Lax",
 };
 
+const BETWEEN_ATTEMPTS: &str = "~";
+
 const SESSION: Cookie = Cookie {
     name: "quorate-session",
     same_site: "Strict",
@@ -92,6 +94,8 @@ pub enum Refusal {
     Failed,
     /// None of the person's groups has a role.
     NoRole,
+    /// The provider has used its own session, and has not asked for credentials.
+    Remembered,
     /// There are too many sessions.
     Full,
 }
@@ -103,6 +107,7 @@ impl Refusal {
             Self::Stale => "stale",
             Self::Failed => "failed",
             Self::NoRole => "noRole",
+            Self::Remembered => "remembered",
             Self::Full => "full",
         }
     }
@@ -178,7 +183,7 @@ impl Routes {
         let answer = match (&head.method, head.uri.path()) {
             (&Method::POST, CALLS) => self.call(headers, body).await,
             (&Method::POST, SIGN_OUT) => self.sign_out(headers),
-            (&Method::GET, SIGN_IN) => self.begin().await,
+            (&Method::GET, SIGN_IN) => self.begin(headers).await,
             (&Method::GET, SIGNED_IN) => self.finish(headers, head.uri.query()).await,
             (&Method::GET, path) => answer_file(path),
             _ => Answer::empty(StatusCode::METHOD_NOT_ALLOWED),
@@ -203,22 +208,45 @@ impl Routes {
         }
     }
 
-    async fn begin(&self) -> Answer {
-        match self.sign_in.begin().await {
-            Ok(begun) => ATTEMPT.set(redirect(&begun.address), &begun.attempt, self.is_secure),
-            Err(refusal) => refused(refusal),
-        }
+    async fn begin(&self, headers: &HeaderMap) -> Answer {
+        let begun = match self.sign_in.begin().await {
+            Ok(begun) => begun,
+            Err(refusal) => return refused(refusal),
+        };
+        let mut attempts = self.attempts(headers);
+        attempts.insert(0, &begun.attempt);
+        ATTEMPT.set(
+            redirect(&begun.address),
+            &attempts.join(BETWEEN_ATTEMPTS),
+            self.is_secure,
+        )
     }
 
+    /// Ends the attempt that the provider has answered, and keeps those of other tabs.
     async fn finish(&self, headers: &HeaderMap, query: Option<&str>) -> Answer {
-        let Some(attempt) = ATTEMPT.read(headers, self.is_secure) else {
-            return refused(Refusal::Stale);
-        };
-        let answer = match self.sign_in.finish(attempt, query.unwrap_or("")).await {
-            Ok(secret) => SESSION.set(redirect("/"), &secret, self.is_secure),
-            Err(refusal) => refused(refusal),
-        };
-        ATTEMPT.set(answer, "", self.is_secure)
+        let mut attempts = self.attempts(headers);
+        for index in 0..attempts.len() {
+            let answer = match self
+                .sign_in
+                .finish(attempts[index], query.unwrap_or(""))
+                .await
+            {
+                Ok(secret) => SESSION.set(redirect("/"), &secret, self.is_secure),
+                Err(Refusal::Stale) => continue,
+                Err(refusal) => refused(refusal),
+            };
+            attempts.remove(index);
+            return ATTEMPT.set(answer, &attempts.join(BETWEEN_ATTEMPTS), self.is_secure);
+        }
+        refused(Refusal::Stale)
+    }
+
+    /// The browser's open attempts, newest first.
+    fn attempts<'h>(&self, headers: &'h HeaderMap) -> Vec<&'h str> {
+        let all = ATTEMPT.read(headers, self.is_secure).unwrap_or("");
+        all.split_terminator(BETWEEN_ATTEMPTS)
+            .take(limits::SIGN_IN_ATTEMPTS_MAX)
+            .collect()
     }
 
     fn sign_out(&self, headers: &HeaderMap) -> Answer {

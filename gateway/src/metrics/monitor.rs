@@ -45,7 +45,7 @@ impl Monitored for Monitor {
         self.metrics.page(&Reading {
             uptime: env.monotonic().saturating_sub(self.started_at),
             certificate: Some(self.certificates.state()),
-            is_ready: self.readiness.state().is_ok(),
+            is_ready: self.readiness().is_ok(),
             nodes: members.map(|it| (it.id, nodes.is_open(it.id))).collect(),
             shards_unreachable: view.as_ref().map(|map| self.shards_unreachable(map)),
             admission: self.admission.as_ref().map(|it| it.counts()),
@@ -58,6 +58,7 @@ impl Monitored for Monitor {
     }
 
     fn readiness(&self) -> Result<(), String> {
+        self.certificates.check_unexpired()?;
         self.readiness.state().map_err(|why| why.to_string())
     }
 }

@@ -44,8 +44,9 @@ mod vouchers;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::BoxStream;
-use quorate_link::OperatorRole;
+use quorate_link::{ClearId, OperatorRole, Staff};
 use quorate_proto::{
+    actor,
     admin::{
         self, AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ApproveChangeRequest,
         ApproveChangeResponse, CancelOperationRequest, CancelOperationResponse, CopyShardsRequest,
@@ -83,7 +84,7 @@ use quorate_proto::{
     command::GatewayCommand,
     deferred::DeferredWrite,
     desk::DeskAction,
-    ids::{ClusterVersion, SiteCode},
+    ids::{CitizenKey, ClusterVersion, ProgramId, SiteCode},
     register::statement::Statement,
     shard_map::ShardMap,
 };
@@ -99,7 +100,11 @@ use crate::{
     auth::{Person, take_id},
     directory::Target,
     dispatch::Answered,
-    errors, parse,
+    errors, limits,
+    parse::{
+        self,
+        free_text::{self, AboutHolder},
+    },
 };
 
 type Reply<T> = Result<Response<T>, Status>;
@@ -108,10 +113,31 @@ type Reply<T> = Result<Response<T>, Status>;
 struct Admitted {
     /// The name in the caller's certificate, or of the person for whom a console calls.
     operator: String,
+    /// Who they are for approvals and budgets; see [`actor`].
+    actor: String,
     is_registrar: bool,
     /// By the monotonic clock.
     deadline: Duration,
     _permit: OperatorPlace,
+}
+
+impl Admitted {
+    /// Adds an entry for each holder of a small table, so that a search for one of them finds this call.
+    async fn record_each(
+        &self,
+        shared: &Shared,
+        action: &str,
+        holders: &[String],
+    ) -> Result<(), Status> {
+        if holders.len() <= limits::AUDITED_HOLDERS_MAX {
+            for holder in holders {
+                let entry =
+                    DeferredWrite::Action(OperatorAction::new(&self.operator, action, holder));
+                deferred::write::<()>(shared, entry, self.deadline).await?;
+            }
+        }
+        Ok(())
+    }
 }
 
 /// A call that must be recorded before it does anything.
@@ -190,7 +216,13 @@ impl Services {
         let is_permitted = permission.is_held_by(&operator);
         // Only those who run the cluster have something to do in it.
         let runs_cluster = is_permitted && permission.roles.contains(&OperatorRole::Cluster);
-        if !runs_cluster && self.shared.is_being_restored() {
+        // Until a restore begins, they may also decide to fill the cluster by hand.
+        let directory = &self.shared.shards.directory;
+        let may_fill = operator.roles.contains(&OperatorRole::Cluster)
+            && directory
+                .view()
+                .is_some_and(|map| directory.awaits_restore(&map));
+        if !runs_cluster && !may_fill && self.shared.is_being_restored() {
             return Err(errors::being_restored(self.shared.env()));
         }
         let admitted = self.admit_operator(request, operator)?;
@@ -216,13 +248,34 @@ impl Services {
         Err(errors::operator_role(permission.roles))
     }
 
+    /// Admits a call about a holder, and keeps IDs out of its texts.
+    async fn admit_about<T: AboutHolder>(
+        &self,
+        request: &mut Request<T>,
+        holder: Option<&ClearId>,
+        permission: &Permission,
+    ) -> Result<Unrecorded, Status> {
+        let call = self.admit(request, permission).await?;
+        let map = self.shared.shard_map(call.admitted.deadline).await?;
+        free_text::screen_about(request.get_mut(), holder, &self.shared.auth, &map)?;
+        Ok(call)
+    }
+
     fn admit_operator<T>(
         &self,
         request: &Request<T>,
         operator: quorate_link::Operator,
     ) -> Result<Admitted, Status> {
         let admission = &self.shared.admission;
+        let map = self.shared.shards.directory.view();
+        let has_accounts =
+            map.is_some_and(|it| it.view().cluster_version >= ClusterVersion::SEVENTH);
+        let account = Staff::stated_in(request).ok().and_then(|it| it?.account());
         Ok(Admitted {
+            actor: match account {
+                Some(account) if has_accounts => actor::with_account(&operator.name, &account),
+                _ => operator.name.clone(),
+            },
             _permit: admission.admit_operator(&operator.name)?,
             is_registrar: operator.roles.contains(&OperatorRole::Registrar),
             operator: operator.name,
@@ -253,11 +306,11 @@ impl Services {
 
 /// A person in one program, as the audit log names them.
 fn subject(person: &Person) -> String {
-    format!(
-        "{} in program {}",
-        pseudonym(&person.citizen),
-        person.record.program
-    )
+    holder_in(&person.citizen, person.record.program)
+}
+
+fn holder_in(citizen: &CitizenKey, program: ProgramId) -> String {
+    format!("{} in program {program}", pseudonym(citizen))
 }
 
 /// The site of a report, and how the audit log names it. An empty code means all sites.
@@ -308,6 +361,7 @@ impl Admin for Services {
         &self,
         request: Request<admin::BeginImportRequest>,
     ) -> Reply<admin::BeginImportResponse> {
+        let request = self.shared.screened(request);
         let call = self.admit(&request, &IMPORT_REGISTER).await?;
         let import = Some(register::imports::begin(&self.shared, request.get_ref(), call).await?);
         Ok(Response::new(admin::BeginImportResponse { import }))
@@ -339,6 +393,7 @@ impl Admin for Services {
         &self,
         request: Request<admin::UndoImportRequest>,
     ) -> Reply<admin::UndoImportResponse> {
+        let request = self.shared.screened(request);
         let call = self.admit(&request, &UNDO_IMPORT).await?;
         let import = Some(register::scan::undo(&self.shared, request.get_ref(), call).await?);
         Ok(Response::new(admin::UndoImportResponse { import }))
@@ -386,6 +441,7 @@ impl Admin for Services {
         &self,
         request: Request<EnrollDeviceRequest>,
     ) -> Reply<EnrollDeviceResponse> {
+        let request = self.shared.screened(request);
         let subject = |it: &EnrollDeviceRequest| {
             let subject = format!("device {} of site {}", it.device_id, it.site_code);
             match &*it.replace_reason {
@@ -428,6 +484,7 @@ impl Admin for Services {
         &self,
         request: Request<admin::WithdrawEnrollmentCodesRequest>,
     ) -> Reply<admin::WithdrawEnrollmentCodesResponse> {
+        let request = self.shared.screened(request);
         let subject = |it: &admin::WithdrawEnrollmentCodesRequest| {
             let sites = fleet::subject(it.sites.iter().map(|site| &*site.site_code));
             match &it.sites[..] {
@@ -471,6 +528,7 @@ impl Admin for Services {
         &self,
         request: Request<RevokeDeviceRequest>,
     ) -> Reply<RevokeDeviceResponse> {
+        let request = self.shared.screened(request);
         let call = self.admit(&request, &REVOKE_DEVICE).await?;
         let request = request.into_inner();
         let subject = format!(
@@ -591,6 +649,7 @@ impl Admin for Services {
         &self,
         request: Request<admin::AcceptStockRequest>,
     ) -> Reply<admin::AcceptStockResponse> {
+        let request = self.shared.screened(request);
         let (request, admitted) = self
             .audited(request, &ACCEPT_STOCK, accept_stock::describe)
             .await?;
@@ -742,7 +801,9 @@ impl Admin for Services {
         mut request: Request<CorrectSaleRequest>,
     ) -> Reply<CorrectSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &CORRECT_SALE).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &CORRECT_SALE)
+            .await?;
         let request = request.into_inner();
         let person = self
             .shared
@@ -768,7 +829,9 @@ impl Admin for Services {
         mut request: Request<admin::SettleSaleRequest>,
     ) -> Reply<admin::SettleSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &SETTLE_SALE).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &SETTLE_SALE)
+            .await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -793,7 +856,7 @@ impl Admin for Services {
         mut request: Request<admin::GrantRequest>,
     ) -> Reply<admin::GrantResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &GRANT).await?;
+        let call = self.admit_about(&mut request, id.as_ref(), &GRANT).await?;
         let response = grant::give(&self.shared, id, request.get_ref(), call).await?;
         Ok(Response::new(response))
     }
@@ -822,7 +885,9 @@ impl Admin for Services {
         mut request: Request<admin::SetRegisterRowRequest>,
     ) -> Reply<admin::SetRegisterRowResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &SET_REGISTER_ROW).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &SET_REGISTER_ROW)
+            .await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -844,7 +909,9 @@ impl Admin for Services {
         mut request: Request<admin::CorrectRegisterRowRequest>,
     ) -> Reply<admin::CorrectRegisterRowResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &SET_REGISTER_ROW).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &SET_REGISTER_ROW)
+            .await?;
         let response = holder::correct(&self.shared, id, request.get_ref(), call).await?;
         Ok(Response::new(response))
     }
@@ -854,7 +921,9 @@ impl Admin for Services {
         mut request: Request<admin::SetHoldRequest>,
     ) -> Reply<admin::SetHoldResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &SET_HOLD).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &SET_HOLD)
+            .await?;
         let response = holder::set_hold(&self.shared, id, request.get_ref(), call).await?;
         Ok(Response::new(response))
     }
@@ -874,7 +943,9 @@ impl Admin for Services {
         mut request: Request<admin::BlockCardsRequest>,
     ) -> Reply<admin::BlockCardsResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &BLOCK_CARDS).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &BLOCK_CARDS)
+            .await?;
         let (shared, request) = (&*self.shared, request.into_inner());
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
@@ -890,7 +961,9 @@ impl Admin for Services {
         mut request: Request<admin::ReplaceCardRequest>,
     ) -> Reply<admin::ReplaceCardResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &REPLACE_CARD).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &REPLACE_CARD)
+            .await?;
         let response = cards::replace(&self.shared, id, request.into_inner(), call).await?;
         Ok(Response::new(response))
     }
@@ -899,6 +972,7 @@ impl Admin for Services {
         &self,
         request: Request<SetClockBackRequest>,
     ) -> Reply<SetClockBackResponse> {
+        let request = self.shared.screened(request);
         let subject = |it: &SetClockBackRequest| format!("shard {}: {}", it.shard, it.reason);
         let (request, admitted) = self.audited(request, &SET_CLOCK_BACK, subject).await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
@@ -935,7 +1009,9 @@ impl Admin for Services {
         mut request: Request<ReviewLargeSaleRequest>,
     ) -> Reply<ReviewLargeSaleResponse> {
         let id = take_id(&mut request.get_mut().citizen);
-        let call = self.admit(&request, &REVIEW_LARGE_SALE).await?;
+        let call = self
+            .admit_about(&mut request, id.as_ref(), &REVIEW_LARGE_SALE)
+            .await?;
         let request = request.into_inner();
         let person = match (id, &*request.site_code) {
             (id, "") => {
@@ -951,7 +1027,7 @@ impl Admin for Services {
             }
         };
         // The request id and the reason may lead to the person, so this subject is erased like the others.
-        let unnamed = || format!("person unnamed at site {}", request.site_code);
+        let unnamed = || format!("{} at site {}", audit::UNNAMED, request.site_code);
         let subject = format!(
             "{}, {} paper sale {}, case {}: {}",
             person.as_ref().map_or_else(unnamed, subject),
@@ -1160,6 +1236,11 @@ impl Admin for Services {
         request: Request<admin::ReportArchiveRequest>,
     ) -> Reply<admin::ReportArchiveResponse> {
         let call = self.admit(&request, &REPORT_ARCHIVE).await?;
+        self.shared.auth.expiring.note(
+            &call.admitted.operator,
+            request.extensions().get(),
+            self.shared.env(),
+        );
         archive::report(&self.shared, request.into_inner(), call.admitted.deadline).await?;
         Ok(Response::new(admin::ReportArchiveResponse {}))
     }
@@ -1215,7 +1296,7 @@ impl Admin for Services {
             .map_or("all entries", String::as_str);
         let admitted = call.record(&self.shared, about).await?;
         let after = request.get_ref().after;
-        let entries = audit::list(self.shared.clone(), admitted, after, person);
+        let entries = audit::list(self.shared.clone(), admitted, after, person).await?;
         Ok(Response::new(Box::pin(entries)))
     }
 

@@ -85,6 +85,7 @@ impl Stock for Services {
         &self,
         request: Request<AdjustStockRequest>,
     ) -> Result<Response<StockResponse>, Status> {
+        let request = self.shared.screened(request);
         self.change_product(request, parse::stock::adjusted).await
     }
 
@@ -127,6 +128,7 @@ impl Stock for Services {
         &self,
         request: Request<SetNoticeRequest>,
     ) -> Result<Response<SetNoticeResponse>, Status> {
+        let request = self.shared.screened(request);
         let read = |message, _: &ShardMap| parse::stock::notice(message);
         let (changed, _, request_id) = self.change(request, read).await?;
         answers::notice_set(changed, request_id).map(Response::new)

@@ -21,29 +21,24 @@ import { words } from "./words.js";
  * @typedef {{ id: string, lines: import("./programs.js").Line[], place: string }} Sale
  */
 
-/** @param {string} text */
-const lettersAndDigits = (text) =>
-  text
-    .normalize("NFKC")
-    .replace(/[^\p{L}\p{N}]/gu, "")
-    .toUpperCase();
+/** The ledger counts bytes, and a letter of most scripts has two or three. */
+const REASON_BYTES_MAX = 200;
 
 /**
- * The reason and the case number are stored, so they must not have the ID in them.
  * @param {Subject} subject
  * @param {Omit<Correction, "reload" | "fields"> & Partial<Correction>} correction
  * @returns {Correction}
  */
 function about({ names, reload }, correction) {
-  const id = lettersAndDigits(names.citizen?.number ?? "");
   return {
     fields: [],
     ...correction,
     reload,
     request(values, requestId) {
-      if (id && [values.reason, values.case].some((text) => lettersAndDigits(text).includes(id)))
-        throw new Error(words.task.hasId);
-      return { ...names, ...correction.request(values, requestId) };
+      /** @type {{ reason?: string }} */
+      const request = correction.request(values, requestId);
+      if (new TextEncoder().encode(request.reason?.normalize()).length > REASON_BYTES_MAX) throw new Error(words.task.tooLong);
+      return { ...names, ...request };
     },
   };
 }

@@ -210,6 +210,12 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
                 ..view
             }))
         }
+        SettingChange::AdvanceTrust { from, to } => {
+            Ok((view.trust == *from).then_some(ClusterView {
+                trust: Some(*to),
+                ..view
+            }))
+        }
         SettingChange::BeginRestore { backup } => restore::begin(view, *backup),
         SettingChange::FinishRestore { backup, settings } => {
             restore::finish(view, *backup, settings)

@@ -240,7 +240,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::RepairShards { .. } => ClusterVersion::FOURTH,
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
-        SettingChange::GuardDesk(_) => ClusterVersion::SEVENTH,
+        SettingChange::GuardDesk(_) | SettingChange::AdvanceTrust { .. } => ClusterVersion::SEVENTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

@@ -264,7 +264,10 @@ impl Cluster for Services {
             replicas.push(report(group, self.node.env.monotonic(), now_ms));
         };
         self.node.replicas.visit_in_turns(visit).await;
+        let map = self.node.system.views.borrow().clone();
+        let needed = map.and_then(|map| map.view().trust?.of_authorities);
         Ok(Response::new(StatusResponse {
+            trust: Some(self.certificates.history().status(needed)),
             node_id: self.node.system.this.get(),
             view_version: self.node.system.view_version(),
             memory_bytes: usage.memory_bytes,

@@ -1,6 +1,7 @@
 //! A certificate authority: it issues, renews and revokes the certificates of one cluster.
 
 mod certificate;
+mod history;
 mod reissue;
 mod renew;
 mod trust;
@@ -17,6 +18,7 @@ use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
 pub use certificate::Certificate;
+pub use history::{Change, History};
 pub use reissue::{ReissueError, Reissued, with_roles};
 pub use trust::{Trust, TrustError};
 
@@ -57,6 +59,9 @@ pub type Validity = ((i32, u8, u8), (i32, u8, u8));
 
 /// The default validity.
 pub const VALID_FOR_DEVELOPMENT: Validity = ((2020, 1, 1), (2120, 1, 1));
+
+/// The attribute `description` of X.520. Most others hold only 64 characters.
+const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
 
 /// A certificate and its private key, in PEM.
 #[derive(Clone)]
@@ -213,7 +218,7 @@ impl CertificateAuthority {
         system: &Integration,
         validity: Validity,
     ) -> Result<CertificateParams, CertificateError> {
-        client_params(&system.to_string(), system.uri(&self.cluster_id), validity)
+        self.client_params(&system.to_string(), system.uri(&self.cluster_id), validity)
     }
 
     fn params_for(
@@ -222,7 +227,8 @@ impl CertificateAuthority {
         names: &[&str],
         validity: Validity,
     ) -> Result<CertificateParams, CertificateError> {
-        let mut params = client_params(&role.to_string(), role.uri(&self.cluster_id), validity)?;
+        let mut params =
+            self.client_params(&role.to_string(), role.uri(&self.cluster_id), validity)?;
         let mut serves = true;
         match role {
             Role::Node(id) => {
@@ -247,6 +253,34 @@ impl CertificateAuthority {
         Ok(params)
     }
 
+    /// A certificate with this identity URI, for a client.
+    fn client_params(
+        &self,
+        common_name: &str,
+        uri: String,
+        validity: Validity,
+    ) -> Result<CertificateParams, CertificateError> {
+        let mut params = params(common_name, validity);
+        let history = History::in_pem(self.cert_pem.as_bytes());
+        let name = uri
+            .split_once("://")
+            .and_then(|(_, identity)| history::revocable_name(identity));
+        let revocations = name
+            .map(|name| history.revocations_of(name))
+            .unwrap_or_default();
+        if !revocations.is_empty() {
+            let description = format!("{}{}", certificate::ISSUED_AFTER, revocations.join(" "));
+            params
+                .distinguished_name
+                .push(DnType::CustomDnType(DESCRIPTION.to_vec()), description);
+        }
+        params.subject_alt_names = vec![SanType::URI(uri.try_into()?)];
+        params.use_authority_key_identifier_extension = true;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        Ok(params)
+    }
+
     /// The TLS material of a process that uses this certificate and trusts this authority.
     pub fn material(&self, issued: &Issued) -> TlsMaterial {
         TlsMaterial {
@@ -266,20 +300,6 @@ fn params(common_name: &str, (from, until): Validity) -> CertificateParams {
         .distinguished_name
         .push(DnType::CommonName, common_name);
     params
-}
-
-/// A certificate with this identity URI, for a client.
-fn client_params(
-    common_name: &str,
-    uri: String,
-    validity: Validity,
-) -> Result<CertificateParams, CertificateError> {
-    let mut params = params(common_name, validity);
-    params.subject_alt_names = vec![SanType::URI(uri.try_into()?)];
-    params.use_authority_key_identifier_extension = true;
-    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
-    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-    Ok(params)
 }
 
 fn authority_params(cluster_id: &str) -> Result<CertificateParams, CertificateError> {

@@ -8,6 +8,7 @@ mod causes;
 mod connector;
 mod greeting;
 mod names;
+mod probe;
 mod tunnel;
 
 use std::{sync::Arc, time::Duration};
@@ -152,7 +153,6 @@ impl TlsClient {
         }
     }
 
-    #[cfg(test)]
     pub(crate) fn config(&self) -> Arc<ClientConfig> {
         self.config.borrow().clone()
     }

@@ -19,9 +19,10 @@ use std::{
     time::Duration,
 };
 
-#[doc(hidden)]
 pub use background::BackgroundJob;
 pub use current::{EnvRng, current_env, with_current_env};
+#[doc(hidden)]
+pub use system::host_name;
 use system::{SystemClock, SystemRandom, SystemSpawner};
 pub use system::{lower_priority_of_threads, lower_priority_of_threads_by};
 

@@ -24,6 +24,7 @@ use x509_parser::prelude::{ASN1Time, FromDer as _, X509Certificate};
 pub use metrics::CertificateMetrics;
 
 use crate::{
+    certs::History,
     client::{TlsClient, config_with_certificate},
     env::{Elapsed, Env},
     identity::{GATEWAY_SERVER_NAME, IdentityError, NODE_SERVER_NAME, Role, node_server_name},
@@ -64,6 +65,7 @@ pub struct Certificates {
     server: watch::Sender<ServerSettings>,
     client: watch::Sender<Arc<ClientConfig>>,
     state: watch::Sender<CertificateState>,
+    history: watch::Sender<Arc<History>>,
     env: Env,
 }
 
@@ -100,6 +102,7 @@ impl Certificates {
         }
         Ok(Arc::new(Certificates {
             state: watch::Sender::new(state),
+            history: watch::Sender::new(History::in_pem(&material.ca_pem).into()),
             server: watch::Sender::new(ServerSettings::new(material, client_auth, env)?),
             client: watch::Sender::new(config_with_certificate(material, env)?),
             role,
@@ -122,6 +125,21 @@ impl Certificates {
     /// The current state.
     pub fn state(&self) -> CertificateState {
         self.state.borrow().clone()
+    }
+
+    /// The history in the `ca` file that is in use.
+    pub fn history(&self) -> Arc<History> {
+        self.history.borrow().clone()
+    }
+
+    /// As [`CertificateState::check_unexpired`], by this machine's clock.
+    ///
+    /// # Errors
+    /// The reason for which the process is not ready.
+    pub fn check_unexpired(&self) -> Result<(), String> {
+        self.state
+            .borrow()
+            .check_unexpired(self.env.wall_time().machine_ms)
     }
 
     /// Checks files as other processes would now, and uses them.
@@ -185,6 +203,8 @@ impl Certificates {
         let client = config_with_certificate(material, &self.env)?;
         self.server.send_replace(server);
         self.client.send_replace(client);
+        self.history
+            .send_replace(History::in_pem(&material.ca_pem).into());
         Ok(state)
     }
 }
@@ -221,6 +241,20 @@ impl CertificateState {
     /// Whether other processes refuse new connections with this one.
     pub fn is_expired(&self, now_ms: i64) -> bool {
         self.expires_ms <= now_ms
+    }
+
+    /// For `GET /ready`. Open connections go on working, so nothing else would show that no new one can be made.
+    ///
+    /// # Errors
+    /// The reason for which the process is not ready.
+    pub fn check_unexpired(&self, now_ms: i64) -> Result<(), String> {
+        if self.is_expired(now_ms) {
+            return Err(format!(
+                "its certificate expired on {}: run `quorate pki rotate certificates`",
+                date(self.expires_ms)
+            ));
+        }
+        Ok(())
     }
 
     /// One sentence for each reason to act.

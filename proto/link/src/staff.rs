@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
+use sha2::{Digest as _, Sha256};
 use tonic::{Request, metadata::MetadataValue};
 
 use crate::{
@@ -15,6 +17,9 @@ use crate::{
 /// Its value is `auditor+support/kim@example.org`, in UTF-8. The roles are first, because a name may have a slash.
 const HEADER: &str = "quorate-staff-bin";
 
+/// Its value is the hash of the account. Consoles of release 1.0.0 do not send it.
+const ACCOUNT_HEADER: &str = "quorate-staff-account-bin";
+
 /// The name of a certificate cannot have its colon.
 const PREFIX: &str = "staff:";
 
@@ -23,6 +28,7 @@ const PREFIX: &str = "staff:";
 #[non_exhaustive]
 pub struct Staff {
     name: String,
+    account: Option<[u8; 16]>,
     roles: BTreeSet<OperatorRole>,
 }
 
@@ -60,7 +66,25 @@ impl Staff {
             return Err(StaffError::Cluster);
         }
         let name = name.to_owned();
-        Ok(Self { name, roles })
+        Ok(Self {
+            name,
+            account: None,
+            roles,
+        })
+    }
+
+    /// The same person, as the one whom this provider identifies by `subject`.
+    #[must_use]
+    pub fn with_account(self, issuer: &str, subject: &str) -> Self {
+        let account = Sha256::digest(format!("{issuer} {subject}"))
+            .first_chunk()
+            .copied();
+        Self { account, ..self }
+    }
+
+    /// A hash of their provider and subject, which stays the same when their name changes.
+    pub fn account(&self) -> Option<String> {
+        self.account.map(|it| HEXLOWER.encode(&it))
     }
 
     /// What the organisation calls them.
@@ -68,7 +92,7 @@ impl Staff {
         &self.name
     }
 
-    /// As permissions, approvals and the audit log see them. The name is `staff:kim@example.org`.
+    /// As permissions and the audit log see them. The name is `staff:kim@example.org`.
     pub fn to_operator(&self) -> Operator {
         Operator {
             name: format!("{PREFIX}{}", self.name),
@@ -82,6 +106,11 @@ impl Staff {
         let text = format!("{}/{}", roles.join("+"), self.name);
         let value = MetadataValue::from_bytes(text.as_bytes());
         request.metadata_mut().insert_bin(HEADER, value);
+        if let Some(account) = &self.account {
+            request
+                .metadata_mut()
+                .insert_bin(ACCOUNT_HEADER, MetadataValue::from_bytes(account));
+        }
     }
 
     /// The person whom a request states, if any. The caller checks who has sent it.
@@ -96,7 +125,12 @@ impl Staff {
         let text = str::from_utf8(&bytes).map_err(|_| StaffError::Name)?;
         let (roles, name) = text.split_once('/').ok_or(StaffError::Name)?;
         let roles: Option<_> = roles.split('+').map(OperatorRole::parse).collect();
-        Self::new(name, roles.ok_or(StaffError::Roles)?).map(Some)
+        let account = request.metadata().get_bin(ACCOUNT_HEADER);
+        let account = account.and_then(|it| it.to_bytes().ok()?.first_chunk().copied());
+        Ok(Some(Self {
+            account,
+            ..Self::new(name, roles.ok_or(StaffError::Roles)?)?
+        }))
     }
 }
 

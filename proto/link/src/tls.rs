@@ -7,7 +7,10 @@
 //! the session, encrypted with a key that only this process has. Another gateway makes a full handshake instead. A
 //! resumed connection has the client certificate of the first one, or none, and the certificate is checked again.
 //!
-//! A client's certificate is refused if a revocation list among the authorities names it. Its open connections are closed.
+//! A client's certificate is refused if a revocation list among the authorities names it, or if its name is revoked. Its open
+//! connections are closed.
+
+mod revoked_names;
 
 use std::{
     fmt, io,
@@ -37,8 +40,9 @@ use tokio::{
 use tonic::{codegen::http::HeaderMap, transport::server::Connected};
 use zeroize::Zeroizing;
 
+use self::revoked_names::RevokedNames;
 use crate::{
-    certs::Trust,
+    certs::{Certificate, History, Trust},
     deferral,
     env::{BoxFuture, Clock, Env},
     gathered::Gathered,
@@ -221,7 +225,10 @@ impl ServerSettings {
             ClientAuth::Required => verifier,
             ClientAuth::Optional => verifier.allow_unauthenticated(),
         };
-        let verifier = verifier.build().map_err(TlsError::Verifier)?;
+        let verifier = Arc::new(RevokedNames {
+            inner: verifier.build().map_err(TlsError::Verifier)?,
+            history: History::in_pem(&material.ca_pem),
+        });
         let time: Arc<dyn TimeProvider> = Arc::new(CertificateTime(env.clock.clone()));
         let mut config = ServerConfig::builder_with_details(provider(), time.clone())
             .with_protocol_versions(&[&rustls::version::TLS13])
@@ -359,6 +366,7 @@ pub struct PeerInfo {
     proxies: Arc<Proxies>,
     reading: Arc<Reading>,
     identity: Option<Arc<Result<Identity, IdentityError>>>,
+    certificate_expires_ms: Option<i64>,
 }
 
 /// Lets the server stop reading from a connection, for some time or for good.
@@ -438,6 +446,11 @@ impl PeerInfo {
         self.identity.is_some()
     }
 
+    /// When the peer's certificate expires, Unix milliseconds.
+    pub fn certificate_expires_ms(&self) -> Option<i64> {
+        self.certificate_expires_ms
+    }
+
     /// The identity in the peer's certificate; `None` without a certificate.
     pub(crate) fn identity(&self) -> Option<&Result<Identity, IdentityError>> {
         self.identity.as_deref()
@@ -469,11 +482,12 @@ impl TlsStream {
     ) -> TlsStream {
         let (_, session) = stream.get_ref();
         // Parse the certificate once per connection instead of once per request.
-        let identity = session
-            .peer_certificates()
-            .and_then(<[_]>::first)
-            .map(|certificate| Arc::new(Identity::read(certificate)));
+        let certificate = session.peer_certificates().and_then(<[_]>::first);
+        let identity = certificate.map(|certificate| Arc::new(Identity::read(certificate)));
         let peer = PeerInfo {
+            certificate_expires_ms: certificate
+                .and_then(Certificate::from_der)
+                .map(|it| it.expires_ms()),
             address: Some(address),
             proxies,
             reading: Arc::new(Reading {

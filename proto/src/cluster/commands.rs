@@ -14,6 +14,7 @@ use crate::{
     pepper::PepperName,
     program::{Program, ZoneRules},
     repair::DataRepair,
+    trust::TrustMark,
 };
 
 /// A change of the cluster view: the payload of a log entry of the system shard.
@@ -388,6 +389,16 @@ pub enum SettingChange {
     /// Replaces the limits of the help desk. Idempotent.
     #[n(18)]
     GuardDesk(#[n(0)] DeskGuards),
+    /// Moves [`ClusterView::trust`] forward, unless another gateway has changed it meanwhile.
+    #[n(19)]
+    AdvanceTrust {
+        /// The mark that the gateway has found in its own history.
+        #[n(0)]
+        from: Option<TrustMark>,
+        /// The end of that history.
+        #[n(1)]
+        to: TrustMark,
+    },
 }
 
 impl SettingChange {
@@ -423,6 +434,7 @@ impl SettingChange {
             | Self::FinishUpgrade
             | Self::ExpectArchive { .. }
             | Self::GuardDesk(_)
+            | Self::AdvanceTrust { .. }
             | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. }

@@ -171,7 +171,9 @@ impl Shape {
         runs.map(|run| (char::from(run.kind), run.least..=run.most))
     }
 
-    fn matches(&self, number: &[u8]) -> bool {
+    /// Whether an ID that was [normalized](DefinedScheme::normalize) has this shape.
+    #[must_use]
+    pub fn matches(&self, number: &[u8]) -> bool {
         if number.len() > DEFINED_ID_CHARACTERS_MAX {
             return false;
         }

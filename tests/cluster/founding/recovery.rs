@@ -21,7 +21,7 @@ const FUEL: &str = "{id: fuel, time_zone: UTC, id_schemes: [{name: PLATE, shapes
     products: [{id: petrol, name: Petrol}], rules: [{id: r, from: '2020-01-01T00:00', largest_sale: 9, allow: [{amount: 9, per: week}]}]}";
 
 const ARCHIVER: [(&str, &str); 1] = [("b", "archiver")];
-const TILL: &str = "--timeout 60s --context quorate-cluster/terminal/context.toml";
+pub(super) const TILL: &str = "--timeout 60s --context quorate-cluster/terminal/context.toml";
 
 #[tokio::test]
 async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> Result<()> {
@@ -61,6 +61,18 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
         .await?;
     site.until(0, "recover --dry-run --dir kept", "stop it before")
         .await?;
+    // The gateway refuses this copy's certificate, which shows just as well that it runs.
+    site.copy_directory("refused")?;
+    fs::write(
+        site.path("refused/context.toml"),
+        fs::read_to_string(site.path("refused/context.toml"))?.replace("/first/", "/dismissed/"),
+    )?;
+    site.until(
+        2,
+        "recover --yes --gateways-stopped --dir refused",
+        "a gateway answers at",
+    )
+    .await?;
     a_deleted_file_is_replaced_by_a_new_base(&site).await?;
     a_rehearsal_leaves_nothing(&mut site)?;
 
@@ -213,6 +225,9 @@ fn a_rehearsal_leaves_nothing(site: &mut Site) -> Result<()> {
         faults.len() == 1 && faults[0].to_string().contains("does the archiver run"),
         "{rehearsed}"
     );
+    let copy = fs::read(site.path("b/rehearsal.tar"))?;
+    ensure!(!String::from_utf8_lossy(&copy).contains("PRIVATE KEY"));
+    ensure!(site.run(0, &rehearse.replace("kept", "b/rehearsal.tar"))?["sales"] == 1);
     ensure!(files(site)? == before && fs::read_dir(site.path("work"))?.count() == 0);
     Ok(())
 }
@@ -230,19 +245,19 @@ fn files_in(directory: &Path) -> Result<BTreeSet<PathBuf>> {
 }
 
 impl Site {
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.place.path().join(name)
     }
 
     /// Returns the address of the tills, which only a bundle names.
-    async fn found_with_archive(&mut self) -> Result<String> {
+    pub(super) async fn found_with_archive(&mut self) -> Result<String> {
         self.write_inventory("first")?;
         let metrics = self.port_base + 151;
         let inventory = fs::read_to_string(self.path("inventory.toml"))?
             .replace("'mask'", "'fuel.yaml'\npurpose = 'trial'")
             .replacen(
                 "roles = ['node']\nports = {",
-                &format!("roles = ['node', 'archiver']\nports = {{ archiver_metrics = {metrics},"),
+                &format!("roles = ['node', 'archiver', 'rehearsal']\nports = {{ archiver_metrics = {metrics},"),
                 1,
             );
         let place = self.path("archive");
@@ -278,7 +293,7 @@ impl Site {
         Ok(kill_process(Pid::from_child(gateway), Signal::HUP)?)
     }
 
-    fn copy_directory(&self, name: &str) -> Result<()> {
+    pub(super) fn copy_directory(&self, name: &str) -> Result<()> {
         let mut copy = Command::new("cp");
         let copy = copy
             .arg("-a")
@@ -288,7 +303,7 @@ impl Site {
         Ok(())
     }
 
-    fn card(&self, plate: &str) -> Result<String> {
+    pub(super) fn card(&self, plate: &str) -> Result<String> {
         let card = self.run(0, &format!("admin card issue {plate}"))?;
         Ok(card["text"].as_str().context("a card")?.to_owned())
     }

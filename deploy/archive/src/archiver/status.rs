@@ -392,7 +392,11 @@ impl Monitored for Status {
     }
 
     fn readiness(&self) -> Result<(), String> {
-        self.state.lock().restorable(self.env.monotonic()).map(drop)
+        let state = self.state.lock();
+        if let Some(certificate) = &state.certificate {
+            certificate.check_unexpired(self.env.wall_time().machine_ms)?;
+        }
+        state.restorable(self.env.monotonic()).map(drop)
     }
 }
 

@@ -30,6 +30,10 @@ pub(crate) enum AuditCommand {
         #[command(flatten)]
         citizen: CitizenArg,
 
+        /// Also list the entries that may concern the person without naming them, such as print runs and imports
+        #[arg(long)]
+        unnamed: bool,
+
         #[command(flatten)]
         list: ListArgs,
     },
@@ -55,13 +59,14 @@ pub(crate) struct ListArgs {
 
 pub(crate) async fn run(command: AuditCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
-        AuditCommand::List(args) => list(args, None, context).await,
+        AuditCommand::List(args) => list(args, None, false, context).await,
         AuditCommand::Person {
             citizen,
+            unnamed,
             list: args,
         } => {
             let citizen = citizen.typed(context)?.under(None);
-            list(args, Some(citizen.to_message()), context).await
+            list(args, Some(citizen.to_message()), unnamed, context).await
         }
         AuditCommand::Verify { known } => verify(known, context).await,
     }
@@ -70,6 +75,7 @@ pub(crate) async fn run(command: AuditCommand, context: &CliContext) -> Result<E
 async fn list(
     args: ListArgs,
     citizen: Option<quorate_proto::v1::CitizenId>,
+    with_unnamed: bool,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let after = args.after;
@@ -78,7 +84,15 @@ async fn list(
     let operator = context.operator()?;
     let mut pages = operator.pages(request, method, time_limit).await?;
     let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone);
-    while let Some(page) = pages.next().await? {
+    let (mut unnamed, mut retired, mut erased) = (0, 0, 0);
+    while let Some(mut page) = pages.next().await? {
+        if with_unnamed {
+            page.entries.append(&mut page.unnamed_entries);
+            page.entries.sort_by_key(|it| it.number);
+        }
+        unnamed += page.unnamed_entries.len() as u64;
+        retired += u64::from(page.entries_under_retired_pepper);
+        erased += u64::from(page.erased_entries);
         for entry in &page.entries {
             if !out.print(entry)? {
                 return Ok(Exit::Ok);
@@ -87,6 +101,21 @@ async fn list(
         out.flush()?;
     }
     out.end::<AuditEntry>("there is no such entry")?;
+    for (count, why) in [
+        (
+            unnamed,
+            "about tables or sales, without a holder's name; `quorate admin audit person --unnamed` lists them",
+        ),
+        (retired, "from the time of a pepper that is retired"),
+        (erased, "whose person is erased"),
+    ] {
+        if count > 0 {
+            tracing::warn!(
+                "not searched: {} {why}",
+                counted_as(count, "entry", "entries")
+            );
+        }
+    }
     Ok(Exit::Ok)
 }
 

@@ -134,7 +134,6 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = program(context.program(args.person.program)?, context).await?;
     let files = args.files.create(&program)?;
     let (holder, _) = args.person.read(context).await?;
-    super::reason::check(&holder, &[&args.reason])?;
     if args.replace && holder.is_card() {
         let what =
             "a card is replaced only for the holder's ID, because a thief could show the card";

@@ -56,6 +56,7 @@ fn render(status: &GetStatusResponse, zone: &TimeZone) -> String {
         "rejected/s",
         "failed/s",
         "p99 ms",
+        "host",
         "",
     ];
     let rows = status.gateways.iter().map(|gateway| {
@@ -73,6 +74,7 @@ fn render(status: &GetStatusResponse, zone: &TimeZone) -> String {
             figure(|calls| recent_per_second(calls.rejected)),
             figure(|calls| recent_per_second(calls.failed)),
             figure(|calls| calls.latency_p99_us as f64 / 1000.0),
+            gateway.host.clone(),
             note(gateway),
         ]
     });

@@ -45,7 +45,6 @@ pub(crate) struct GrantArgs {
 
 pub(super) async fn run(args: GrantArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (citizen, program) = args.holder.read(context).await?;
-    super::reason::check(&citizen, &[&args.reason, &args.case])?;
     // With a request id, the ledger itself recognises a repeat.
     if !args.again && !args.request.is_given() {
         refuse_second(&citizen, program, &args.case, context).await?;

@@ -78,7 +78,6 @@ pub(crate) struct ReviewArgs {
 /// Undoes any sale, and records the reason.
 pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<Exit, Failure> {
     let sale = args.sale.read(context).await?;
-    super::reason::check(&sale.citizen, &[&args.reason, &args.case])?;
     let stored = Stored::read(context).await?;
     let with_lines = stored.find(sale.program).filter(|it| it.takes_lines());
     let id = args.request.id(&context.env);
@@ -109,7 +108,6 @@ pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<E
 pub(super) async fn settle(args: SettleArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (lines, args) = (args.line, args.correction);
     let sale = args.sale.read(context).await?;
-    super::reason::check(&sale.citizen, &[&args.reason, &args.case])?;
     let stored = Stored::read(context).await?;
     let program = stored.get(sale.program)?;
     if !program.takes_lines() {
@@ -158,7 +156,6 @@ pub(super) async fn large_sale(
         request.site_code = site.to_string();
     } else {
         let sale = args.sale.read(context).await?;
-        super::reason::check(&sale.citizen, &[&request.reason, &request.case_number])?;
         request.citizen = Some(sale.citizen.to_message());
         request.program = sale.program.to_string();
     }

@@ -20,8 +20,8 @@ use super::majority;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 only if all is well; with 6 if a node, a shard or the archive is not well but every shard sells; with 5 if a shard does not sell or no
-    /// gateway answers
+    /// Exit with 0 only if all is well; with 6 if every shard sells, but a node, a shard or the archive is not well, a certificate ends
+    /// within 30 days, or a server has older keys; with 5 if a shard does not sell or no gateway answers
     #[arg(long)]
     check: bool,
 }
@@ -32,10 +32,14 @@ pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit,
     context
         .output
         .print_message(&status, |painter| render(&status, painter))?;
-    Ok(if args.check {
-        verdict(&status)
-    } else {
-        Exit::Ok
+    let own = context.file.operator()?;
+    let expires_soon = !context
+        .expiries(&own.ca_pem, Some(&own.cert_pem))
+        .is_empty();
+    Ok(match verdict(&status) {
+        _ if !args.check => Exit::Ok,
+        Exit::Ok if expires_soon => Exit::Difference,
+        verdict => verdict,
     })
 }
 
@@ -48,17 +52,21 @@ fn verdict(status: &GetStatusResponse) -> Exit {
     let mut data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
     if status.being_restored || data_shards.any(is_stopped) {
         Exit::Unavailable
-    } else if status.health() == Health::Ok && !status.problems.iter().any(is_of_archive) {
+    } else if status.health() == Health::Ok && !status.problems.iter().any(fails_check) {
         Exit::Ok
     } else {
         Exit::Difference
     }
 }
 
-fn is_of_archive(problem: &Problem) -> bool {
+/// Whether it fails the check although all nodes and shards are healthy.
+fn fails_check(problem: &Problem) -> bool {
     matches!(
         problem.kind(),
-        ProblemKind::ArchiverSilent | ProblemKind::ArchiveNotRestorable
+        ProblemKind::ArchiverSilent
+            | ProblemKind::ArchiveNotRestorable
+            | ProblemKind::Certificate
+            | ProblemKind::TrustWentBack
     )
 }
 

@@ -57,7 +57,7 @@ pub(super) async fn run(
     let sign_in = StaffSignIn::new(provider, people, file.value.lifetimes(), env.clone());
 
     let context = file.resolve(&file.value.context);
-    let context = CliContext::from_file(&context, common.timeout, output, env.clone())?;
+    let context = CliContext::at(&context, common, output, env.clone())?;
     // A gateway of an earlier release would ignore the person, and give everybody the roles of an operator's certificate.
     config::console::check_certificate(&context.file)?;
     let desk = Desk::new(context, true)?;

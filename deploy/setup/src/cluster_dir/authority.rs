@@ -2,7 +2,10 @@
 //!
 //! Invariant: a certificate is recorded before it is handed out, so that all of an operator's can be revoked.
 
-use std::path::{Path, PathBuf};
+use std::{
+    num::NonZeroU16,
+    path::{Path, PathBuf},
+};
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::context::{ContextFile, OperatorEntry};
@@ -18,7 +21,7 @@ use quorate_shell::{
 };
 
 use super::{CONTEXT_FILE, ClusterDir, OPERATORS, subject::Subject};
-use crate::config::tls::TlsFiles;
+use crate::config::{self, tls::TlsFiles};
 
 /// The trusted authorities and their revocation lists, in a bundle or beside a context.
 pub(crate) const TRUST_COPY: &str = "ca.pem";
@@ -28,6 +31,8 @@ pub(crate) const KEY_FILE: &str = "ca/ca.key";
 /// Exists while an authority is being replaced.
 pub(crate) const OLD_KEY_FILE: &str = "ca/old.key";
 pub(crate) const ISSUED: &str = "ca/issued";
+/// Exists if the inventory has set the lifetime of certificates.
+pub(crate) const SETTINGS_FILE: &str = "ca/settings.toml";
 
 /// The name in the archiver's certificate, and in the audit log.
 pub(crate) const ARCHIVER: &str = "archiver";
@@ -37,6 +42,13 @@ pub(crate) const CONSOLE: &str = "console";
 
 pub(crate) const CERTIFICATE_DAYS: u16 = 365;
 pub(crate) const AUTHORITY_DAYS: u16 = 3650;
+
+/// The keys of [`SETTINGS_FILE`].
+#[derive(serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Settings {
+    certificate_days: NonZeroU16,
+}
 
 /// From yesterday, because other clocks may be behind this one.
 pub fn valid_for(days: u16, env: &Env) -> Validity {
@@ -96,7 +108,7 @@ pub(crate) fn tls_files(role: &Role) -> TlsFiles {
 
 /// Issues certificates, and keeps them for the record.
 pub(crate) struct Issuer<'a> {
-    authority: &'a CertificateAuthority,
+    pub(crate) authority: &'a CertificateAuthority,
     validity: Validity,
     pub(crate) issued: Vec<Certificate>,
 }
@@ -204,9 +216,24 @@ impl ClusterDir {
         })
     }
 
-    /// Replaces the trusted authorities, also in all bundles and contexts.
-    pub(crate) fn replace_trust(&self, pem: &str) -> Result<(), Failure> {
-        self.replace_everywhere(&self.path(TRUST_FILE), pem.as_bytes())
+    /// For how many days its new certificates are valid.
+    pub(crate) fn certificate_days(&self) -> Result<u16, Failure> {
+        let path = self.path(SETTINGS_FILE);
+        if !path.exists() {
+            return Ok(CERTIFICATE_DAYS);
+        }
+        Ok(config::load::<Settings>(&path)?
+            .value
+            .certificate_days
+            .get())
+    }
+
+    /// The authorities whose keys it has: the one that signs, and one that is being replaced.
+    pub(crate) fn authorities(&self) -> Result<Vec<CertificateAuthority>, Failure> {
+        Ok([self.authority(KEY_FILE)?]
+            .into_iter()
+            .chain(self.authority(OLD_KEY_FILE))
+            .collect())
     }
 
     /// `key_file`: [`KEY_FILE`] or [`OLD_KEY_FILE`].

@@ -36,6 +36,8 @@ pub(crate) const CONSOLE_FILE: &str = "console.toml";
 pub(crate) const CONSOLE_CONTEXT_FILE: &str = "console-context.toml";
 pub(crate) const CLIENT_SECRET_FILE: &str = "console-client-secret";
 pub(crate) const PROVIDER_CA_FILE: &str = "console-provider-ca.pem";
+/// See [`super::rehearsal_copy`].
+pub(crate) const REHEARSAL_FILE: &str = "rehearsal.tar";
 
 /// A bundle has some kilobytes, and perhaps files of landmarks and languages.
 const ARCHIVE_BYTES_MAX: u64 = 64 << 20;
@@ -104,14 +106,7 @@ impl Bundle {
     pub(crate) fn to_archive(&self) -> io::Result<Zeroizing<Vec<u8>>> {
         let mut files: Vec<_> = self.files.iter().collect();
         files.sort_by_key(|(path, _)| path.ends_with(LABEL_FILE));
-        let mut archive = tar::Builder::new(Vec::new());
-        for (path, content) in files {
-            let mut header = tar::Header::new_gnu();
-            header.set_size(content.len() as u64);
-            header.set_mode(0o600);
-            archive.append_data(&mut header, path, content)?;
-        }
-        archive.into_inner().map(Zeroizing::new)
+        pack(files)
     }
 
     /// Whether it has this file.
@@ -124,8 +119,12 @@ impl Bundle {
         parse(&self.files, Path::new(&self.label.machine), name)
     }
 
-    /// The further files that the gateway with this configuration file reads at its start; none for another process.
+    /// The further files that the gateway or the console with this configuration file reads at its start; none for another process.
     pub(crate) fn named_by(&self, config: &str) -> Vec<String> {
+        if let Ok(Some(ConsoleFile { provider, .. })) = self.config(config) {
+            let paths = provider.client_secret_file.iter().chain(&provider.ca);
+            return paths.map(|path| name_in_bundle(path)).collect();
+        }
         let Ok(Some(gateway)) = parse::<GatewayFile>(&self.files, Path::new(""), config) else {
             return Vec::new();
         };
@@ -178,6 +177,20 @@ fn parse<T: DeserializeOwned>(
         .map(|bytes| config_file::decode(&path, bytes));
     let parsed = text.map(|text| config_file::parse_toml(&path, &text?));
     Ok(parsed.transpose()?)
+}
+
+/// A tar archive of private files. The same files give the same bytes.
+pub(super) fn pack<'f>(
+    files: impl IntoIterator<Item = (&'f Path, &'f [u8])>,
+) -> io::Result<Zeroizing<Vec<u8>>> {
+    let mut archive = tar::Builder::new(Vec::new());
+    for (path, content) in files {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(content.len() as u64);
+        header.set_mode(0o600);
+        archive.append_data(&mut header, path, content)?;
+    }
+    archive.into_inner().map(Zeroizing::new)
 }
 
 fn unpack(archive: impl Read) -> io::Result<Tree> {

@@ -70,6 +70,20 @@ impl Secret {
         }
     }
 
+    /// What stops working when one of its keys is taken from the servers.
+    pub(crate) const fn effect_of_loss(self) -> &'static str {
+        match self {
+            Self::Pepper => "no purchase under it is found",
+            Self::TokenKeys => {
+                "open enrolment codes that were made with it are invalid, and terminals log in again"
+            }
+            Self::SealingKeys => "paper sales that were sealed with it cannot be uploaded",
+            Self::VoucherKeys => "every voucher that was issued with it is refused",
+            Self::CardKeys => "every card that was issued with it is refused",
+            Self::BackupKey => "backups that were written with it cannot be read",
+        }
+    }
+
     /// No gateway gets the key of the backups.
     fn of_gateways() -> impl Iterator<Item = &'static Self> {
         let all = Self::value_variants().iter();
@@ -85,10 +99,11 @@ impl Secret {
         self == Self::CardKeys && !self.path(dir).exists()
     }
 
-    /// The name of one of its keys, as gateways give it.
-    fn name_of(self, key: &Key) -> String {
+    /// The name of one of its keys, as gateways and the archive give it.
+    pub(crate) fn name_of(self, key: &Key) -> String {
         match self {
             Self::SealingKeys => SealingSecret::from_bytes(key).public().id().to_owned(),
+            Self::BackupKey => KeyName::of(key).to_string(),
             _ => quorate_gateway::key_name(key),
         }
     }

@@ -88,8 +88,8 @@ pub(crate) struct ProviderEntry {
     /// The scopes besides `openid` that the provider needs to send the two claims.
     #[serde(default)]
     scopes: Vec<String>,
-    /// The claim that names a person in the audit log and in approvals, such as `preferred_username`, `email` or `sub`. It must be
-    /// unique, and people must not be able to change it themselves.
+    /// The claim that names a person in the audit log, such as `preferred_username`, `email` or `sub`. Approvals and budgets go by
+    /// `sub`, whatever the name is.
     name_claim: String,
     /// The claim with a person's groups, or a path to it such as `realm_access.roles`.
     #[serde(default = "groups")]

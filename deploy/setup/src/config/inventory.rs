@@ -53,6 +53,14 @@ pub(crate) struct InventoryFile {
     /// `host:port` of the gateways in contexts, such as that of a load balancer. Default: those of the machines.
     #[serde(default)]
     pub(crate) gateway_addresses: Vec<String>,
+    /// `host:port` of the gateways for the archiver and the console, such as a Service within Kubernetes. Default: those in contexts.
+    #[serde(default)]
+    pub(crate) internal_gateway_addresses: Vec<String>,
+    /// Whether the bundles become the Secrets of the Helm chart, where each machine can be several pods. It changes only the advice of `init`.
+    #[serde(default)]
+    pub(crate) kubernetes: bool,
+    /// For how many days certificates are valid, also renewed ones: 60 to 3650. It is kept in `ca/settings.toml`. Default: 365.
+    pub(crate) certificate_days: Option<u16>,
     /// Where nodes keep their data.
     #[serde(default = "var_lib")]
     pub(crate) data_dir: String,
@@ -136,7 +144,7 @@ pub(crate) struct ArchiveEntry {
     pub(crate) base_every_hours: Option<NonZeroU16>,
     /// For how many days every instant can be restored; what is older is deleted. Default: nothing is deleted.
     pub(crate) keep_days: Option<NonZeroU16>,
-    /// `host:port` of the gateways for the archiver, such as a Service within Kubernetes. Default: those of the other contexts.
+    /// `host:port` of the gateways for the archiver alone. Default: `internal_gateway_addresses`.
     #[serde(default)]
     pub(crate) gateway_addresses: Vec<String>,
 }
@@ -178,6 +186,8 @@ pub(crate) enum MachineRole {
     Archiver,
     /// The console for staff who sign in
     Console,
+    /// The nightly rehearsal of the recovery; this machine gets the secrets and the key of the backups
+    Rehearsal,
 }
 
 #[derive(Clone, Copy, Debug, Default, Deserialize)]

@@ -11,10 +11,12 @@ use jiff::fmt::rfc2822::DateTimeParser;
 use quorate_link::{
     Env, TlsClient,
     client::cause_of,
+    env::host_name,
     identity::{NODE_SERVER_NAME, node_server_name},
 };
 use quorate_node::NodeConfig;
 use quorate_proto::ids::NodeId;
+use quorate_shell::process;
 use tokio::net::{TcpStream, lookup_host};
 
 use super::{Check, Finding, Verdict};
@@ -109,6 +111,15 @@ pub(super) async fn own_name(config: &NodeConfig, env: &Env) -> Finding {
         Ok(addresses) => addresses,
         Err(finding) => return finding,
     };
+    // The chart names a node's pod after its Service, whose address is on no interface.
+    let service = advertise.split(['.', ':']).next().unwrap_or_default();
+    let is_in_pod = process::variables().any(|(name, _)| name == "KUBERNETES_SERVICE_HOST");
+    if is_in_pod && host_name() == format!("{service}-0") {
+        return Check::Names.found(
+            Verdict::Ok,
+            format!("`advertise` = {advertise} is the Service of this pod"),
+        );
+    }
     let is_own = |address: &SocketAddr| UdpSocket::bind((address.ip(), 0)).is_ok();
     let (verdict, what) = judge_own(&addresses, config.listen, is_own);
     Check::Names.found(verdict, format!("`advertise` = {advertise} {what}"))

@@ -42,6 +42,14 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
     let machines = file.machine.iter();
     let archivers = machines.filter(|it| it.roles.contains(&MachineRole::Archiver));
     let place = match (&file.archive, archivers.count()) {
+        (None, _)
+            if file
+                .machine
+                .iter()
+                .any(|it| it.roles.contains(&MachineRole::Rehearsal)) =>
+        {
+            return Err("the role rehearsal needs an [archive]".to_owned());
+        }
         (None, 0) => return Ok(()),
         (None, _) => return Err("the role archiver needs an [archive] with a `place`".to_owned()),
         (Some(archive), 1) => &archive.place,
@@ -99,7 +107,10 @@ pub(super) fn configure(
     Ok(Some(Archiver {
         value,
         text,
-        gateways: archive.gateway_addresses.clone(),
+        gateways: match &archive.gateway_addresses[..] {
+            [] => inventory.value.internal_gateway_addresses.clone(),
+            own => own.to_vec(),
+        },
     }))
 }
 

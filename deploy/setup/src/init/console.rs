@@ -30,6 +30,8 @@ pub(super) struct Console {
     pub(super) listen: SocketAddr,
     /// Its configuration, and the files that this names.
     files: Tree,
+    /// Empty: those of the other contexts.
+    gateways: Vec<String>,
 }
 
 /// Fails with what is wrong about `[console]` and the machines with that role.
@@ -112,7 +114,11 @@ pub(super) fn configure(
     let text = toml::to_string(&value).expect("its paths are text");
     let about = "# /usr/share/quorate/config/console.toml explains the keys. Paths are relative to this file.";
     files.add(CONSOLE_FILE, format!("{about}\n\n{text}"));
-    Ok(Console { listen, files })
+    Ok(Console {
+        listen,
+        files,
+        gateways: inventory.value.internal_gateway_addresses.clone(),
+    })
 }
 
 /// What the operator must still do, or know.
@@ -132,7 +138,7 @@ pub(super) fn warning(entry: &ConsoleEntry) -> Option<String> {
     })
 }
 
-/// Its files in a bundle. Its context has the gateways of `template`.
+/// Its files in a bundle. Its context has the gateways of `template`, unless the inventory names others.
 pub(super) fn bundle(
     console: &Console,
     template: &ContextFile,
@@ -144,12 +150,15 @@ pub(super) fn bundle(
     }
     let subject = authority::console_subject();
     issuer.issue_to(&subject, &mut files)?;
-    let context = ContextFile {
+    let mut context = ContextFile {
         ca: TRUST_COPY.into(),
         terminal: None,
         operator: Some(subject.entry()),
         ..template.clone()
     };
+    if !console.gateways.is_empty() {
+        context.gateways.clone_from(&console.gateways);
+    }
     files.add(CONSOLE_CONTEXT_FILE, authority::context_text(&context));
     Ok(files)
 }

@@ -13,7 +13,7 @@ use crate::{
     cluster_dir::{
         CLUSTER_FILE,
         authority::{self, Issuer},
-        bundle::{LABEL_FILE, Label},
+        bundle::{LABEL_FILE, Label, REHEARSAL_FILE},
         card_keys,
         secrets::{Secret, Secrets},
     },
@@ -50,6 +50,7 @@ pub(super) struct Machine {
     pub(super) public: Option<Derived<GatewayFile>>,
     pub(super) archiver: Option<archiver::Archiver>,
     pub(super) console: Option<console::Console>,
+    pub(super) rehearses: bool,
     /// The language files that its gateways name.
     languages: Vec<Source>,
 }
@@ -73,7 +74,7 @@ impl<'a> Entry<'a> {
         let fault = if !is_peer_name(&entry.name) || entry.name.starts_with('-') {
             "`name` has 1 to 64 ASCII letters, digits and '-', and does not begin with '-'"
         } else if keys.roles.is_empty() {
-            "`roles` is empty; name node, gateway, public, archiver or console"
+            "`roles` is empty; name node, gateway, public, archiver, console or rehearsal"
         } else if entry.has(MachineRole::Node) && zone.is_empty() {
             "a node needs a `zone`, such as the name of its data centre"
         } else if zone.len() > NODE_TEXT_BYTES_MAX {
@@ -204,6 +205,7 @@ impl<'a> Entry<'a> {
             public: public.transpose()?,
             archiver: archiver.transpose()?.flatten(),
             console: console.transpose()?,
+            rehearses: self.has(MachineRole::Rehearsal),
             languages: languages.to_vec(),
         })
     }
@@ -222,6 +224,7 @@ impl Machine {
             self.public.as_ref().map(|_| "public"),
             self.archiver.as_ref().map(|_| "archiver"),
             self.console.as_ref().map(|_| "console"),
+            self.rehearses.then_some("rehearsal"),
         ];
         roles.into_iter().flatten().collect()
     }
@@ -297,6 +300,11 @@ impl Machine {
             );
             files.add(name, format!("{about}\n\n{text}"));
             issuer.issue(&role, &mut files)?;
+        }
+        if self.rehearses {
+            // It is filled once the directory exists.
+            files.add(REHEARSAL_FILE, "");
+            files.add(authority::TRUST_COPY, issuer.authority.cert_pem());
         }
         files.add(LABEL_FILE, Label::new_text(&self.name, &self.ssh, env));
         Ok(files)

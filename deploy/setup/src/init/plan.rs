@@ -22,7 +22,9 @@ use super::{
     tills,
 };
 use crate::{
-    cluster_dir::{CLUSTER_FILE, ClusterDir, MACHINES, bundle::NODE_FILE},
+    cluster_dir::{
+        CLUSTER_FILE, ClusterDir, MACHINES, authority::AUTHORITY_DAYS, bundle::NODE_FILE,
+    },
     config::{
         self, Loaded, address,
         cluster::{ClusterFile, NodeEntry},
@@ -33,6 +35,9 @@ use crate::{
 
 /// With 500 bytes each, they stay just below the size at which a shard is split (`docs/operating/sizing.md`).
 const PEOPLE_PER_SHARD: u64 = 2_000_000;
+
+/// In its last 30 days, a certificate is a problem in the status.
+const CERTIFICATE_DAYS_MIN: u16 = 60;
 
 type Inventory = Loaded<InventoryFile>;
 
@@ -161,7 +166,7 @@ impl Plan {
                 Some(address::with_port(&machine.host, listen.port()))
             }));
         }
-        let mut warnings = warnings(&machines);
+        let mut warnings = warnings(&machines, inventory.value.kubernetes);
         warnings.extend(inventory.value.tills.as_ref().and_then(tills::warning));
         warnings.extend(inventory.value.console.as_ref().and_then(console::warning));
         Ok(Self {
@@ -186,12 +191,24 @@ fn entries(inventory: &Inventory) -> Result<Vec<Entry<'_>>, Failure> {
             return invalid(format!("`{key}` has 1 to 64 ASCII letters, digits and '-'"));
         }
     }
-    if let Some(bad) = file
-        .gateway_addresses
-        .iter()
-        .find(|it| !address::is_host_and_port(it))
+    for (key, addresses) in [
+        ("gateway_addresses", &file.gateway_addresses),
+        (
+            "internal_gateway_addresses",
+            &file.internal_gateway_addresses,
+        ),
+    ] {
+        if let Some(bad) = addresses.iter().find(|it| !address::is_host_and_port(it)) {
+            return invalid(format!("`{key}`: {bad:?} is not HOST:PORT"));
+        }
+    }
+    if file
+        .certificate_days
+        .is_some_and(|days| !(CERTIFICATE_DAYS_MIN..=AUTHORITY_DAYS).contains(&days))
     {
-        return invalid(format!("`gateway_addresses`: {bad:?} is not HOST:PORT"));
+        return invalid(format!(
+            "`certificate_days` is {CERTIFICATE_DAYS_MIN} to {AUTHORITY_DAYS}"
+        ));
     }
     archiver::check(file).map_err(|fault| inventory.invalid(fault))?;
     console::check(file).map_err(|fault| inventory.invalid(fault))?;
@@ -344,7 +361,7 @@ fn check_sharing(machines: &[Machine]) -> Result<(), String> {
     Ok(())
 }
 
-fn warnings(machines: &[Machine]) -> Vec<String> {
+fn warnings(machines: &[Machine], are_pods: bool) -> Vec<String> {
     let nodes = || {
         machines
             .iter()
@@ -366,7 +383,7 @@ fn warnings(machines: &[Machine]) -> Vec<String> {
                 .to_owned(),
         );
     }
-    if gateway_hosts.len() == 1 {
+    if gateway_hosts.len() == 1 && !are_pods {
         warnings.push(
             "only one machine has a gateway: nothing is sold online while it is down".to_owned(),
         );
@@ -377,7 +394,7 @@ fn warnings(machines: &[Machine]) -> Vec<String> {
                 "{} serves the public and has the keys of a node or a gateway: keep it off the internet, or use another machine",
                 machine.name
             ));
-        } else if machine.archiver.is_some() {
+        } else if machine.archiver.is_some() || machine.rehearses {
             warnings.push(format!(
                 "{} serves the public and has the key of the backups: use another machine for the archiver",
                 machine.name
@@ -388,6 +405,12 @@ fn warnings(machines: &[Machine]) -> Vec<String> {
                 machine.name
             ));
         }
+    }
+    for Machine { name, .. } in machines
+        .iter()
+        .filter(|it| it.console.is_some() && it.roles().len() > 1)
+    {
+        warnings.push(format!("{name} runs the console beside other services: only `quorate install` with systemd keeps it from their secrets, so prefer a machine of its own"));
     }
     warnings.extend(
         machines.iter().filter_map(|machine| {

@@ -3,18 +3,18 @@
 //! Invariant: no node or gateway is restarted, and a unit that an operator has stopped stays so. Only an operator knows when a
 //! node may stop.
 
-use std::{fmt, path::Path, process::Command};
+use std::{fmt, fs, io, path::Path, process::Command};
 
-use quorate_shell::exit::Failure;
+use quorate_shell::{exit::Failure, files};
 use serde::Serialize;
 
-use super::{ETC, mount};
+use super::{ETC, USER, console_user, ids_of, mount, target::Placed};
 use crate::cluster_dir::{
     CLUSTER_FILE, CONTEXT_FILE,
     authority::TRUST_COPY,
     bundle::{
-        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, CLIENT_SECRET_FILE, CONSOLE_CONTEXT_FILE,
-        CONSOLE_FILE, GATEWAY_FILE, NODE_FILE, PROVIDER_CA_FILE, PUBLIC_GATEWAY_FILE,
+        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, CONSOLE_CONTEXT_FILE, CONSOLE_FILE,
+        GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE, REHEARSAL_FILE,
     },
     secrets::BACKUP_KEY_FILE,
 };
@@ -25,6 +25,10 @@ const ARCHIVER_UNIT: &str = "quorate-archiver";
 
 /// It cannot reload either. A restart ends its sessions, as a change of roles must.
 const CONSOLE_UNIT: &str = "quorate-console";
+
+const REHEARSAL_TIMER: &str = "quorate-rehearsal.timer";
+
+const UNITS_DIR: &str = "/etc/systemd/system";
 
 /// Each unit, and the files that it reads only at its start. A bundle with the first of them needs the unit.
 const UNITS: [(&str, &[&str]); 5] = [
@@ -48,8 +52,6 @@ const UNITS: [(&str, &[&str]); 5] = [
         &[
             CONSOLE_FILE,
             CONSOLE_CONTEXT_FILE,
-            CLIENT_SECRET_FILE,
-            PROVIDER_CA_FILE,
             TRUST_COPY,
             "integration.pem",
             "integration.key",
@@ -75,8 +77,17 @@ enum State {
     Stopped,
 }
 
-/// `written`: the files that have changed.
-pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Service>, Failure> {
+/// Adds its warnings to `placed`.
+pub(super) fn bring_up(bundle: &Bundle, placed: &mut Placed) -> Result<Vec<Service>, Failure> {
+    let mut written = placed.written.clone();
+    written.retain(|name| name != TRUST_COPY || !placed.has_same_trust);
+    let has_others = UNITS
+        .iter()
+        .any(|(unit, files)| *unit != CONSOLE_UNIT && bundle.has(files[0]))
+        || bundle.has(REHEARSAL_FILE);
+    if bundle.has(CONSOLE_FILE) && choose_console_user(has_others, &mut placed.warnings)? {
+        written.push(CONSOLE_FILE.to_owned());
+    }
     let mut services = Vec::new();
     for (unit, read_at_start) in UNITS {
         if bundle.files.get(read_at_start[0]).is_none() {
@@ -90,15 +101,83 @@ pub(super) fn bring_up(bundle: &Bundle, written: &[String]) -> Result<Vec<Servic
         let is_configured_anew = written.iter().any(is_read);
         let state = if systemctl(&["is-active", unit]).is_ok() {
             refresh(unit, is_configured_anew)?
-        } else if systemctl(&["is-enabled", unit]).is_ok() {
-            State::Stopped
         } else {
-            systemctl(&["enable", "--now", unit])?;
-            State::Started
+            start_unless_stopped(unit)?
         };
         services.push(Service { unit, state });
     }
+    if bundle.has(REHEARSAL_FILE) {
+        services.push(schedule_rehearsal()?);
+    }
     Ok(services)
+}
+
+/// Returns whether the user has changed. `has_others`: the machine has the secrets of other services.
+fn choose_console_user(has_others: bool, warnings: &mut Vec<String>) -> Result<bool, Failure> {
+    let hand_over = |name| {
+        ids_of(name).map_or(Ok(false), |(user, group)| {
+            console_user::hand_over(ETC.as_ref(), user, group)
+        })
+    };
+    let is_apart = has_others && hand_over(console_user::USER)?;
+    if has_others && !is_apart {
+        hand_over(USER)?;
+        warnings.push(format!("the console can read the secrets of the other services here, because the user {} is missing or cannot read the console's files: see docs/operating/sign-in.md", console_user::USER));
+    }
+    set_unit_file(
+        console_user::DROP_IN,
+        is_apart.then_some(console_user::DROP_IN_TEXT),
+    )
+}
+
+fn schedule_rehearsal() -> Result<Service, Failure> {
+    // The sample is for a copy of the directory that is made by hand, as its heading describes.
+    let sample = include_str!("../../../config/rehearsal/quorate-rehearsal.service");
+    let service = sample[sample.find("[Unit]").unwrap_or(0)..].replace(
+        "/var/lib/quorate-rehearsal/cluster",
+        &format!("{ETC}/{REHEARSAL_FILE}"),
+    );
+    set_unit_file(
+        "quorate-rehearsal.service",
+        Some(&format!("# Written by `quorate install`.\n\n{service}")),
+    )?;
+    set_unit_file(
+        REHEARSAL_TIMER,
+        Some(include_str!(
+            "../../../config/rehearsal/quorate-rehearsal.timer"
+        )),
+    )?;
+    let state = if systemctl(&["is-active", REHEARSAL_TIMER]).is_ok() {
+        State::Unchanged
+    } else {
+        start_unless_stopped(REHEARSAL_TIMER)?
+    };
+    Ok(Service {
+        unit: REHEARSAL_TIMER,
+        state,
+    })
+}
+
+fn start_unless_stopped(unit: &str) -> Result<State, Failure> {
+    if systemctl(&["is-enabled", unit]).is_ok() {
+        return Ok(State::Stopped);
+    }
+    systemctl(&["enable", "--now", unit]).map(|()| State::Started)
+}
+
+/// Writes a file of systemd, or removes it. Returns whether it has changed.
+fn set_unit_file(name: &str, text: Option<&str>) -> Result<bool, Failure> {
+    let path = Path::new(UNITS_DIR).join(name);
+    if fs::read_to_string(&path).ok().as_deref() == text {
+        return Ok(false);
+    }
+    let write = |text| -> io::Result<()> {
+        fs::create_dir_all(path.parent().unwrap_or(&path))?;
+        fs::write(&path, text)
+    };
+    text.map_or_else(|| fs::remove_file(&path), write)
+        .map_err(|error| files::cannot_write(&path, &error))?;
+    systemctl(&["daemon-reload"]).map(|()| true)
 }
 
 /// The installed configuration counts, because an edit on this machine is kept.

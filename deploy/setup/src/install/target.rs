@@ -1,17 +1,17 @@
 //! The directory into which a bundle is installed.
 //!
 //! Invariant: only what an earlier state of the same bundle has written is overwritten. Any other file may be the last copy of
-//! a pepper, so it is replaced only on request, and a copy is kept.
+//! a pepper, so it is replaced only on request, and a copy is kept. So is a copy of a key that is dropped without a record.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io,
     path::{Path, PathBuf},
 };
 
 use data_encoding::HEXLOWER;
-use quorate_link::Env;
+use quorate_link::{Env, certs::Trust};
 use quorate_shell::{
     exit::Failure,
     files::{self, Access, Tree},
@@ -20,7 +20,8 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;
 
-use crate::cluster_dir::bundle::Bundle;
+use super::order;
+use crate::cluster_dir::{authority::TRUST_COPY, bundle::Bundle};
 
 const RECEIPT_FILE: &str = ".installed";
 
@@ -38,8 +39,12 @@ pub(super) struct Placed {
     pub(super) written: Vec<String>,
     /// Changed on this machine, and not in the bundle.
     pub(super) kept: Vec<String>,
-    /// The directory with what `--replace` has replaced.
+    /// The directory with the replaced files that may have no other copy.
     pub(super) copies: Option<PathBuf>,
+    /// Each a sentence.
+    pub(super) warnings: Vec<String>,
+    /// Whether `ca.pem` has the same authorities and lists as before, so that no service needs a restart for it.
+    pub(super) has_same_trust: bool,
 }
 
 /// What the last installation has brought.
@@ -48,6 +53,9 @@ struct Receipt {
     bundle_id: String,
     /// SHA-256 of each file.
     files: BTreeMap<String, String>,
+    /// SHA-256 of each file that an installation has overwritten. Edits by hand have no history, so only this shows one that is undone.
+    #[serde(default)]
+    overwritten: BTreeSet<String>,
 }
 
 impl<'a> Target<'a> {
@@ -87,15 +95,37 @@ impl<'a> Target<'a> {
         let mut receipt = Receipt {
             bundle_id: bundle.label.id.clone(),
             files: BTreeMap::new(),
+            overwritten: last.overwritten.clone(),
         };
         let (mut placed, mut in_the_way) = (Placed::default(), Tree::default());
+        let mut with_dropped_keys = Tree::default();
+        if let Some(installed) = self.read(TRUST_COPY)?.filter(|_| self.is_of(bundle, &last)) {
+            order::check(bundle, &installed, self.directory)?;
+            let both = Trust::from_pem(&installed).ok().zip(
+                bundle
+                    .files
+                    .get(TRUST_COPY)
+                    .and_then(|it| Trust::from_pem(it).ok()),
+            );
+            placed.has_same_trust = both.is_some_and(|(old, new)| old.has_same_pem_blocks(&new));
+        }
         for (path, content) in bundle.files.iter() {
             let name = files::name_of(path);
             let is_as_last_time = |content| last.files.get(&name) == Some(&digest(content));
             receipt.files.insert(name.clone(), digest(content));
             match self.read(&name)?.as_deref() {
                 Some(found) if found == content => continue,
-                Some(found) if is_as_last_time(found) => {}
+                Some(found) if is_as_last_time(found) => {
+                    let dropped = order::dropped_keys(bundle, &name, self.directory);
+                    if !dropped.is_empty() {
+                        with_dropped_keys.add(path, found);
+                    }
+                    placed.warnings.extend(dropped);
+                    if last.overwritten.contains(&digest(content)) {
+                        placed.warnings.push(format!("{name} went back to an earlier content; unless you meant that, install from the newest copy of the directory"));
+                    }
+                    receipt.overwritten.insert(digest(found));
+                }
                 Some(_) if is_as_last_time(content) && !replace => {
                     placed.kept.push(name);
                     continue;
@@ -105,7 +135,11 @@ impl<'a> Target<'a> {
             }
             placed.written.push(name);
         }
-        placed.copies = self.set_aside(&in_the_way, replace, env)?;
+        if !replace {
+            self.refuse_any(&in_the_way)?;
+        }
+        in_the_way.add_tree(Path::new(""), with_dropped_keys);
+        placed.copies = self.set_aside(&in_the_way, env)?;
         for (path, content) in bundle.files.iter() {
             if placed.written.contains(&files::name_of(path)) {
                 files::replace_as(&self.directory.join(path), content, self.access)?;
@@ -124,25 +158,34 @@ impl<'a> Target<'a> {
         Ok(placed)
     }
 
-    /// Copies the files into a new subdirectory, if there are any.
-    fn set_aside(
-        &self,
-        found: &Tree,
-        replace: bool,
-        env: &Env,
-    ) -> Result<Option<PathBuf>, Failure> {
-        let names: Vec<_> = found.iter().map(|(path, _)| files::name_of(path)).collect();
+    /// Whether an earlier state of this bundle is here. One that was copied by hand has no receipt.
+    fn is_of(&self, bundle: &Bundle, last: &Receipt) -> bool {
+        let id = &bundle.label.id;
+        last.bundle_id == *id
+            || Bundle::from_directory(self.directory).is_ok_and(|it| it.label.id == *id)
+    }
+
+    fn refuse_any(&self, in_the_way: &Tree) -> Result<(), Failure> {
+        let names: Vec<_> = in_the_way
+            .iter()
+            .map(|(path, _)| files::name_of(path))
+            .collect();
         if names.is_empty() {
-            return Ok(None);
+            return Ok(());
         }
-        if !replace {
-            let what = format!(
-                "these files in {} were changed here, or are of another bundle: {}",
-                self.directory.display(),
-                names.join(", ")
-            );
-            return Err(Failure::usage(what)
-                .next("nothing was written; --replace replaces them, and keeps copies"));
+        let what = format!(
+            "these files in {} were changed here, or are of another bundle: {}",
+            self.directory.display(),
+            names.join(", ")
+        );
+        Err(Failure::usage(what)
+            .next("nothing was written; --replace replaces them, and keeps copies"))
+    }
+
+    /// Copies the files into a new subdirectory, if there are any.
+    fn set_aside(&self, found: &Tree, env: &Env) -> Result<Option<PathBuf>, Failure> {
+        if found.iter().next().is_none() {
+            return Ok(None);
         }
         let copies = self.directory.join(format!("replaced-{}", env.unix_ms()));
         found.create(&copies)?;

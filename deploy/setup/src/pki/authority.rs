@@ -3,7 +3,10 @@
 use std::fs;
 
 use clap::Subcommand;
-use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_link::{
+    Env,
+    certs::{CertificateAuthority, Trust},
+};
 use quorate_shell::{
     exit::Failure,
     files, keys,
@@ -15,6 +18,7 @@ use super::{how_to_deploy, issue::is_usable, list::Listed};
 use crate::cluster_dir::{
     ClusterDir,
     authority::{self, AUTHORITY_DAYS, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
+    history,
 };
 
 #[derive(Debug, Subcommand)]
@@ -46,7 +50,7 @@ pub(super) fn run(
             ("the old and a new authority are trusted", next)
         }
         AuthorityCommand::Retire => {
-            retire(dir)?;
+            retire(dir, env)?;
             ("only the newest authority is trusted", deploy)
         }
     };
@@ -62,7 +66,7 @@ pub(super) fn run(
 }
 
 /// The new key is written last, so an interrupted run can be repeated.
-fn add(days: u16, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
+pub(super) fn add(days: u16, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     let (key_file, old_key_file) = (dir.path(KEY_FILE), dir.path(OLD_KEY_FILE));
     // An authority whose key is lost, or cannot be used here, can be replaced too.
     let key = key_file
@@ -79,14 +83,19 @@ fn add(days: u16, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     }
     let new =
         CertificateAuthority::new_valid(&dir.cluster.cluster_id, authority::valid_for(days, env))?;
-    dir.replace_trust(&[new.cert_pem(), &dir.trust()?.pem()].concat())?;
+    let both = Trust::from_pem([new.cert_pem(), &dir.trust()?.pem()].concat().as_bytes());
+    dir.commit(
+        both.expect("both parts are valid, and the new name is unique"),
+        history::ADD_AUTHORITY,
+        env,
+    )?;
     if let Some(key) = key {
         files::replace(&old_key_file, &key)?;
     }
     files::replace(&key_file, new.key_pem().as_bytes())
 }
 
-fn retire(dir: &ClusterDir) -> Result<(), Failure> {
+pub(super) fn retire(dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     let (newest, mut trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
     let mut held = dir.held()?.into_iter();
     if let Some((path, _)) = held.find(|(_, it)| is_usable(it, &trust) && !newest.has_issued(it)) {
@@ -97,7 +106,7 @@ fn retire(dir: &ClusterDir) -> Result<(), Failure> {
         );
     }
     trust.keep_only(&newest);
-    dir.replace_trust(&trust.pem())?;
+    dir.commit(trust, history::RETIRE_AUTHORITY, env)?;
     let old_key_file = dir.path(OLD_KEY_FILE);
     if old_key_file.exists() {
         fs::remove_file(&old_key_file)

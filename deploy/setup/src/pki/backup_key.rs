@@ -29,13 +29,6 @@ pub(super) struct RetireArgs {
     unchecked: bool,
 }
 
-/// In the order of the file.
-pub(super) fn names(keys: &[Key]) -> Vec<String> {
-    keys.iter()
-        .map(|key| KeyName::of(key).to_string())
-        .collect()
-}
-
 impl RetireArgs {
     /// For the other files of keys.
     pub(super) fn require_absent(&self) -> Result<(), Failure> {

@@ -8,7 +8,7 @@ use clap::{
 };
 use quorate_link::{
     Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
-    certs::{Certificate, Trust},
+    certs::{Certificate, Trust, Validity},
     identity::is_peer_name,
 };
 use quorate_proto::ids::NodeId;
@@ -22,8 +22,9 @@ use serde_json::json;
 use super::list::{self, Listed};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir,
-        authority::{self, CERTIFICATE_DAYS, KEY_FILE},
+        CONTEXT_FILE, ClusterDir, MACHINES,
+        authority::{self, KEY_FILE},
+        history,
         subject::Subject,
     },
     pki::role_parser,
@@ -82,11 +83,18 @@ pub(super) struct RenewArgs {
     days: Days,
 }
 
-#[derive(Args, Debug)]
+#[derive(Args, Debug, Default)]
 struct Days {
-    /// For how many days a certificate is valid
-    #[arg(long, default_value_t = CERTIFICATE_DAYS, value_parser = clap::value_parser!(u16).range(2..))]
-    days: u16,
+    /// For how many days a certificate is valid; `certificate_days` of the inventory changes the default [default: 365]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(2..))]
+    days: Option<u16>,
+}
+
+impl Days {
+    fn validity(&self, dir: &ClusterDir, env: &Env) -> Result<Validity, Failure> {
+        let days = self.days.map_or_else(|| dir.certificate_days(), Ok)?;
+        Ok(authority::valid_for(days, env))
+    }
 }
 
 pub(super) fn issue(
@@ -99,6 +107,7 @@ pub(super) fn issue(
     let (ca, trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
     let stem = subject.stem();
     refuse_name_of_other_kind(&subject, dir, &trust)?;
+    let is_for_directory = args.out.is_none();
     let out = match (args.out, subject.client()) {
         (Some(out), _) => out,
         (None, Some((kind, name))) => free_home(dir.path(kind).join(name), &subject, &trust)?,
@@ -106,7 +115,7 @@ pub(super) fn issue(
     };
     files::refuse_existing(&out)?;
     let mut tree = Tree::default();
-    let validity = authority::valid_for(args.days.days, env);
+    let validity = args.days.validity(dir, env)?;
     let certificate = subject.issue_into(&ca, validity, &mut tree)?;
     if subject.client().is_some() && dir.path(CONTEXT_FILE).exists() {
         let template = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?;
@@ -114,6 +123,9 @@ pub(super) fn issue(
     }
     dir.record(&certificate)?;
     tree.create(&out)?;
+    if is_for_directory {
+        repair_bundles(&subject, &tree, dir, output, env)?;
+    }
     let listed = Listed::new(
         &certificate,
         Some(&out.join(format!("{stem}.pem"))),
@@ -129,6 +141,41 @@ pub(super) fn issue(
             painter.paint(Style::Good, &headline)
         )
     })
+}
+
+/// Gives the new certificate in `issued` to a console or an archiver whose bundle has a revoked one of the same holder.
+fn repair_bundles(
+    subject: &Subject,
+    issued: &Tree,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    for (path, old) in dir.held()? {
+        let is_same = dir
+            .subject_of(&old)
+            .is_ok_and(|it| it.to_string() == subject.to_string());
+        if !is_same || !path.starts_with(dir.path(MACHINES)) || !dir.trust()?.is_revoked(&old) {
+            continue;
+        }
+        for path in [path.with_extension("key"), path.clone()] {
+            let name =
+                Path::new(subject.stem()).with_extension(path.extension().unwrap_or_default());
+            files::replace(
+                &path,
+                issued
+                    .get(&name.to_string_lossy())
+                    .expect("both files were issued"),
+            )?;
+        }
+        dir.commit(dir.trust()?, history::RENEW, env)?;
+        output.print_progress(&format!(
+            "{} is replaced too: run `{}`",
+            path.display(),
+            dir.command("deploy")
+        ));
+    }
+    Ok(())
 }
 
 fn integration_role_parser() -> impl TypedValueParser<Value = IntegrationRole> {
@@ -219,6 +266,27 @@ pub(super) fn renew(
     output: Output,
     env: &Env,
 ) -> Result<(), Failure> {
+    let renewed = renew_files(args, dir, env)?;
+    output.print(&json!({ "certificates": renewed }), |_| {
+        format!(
+            "{}\n\n`{}` installs those of bundles. Give the others to their holders.",
+            list::as_table(&renewed),
+            dir.command("deploy")
+        )
+    })
+}
+
+/// Renews the certificates of all bundles, operators and connected systems.
+pub(super) fn renew_all(new_key: bool, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
+    let args = RenewArgs {
+        files: Vec::new(),
+        new_key,
+        days: Days::default(),
+    };
+    renew_files(&args, dir, env).map(drop)
+}
+
+fn renew_files(args: &RenewArgs, dir: &ClusterDir, env: &Env) -> Result<Vec<Listed>, Failure> {
     let (ca, trust) = (dir.authority(KEY_FILE)?, dir.trust()?);
     let mut paths = args.files.clone();
     if paths.is_empty() {
@@ -236,7 +304,7 @@ pub(super) fn renew(
     // All are checked before the first is replaced.
     let checked = paths.iter().map(|path| renewable(path, dir, &trust));
     let checked = checked.collect::<Result<Vec<_>, _>>()?;
-    let validity = authority::valid_for(args.days.days, env);
+    let validity = args.days.validity(dir, env)?;
     let mut renewed = Vec::new();
     for (path, (old, subject)) in paths.iter().zip(checked) {
         let (pem, key) = if args.new_key {
@@ -254,13 +322,20 @@ pub(super) fn renew(
         files::replace(path, pem.as_bytes())?;
         renewed.push(Listed::new(&new, Some(path), Some(&trust), env));
     }
-    output.print(&json!({ "certificates": renewed }), |_| {
-        format!(
-            "{}\n\n`{}` installs those of bundles. Give the others to their holders.",
-            list::as_table(&renewed),
-            dir.command("deploy")
-        )
-    })
+    // Machines get nothing new if only a person's certificate is renewed.
+    if dir
+        .bundles()?
+        .iter()
+        .any(|bundle| paths.iter().any(|path| is_in(bundle, path)))
+    {
+        dir.commit(trust, history::RENEW, env)?;
+    }
+    Ok(renewed)
+}
+
+fn is_in(directory: &Path, file: &Path) -> bool {
+    let both = directory.canonicalize().ok().zip(file.canonicalize().ok());
+    both.is_some_and(|(directory, file)| file.starts_with(directory))
 }
 
 /// The certificate in the file, and its holder.

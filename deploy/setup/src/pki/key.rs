@@ -1,29 +1,29 @@
-//! `quorate pki key`: makes keys, and changes the files of keys step by step (`docs/operating/rotation.md`).
-//!
-//! Invariant: no key is destroyed. One that is retired moves to a file that only the operator deletes.
+//! `quorate pki key`: makes keys, and takes the steps of a rotation one at a time.
 
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use quorate_client::AdminClient;
-use quorate_gateway::{KEYS_MAX, pepper_name};
+use quorate_gateway::pepper_name;
 use quorate_link::Env;
 use quorate_proto::admin::GetPeppersRequest;
 use quorate_shell::{
-    context::CliContext,
+    context::{CliContext, CommonOptions},
     exit::Failure,
     files, keys,
     ui::{
         output::{Output, Style},
-        time::Span,
+        question,
     },
 };
 use serde_json::json;
 
 use super::{backup_key, how_to_deploy};
 use crate::cluster_dir::{
-    CONTEXT_FILE, ClusterDir, TERMINAL, card_keys,
-    secrets::{self, Key, SEALING_PUBLIC_FILE, SECRETS, Secret},
+    CONTEXT_FILE, ClusterDir,
+    history::{self, Verb},
+    key_file::KeyFile,
+    secrets::{self, Key, SECRETS, Secret},
 };
 
 #[derive(Debug, Subcommand)]
@@ -44,6 +44,9 @@ pub(super) enum KeyCommand {
         /// The file of keys; for the pepper, use `quorate admin pepper replace`
         #[arg(value_enum)]
         secret: Secret,
+        /// Do not ask at a terminal
+        #[arg(long)]
+        yes: bool,
     },
     /// Move the last key, or the pepper that the cluster has retired, to a file of retired keys
     Retire {
@@ -52,6 +55,15 @@ pub(super) enum KeyCommand {
         secret: Secret,
         #[command(flatten)]
         backups: backup_key::RetireArgs,
+        /// Do not ask at a terminal
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Take back the key that was retired last: it is accepted again, but not used
+    Restore {
+        /// The file of keys
+        #[arg(value_enum)]
+        secret: Secret,
     },
     /// Print the public sealing key, with which a terminal sells on paper before its first login
     Sealing {
@@ -63,14 +75,11 @@ pub(super) enum KeyCommand {
 pub(super) async fn run(
     command: KeyCommand,
     root: &Path,
-    time_limit: Span,
+    common: &CommonOptions,
     output: Output,
     env: &Env,
 ) -> Result<(), Failure> {
-    let open = |secret: Secret| {
-        let dir = ClusterDir::open_current(root)?;
-        secret.read(&dir).map(|keys| (dir, keys))
-    };
+    let dir = || ClusterDir::open_current(root);
     match command {
         KeyCommand::New { file } => {
             let written = keys::write_key(&file, &secrets::random_key(env));
@@ -80,83 +89,35 @@ pub(super) async fn run(
                 format!("{file} has a new key: keep a copy in another place")
             })
         }
-        KeyCommand::Add { secret } => {
-            let dir = ClusterDir::open_current(root)?;
-            if secret.is_absent(&dir) {
-                let keys = [secrets::random_key(env)];
-                card_keys::add_to_bundles(&dir, &keys)?;
-                let change = "its first key; make offline copies of the file. Each gateway needs \
-                              card_keys in its gateway.toml, which the bundles now have, and a restart";
-                return store(&dir, secret, &keys, change, output);
-            }
-            let mut keys = secret.read(&dir)?;
-            let max = if secret == Secret::Pepper {
-                2
-            } else {
-                KEYS_MAX
-            };
-            if keys.len() >= max {
-                return Err(
-                    Failure::usage(format!("{} has {max} keys already", secret.file()))
-                        .next("retire one first"),
-                );
-            }
-            keys.push(secrets::random_key(env));
-            store(
-                &dir,
-                secret,
-                &keys,
-                "a new last key; make offline copies of the file",
-                output,
-            )
-        }
+        KeyCommand::Add { secret } => add(KeyFile::open(&dir()?, secret)?, output, env),
         KeyCommand::Promote {
             secret: Secret::Pepper,
+            ..
         } => Err(Failure::usage("the cluster decides which pepper is used")
             .next("run `quorate admin pepper replace`")),
-        KeyCommand::Promote { secret } => {
-            let (dir, mut keys) = open(secret)?;
-            require_two(secret, &keys)?;
-            if secret == Secret::BackupKey {
-                secrets::demote_backup_key(&keys[0], &dir)?;
-            }
-            keys.rotate_right(1);
-            store(&dir, secret, &keys, "its last key as the first", output)
+        KeyCommand::Promote { secret, yes } => {
+            promote(KeyFile::open(&dir()?, secret)?, yes, output, env)
         }
-        KeyCommand::Retire { secret, backups } => {
-            let (dir, mut keys) = open(secret)?;
-            require_two(secret, &keys)?;
-            if secret == Secret::BackupKey {
-                backups
-                    .require_unused(&keys[keys.len() - 1], &dir, env)
-                    .await?;
-            } else {
-                backups.require_absent()?;
-            }
-            if secret == Secret::Pepper {
-                let context = CliContext::from_file(
-                    &dir.path(CONTEXT_FILE),
-                    time_limit,
-                    output,
-                    env.clone(),
-                )?;
-                require_first_pepper_retired(&keys[1], &context).await?;
-                keys.rotate_left(1);
-            }
-            let retired = secret.path(&dir).with_extension("retired");
-            keep(keys.split_off(keys.len() - 1), &retired)?;
-            store(
-                &dir,
-                secret,
-                &keys,
-                &format!("one key less, which is now in {}", retired.display()),
+        KeyCommand::Retire {
+            secret,
+            backups,
+            yes,
+        } => {
+            retire(
+                KeyFile::open(&dir()?, secret)?,
+                &backups,
+                yes,
+                common,
                 output,
+                env,
             )
+            .await
         }
+        KeyCommand::Restore { secret } => restore(KeyFile::open(&dir()?, secret)?, output, env),
         KeyCommand::Sealing { file } => {
             let keys = match file {
                 Some(file) => keys::read_keys(&file)?,
-                None => open(Secret::SealingKeys)?.1,
+                None => Secret::SealingKeys.read(&dir()?)?,
             };
             let public = secrets::sealing_public(&keys[0]);
             output.print(&json!({ "sealing_key": public.trim() }), |_| public.clone())
@@ -164,17 +125,97 @@ pub(super) async fn run(
     }
 }
 
-fn require_two(secret: Secret, keys: &[Key]) -> Result<(), Failure> {
-    if keys.len() < 2 {
+fn add(mut file: KeyFile<'_>, output: Output, env: &Env) -> Result<(), Failure> {
+    file.require_room()?;
+    let change = if file.keys.is_empty() {
+        "its first key; make offline copies of the file. Each gateway needs card_keys in its gateway.toml, which the bundles now have, and a restart"
+    } else {
+        "a new last key; make offline copies of the file"
+    };
+    file.change(Verb::Add, &secrets::random_key(env), env)?;
+    print(&file, change, output)
+}
+
+fn promote(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Result<(), Failure> {
+    let (key, trust) = (last_of_several(&file)?, file.dir.trust()?);
+    let [first, last] =
+        [&file.keys[0], &key].map(|it| history::of_key(trust.history(), &file.secret.name_of(it)));
+    if !yes && first.ends_with(&[Verb::Promote]) && last != [Verb::Add] {
+        question::confirm(&format!(
+            "the newest key of {} is the first already, so this goes back to an older one",
+            file.secret.file()
+        ))?;
+    }
+    file.change(Verb::Promote, &key, env)?;
+    print(&file, "its last key as the first", output)
+}
+
+async fn retire(
+    mut file: KeyFile<'_>,
+    backups: &backup_key::RetireArgs,
+    yes: bool,
+    common: &CommonOptions,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let (dir, secret, mut key) = (file.dir, file.secret, last_of_several(&file)?);
+    let name = secret.name_of(&key);
+    if secret != Secret::BackupKey {
+        backups.require_absent()?;
+    }
+    match secret {
+        Secret::BackupKey => backups.require_unused(&key, dir, env).await?,
+        Secret::Pepper => {
+            let context = CliContext::at(&dir.path(CONTEXT_FILE), common, output, env.clone())?;
+            require_first_pepper_retired(&file.keys[1], &context).await?;
+            key = file.keys[0].clone();
+        }
+        _ if yes => {}
+        _ => question::confirm(&format!(
+            "once the key {name} is retired and that is deployed, {}",
+            secret.effect_of_loss()
+        ))?,
+    }
+    file.change(Verb::Retire, &key, env)?;
+    let restore = dir.command(&format!("pki key restore {}", secret.argument()));
+    let change = format!(
+        "one key less, which is now in {}; `{restore}` takes that back",
+        file.retired_path().display()
+    );
+    print(&file, &change, output)
+}
+
+fn restore(mut file: KeyFile<'_>, output: Output, env: &Env) -> Result<(), Failure> {
+    file.require_room()?;
+    let none = || {
+        Failure::usage(format!(
+            "there is no retired key in {}",
+            file.retired_path().display()
+        ))
+    };
+    let key = file.retired.last().ok_or_else(none)?.clone();
+    file.change(Verb::Add, &key, env)?;
+    print(
+        &file,
+        &format!("the key {} again", file.secret.name_of(&key)),
+        output,
+    )
+}
+
+fn last_of_several(KeyFile { secret, keys, .. }: &KeyFile<'_>) -> Result<Key, Failure> {
+    let [_, .., last] = &keys[..] else {
         let (file, name) = (secret.file(), secret.argument());
         return Err(Failure::usage(format!("{file} has only one key"))
             .next(format!("`quorate pki key add {name}` adds another")));
-    }
-    Ok(())
+    };
+    Ok(last.clone())
 }
 
 /// A gateway that lacks a pepper of the cluster would not serve after its next start.
-async fn require_first_pepper_retired(newer: &Key, context: &CliContext) -> Result<(), Failure> {
+pub(super) async fn require_first_pepper_retired(
+    newer: &Key,
+    context: &CliContext,
+) -> Result<(), Failure> {
     let answer = context
         .admin(GetPeppersRequest {}, AdminClient::get_peppers)
         .await?;
@@ -188,34 +229,14 @@ async fn require_first_pepper_retired(newer: &Key, context: &CliContext) -> Resu
     )
 }
 
-/// Appends keys to a file of retired ones.
-fn keep(mut retired: Vec<Key>, path: &Path) -> Result<(), Failure> {
-    if path.exists() {
-        retired.splice(0..0, keys::read_keys(path)?);
-    }
-    files::replace(path, secrets::text_of(&retired).as_bytes())
-}
-
 /// `change` completes "the file has".
-fn store(
-    dir: &ClusterDir,
-    secret: Secret,
-    keys: &[Key],
-    change: &str,
-    output: Output,
-) -> Result<(), Failure> {
-    let public = dir.path(TERMINAL).join(SEALING_PUBLIC_FILE);
-    if secret == Secret::SealingKeys && public.exists() {
-        files::replace(&public, secrets::sealing_public(&keys[0]).as_bytes())?;
-    }
-    let path = secret.path(dir);
-    dir.replace_everywhere(&path, secrets::text_of(keys).as_bytes())?;
+fn print(changed: &KeyFile<'_>, change: &str, output: Output) -> Result<(), Failure> {
+    let (dir, secret, names) = (changed.dir, changed.secret, changed.names());
     let next = how_to_deploy(dir, &format!("{SECRETS}/{}", secret.file()))?;
-    let file = path.display().to_string();
-    let mut result = json!({ "file": file, "keys": keys.len(), "next": next });
+    let file = secret.path(dir).display().to_string();
+    let mut result = json!({ "file": file, "keys": names.len(), "next": next });
     let mut about = String::new();
     if secret == Secret::BackupKey {
-        let names = backup_key::names(keys);
         about = format!(
             "\nIts keys are named {}; the first one writes.",
             names.join(", ")

@@ -1,9 +1,14 @@
-//! `quorate pki revoke`: adds the certificates of an operator or a connected system to the revocation lists in `ca.pem`.
+//! `quorate pki revoke`: revokes the name of an operator or a connected system in `ca.pem`.
+//!
+//! The certificates that the directory knows also enter the revocation lists, which are all that gateways before 1.1.0 read.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_link::{Env, certs::Certificate};
+use quorate_link::{
+    Env,
+    certs::{Certificate, Change},
+};
 use quorate_shell::{
     exit::Failure,
     ui::output::{Output, Style},
@@ -13,7 +18,7 @@ use serde_json::json;
 use super::{how_to_deploy, list::Listed};
 use crate::cluster_dir::{
     ClusterDir,
-    authority::{self, KEY_FILE, OLD_KEY_FILE, TRUST_FILE},
+    authority::{self, OLD_KEY_FILE, TRUST_FILE},
 };
 
 #[derive(Args, Debug)]
@@ -24,6 +29,10 @@ pub(super) struct RevokeArgs {
     /// A certificate of this operator that `quorate pki list` does not show, because another tool has made it
     #[arg(long, value_name = "FILE")]
     cert: Vec<PathBuf>,
+
+    /// Revoke the name although this copy of the directory knows no certificate of it
+    #[arg(long)]
+    unlisted: bool,
 }
 
 pub(super) fn run(
@@ -54,17 +63,14 @@ pub(super) fn run(
     certificates.retain(|it| is_theirs(it) && trust.has_issuer_of(it));
     certificates.sort_by_cached_key(Certificate::serial);
     certificates.dedup();
-    if certificates.is_empty() {
+    if certificates.is_empty() && !args.unlisted {
         return Err(Failure::usage(format!(
             "no certificate found for operator or connected system {name}"
         ))
-        .next("`quorate pki list` shows the names; name the file of another one with --cert"));
+        .next("`quorate pki list` shows the names; if another copy of the directory has issued it, add --unlisted"));
     }
 
-    let mut authorities = vec![dir.authority(KEY_FILE)?];
-    if dir.path(OLD_KEY_FILE).exists() {
-        authorities.push(dir.authority(OLD_KEY_FILE)?);
-    }
+    let authorities = dir.authorities()?;
     for certificate in &certificates {
         let refused = |why: String| {
             Failure::usage(format!(
@@ -85,7 +91,7 @@ pub(super) fn run(
         revoked.map_err(|error| refused(error.to_string()))?;
         dir.record(certificate)?;
     }
-    dir.replace_trust(&trust.pem())?;
+    dir.commit(trust.clone(), &Change::revoking(name), env)?;
 
     let next = how_to_deploy(dir, TRUST_FILE)?;
     let listed = certificates
@@ -94,9 +100,9 @@ pub(super) fn run(
     let result =
         json!({ "operator": name, "certificates": listed.collect::<Vec<_>>(), "next": next });
     output.print(&result, |painter| {
-        let headline = format!("the revocation list has every known certificate of {name}");
+        let headline = format!("every certificate of {name} is revoked");
         format!(
-            "{}\nGateways accept them until they have the list: {next}.",
+            "{}\nGateways accept them until they have the new ca.pem: {next}.",
             painter.paint(Style::Good, &headline)
         )
     })

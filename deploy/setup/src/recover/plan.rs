@@ -18,11 +18,12 @@ use crate::{
         CONTEXT_FILE, ClusterDir, MACHINES,
         bundle::{
             ARCHIVER_FILE, Bundle, CONSOLE_FILE, GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE,
+            REHEARSAL_FILE,
         },
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
         succession::next_name,
     },
-    config::{self, gateway::GatewayFile, inventory::InventoryFile},
+    config::{self, gateway::GatewayFile, inventory::InventoryFile, node::NodeFile},
     deploy, init,
     successor::{self, Heritage},
 };
@@ -72,11 +73,12 @@ impl Plan {
             }
             None => {
                 let bundles = bundles_without(old, &args.without)?;
+                let later = later_nodes(&bundles, old)?;
                 let shards = source.recovery.base().manifest.shards.len();
                 let mut files =
                     successor::with_same_machines(&heritage, bundles, shards, &old_context, env)?;
                 let notes = heritage.hand_down(&mut files)?;
-                (files, notes)
+                (files, [notes, later].concat())
             }
         };
         let backup_keys = keys::of_backups(recoverer, source, old, &mut notes).await?;
@@ -176,6 +178,24 @@ fn bundles_without(old: &ClusterDir, without: &[String]) -> Result<Vec<Bundle>, 
     bundles.collect()
 }
 
+/// A note if the set of nodes has changed since the founding. No backup says which nodes were removed, and their bundles may be left.
+fn later_nodes(bundles: &[Bundle], old: &ClusterDir) -> Result<Vec<String>, Failure> {
+    let mut notes = Vec::new();
+    for bundle in bundles {
+        if let Some(NodeFile { node_id, .. }) = bundle.config(NODE_FILE)?
+            && old
+                .cluster
+                .initial_nodes
+                .iter()
+                .all(|it| it.node_id != node_id)
+        {
+            let machine = &bundle.label.machine;
+            notes.push(format!("node {node_id} was added later, and the recovery waits for every node. If it was removed again, add --without {machine}; likewise for a node that it has replaced"));
+        }
+    }
+    Ok(notes)
+}
+
 /// Also checks each bundle, as `quorate deploy` will.
 fn machines_in(files: &Tree) -> Result<Vec<Machine>, Failure> {
     let machine = |bundle: Bundle| {
@@ -187,6 +207,7 @@ fn machines_in(files: &Tree) -> Result<Vec<Machine>, Failure> {
             bundle.has(PUBLIC_GATEWAY_FILE).then_some("public"),
             bundle.has(ARCHIVER_FILE).then_some("archiver"),
             bundle.has(CONSOLE_FILE).then_some("console"),
+            bundle.has(REHEARSAL_FILE).then_some("rehearsal"),
         ];
         Ok(Machine {
             name: bundle.label.machine,

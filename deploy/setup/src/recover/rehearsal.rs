@@ -34,7 +34,7 @@ use super::{
     source::{self, Source},
 };
 use crate::{
-    cluster_dir::{CONTEXT_FILE, ClusterDir, TERMINAL, authority::KEY_FILE},
+    cluster_dir::{CONTEXT_FILE, ClusterDir, TERMINAL, authority::KEY_FILE, rehearsal_copy},
     founding::Founder,
     successor::{self, Heritage},
 };
@@ -139,7 +139,12 @@ async fn rehearse(recoverer: &Recoverer<'_>, stage: &mut Stage) -> Result<Exit, 
 /// Writes the rehearsal's directory. The kept one is not locked: a long rehearsal must not hold up a revocation.
 async fn prepare(recoverer: &Recoverer<'_>, root: &Path) -> Result<Prepared, Failure> {
     let (args, env) = (recoverer.args, &recoverer.env);
-    let old = ClusterDir::open(&args.dir.dir)?.unlocked();
+    let mut kept = args.dir.dir.clone();
+    if kept.is_file() {
+        kept = root.with_file_name("kept");
+        rehearsal_copy::unpack(&args.dir.dir, &kept)?;
+    }
+    let old = ClusterDir::open(&kept)?.unlocked();
     let mut context = context_file::load(&old.path(CONTEXT_FILE))?;
     let began_ms = context.on_cluster_clock(env).unix_ms();
     let archive = source::open(args, &old, env)?.read_only();
@@ -189,7 +194,7 @@ async fn try_terminal(recoverer: &Recoverer<'_>, dir: &ClusterDir) -> Option<Res
     let served = async {
         let founder = Founder::of_context(
             &recoverer.context(&dir.path(CONTEXT_FILE))?,
-            recoverer.time_limit,
+            recoverer.common.timeout,
         )?;
         founder
             .await_service(&recoverer.context(&path)?.terminal()?)

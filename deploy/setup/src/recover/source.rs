@@ -9,10 +9,10 @@ use quorate_link::Env;
 use quorate_proto::backup::BackupId;
 use quorate_shell::{exit::Failure, files, ui::output::Output};
 
-use super::{RecoverArgs, Recoverer};
+use super::{RecoverArgs, Recoverer, old_cluster::still_runs};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir,
+        ClusterDir,
         bundle::{ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE},
         secrets::Secret,
     },
@@ -120,33 +120,17 @@ impl Source {
         verified.await.map(drop)
     }
 
-    /// Refuses while the old cluster shows that it runs: people could buy in both.
-    pub(super) async fn check_stopped(
-        &self,
-        recoverer: &Recoverer<'_>,
-        old: &ClusterDir,
-    ) -> Result<(), Failure> {
-        let refused = |sign: String| {
-            Err(Failure::usage(format!("{sign}, so people could buy in two clusters; nothing was changed")).next(
-                "stop its gateways, wait ten seconds, and stop its archiver. To try a recovery beside it, use --rehearse",
-            ))
-        };
-        if let Some(status) = recoverer.probe(&old.path(CONTEXT_FILE)).await {
-            return refused(format!(
-                "a gateway of cluster {} answers",
-                status.cluster_id
-            ));
-        }
-        let env = &recoverer.env;
+    /// Refuses while the old cluster writes to the archive.
+    pub(super) async fn check_unchanged(&self, env: &Env) -> Result<(), Failure> {
         let watched = env.monotonic().saturating_sub(self.listed_at);
         env.sleep(GROWTH_TIME_MAX.saturating_sub(watched)).await;
         let now = self.archive.tenants().await.map_err(place::failure)?;
         let mut grown = now.grown_since(&self.tenants);
         match grown.find(|it| it.cluster_id == self.cluster_id()) {
-            Some(it) => refused(format!(
+            Some(it) => Err(still_runs(&format!(
                 "cluster {} still writes to the archive",
                 it.cluster_id
-            )),
+            ))),
             None => Ok(()),
         }
     }

@@ -13,7 +13,7 @@ use super::{Heritage, edit};
 use crate::{
     cluster_dir::{
         CLUSTER_FILE, CONTEXT_FILE, MACHINES,
-        authority::{self, CERTIFICATE_DAYS, Issuer, KEY_FILE, TRUST_FILE},
+        authority::{self, Issuer, KEY_FILE, TRUST_FILE},
         bundle::{
             ARCHIVER_FILE, Bundle, CONSOLE_FILE, GATEWAY_FILE, LABEL_FILE, Label, NODE_FILE,
             PUBLIC_GATEWAY_FILE,
@@ -41,7 +41,10 @@ pub(crate) fn with_same_machines(
     tree.add(KEY_FILE, ca.key_pem());
     tree.add_tree(Path::new(SECRETS), heritage.secrets.files());
     tree.add(CLUSTER_FILE, &cluster);
-    let mut issuer = Issuer::new(ca, authority::valid_for(CERTIFICATE_DAYS, env));
+    let mut issuer = Issuer::new(
+        ca,
+        authority::valid_for(heritage.old.certificate_days()?, env),
+    );
     for mut bundle in bundles {
         renew(&mut bundle, heritage, &nodes, &mut issuer)?;
         if bundle.has(NODE_FILE) {
@@ -122,6 +125,10 @@ fn renew(
             }
         })?;
     }
+    // The bundle of a rehearsal has no certificate.
+    bundle
+        .files
+        .add(authority::TRUST_COPY, heritage.authority.cert_pem());
     if bundle.has(GATEWAY_FILE) {
         let secrets = heritage.secrets.files();
         bundle.files.add_tree(Path::new(""), secrets);

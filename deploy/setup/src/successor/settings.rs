@@ -11,17 +11,18 @@ use toml::{Table, Value};
 use crate::cluster_dir::{
     CLUSTER_FILE, ClusterDir,
     bundle::{
-        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, GATEWAY_FILE, NODE_FILE,
-        PUBLIC_GATEWAY_FILE,
+        ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE, Bundle, CLIENT_SECRET_FILE, CONSOLE_FILE,
+        GATEWAY_FILE, NODE_FILE, PUBLIC_GATEWAY_FILE,
     },
 };
 
-const CONFIG_FILES: [&str; 5] = [
+const CONFIG_FILES: [&str; 6] = [
     CLUSTER_FILE,
     NODE_FILE,
     GATEWAY_FILE,
     PUBLIC_GATEWAY_FILE,
     ARCHIVER_FILE,
+    CONSOLE_FILE,
 ];
 
 /// Keys that say who and where a process is. They follow from the machines of the new cluster.
@@ -68,7 +69,10 @@ pub(super) fn carry_over(old: &ClusterDir, tree: &mut Tree) -> Result<Vec<String
         let Some(source) = sources.clone().find(is_namesake).or_else(|| sources.next()) else {
             continue;
         };
-        let settings: Table = source.config(name)?.unwrap_or_default();
+        let mut settings: Table = source.config(name)?.unwrap_or_default();
+        if name == CONSOLE_FILE {
+            keep_access(source, &mut settings, tree, &path, &mut notes)?;
+        }
         edit(tree, &path, |table| {
             merge(table, &settings, &format!("{name}: `"), &mut notes);
         })?;
@@ -82,6 +86,43 @@ pub(super) fn carry_over(old: &ClusterDir, tree: &mut Tree) -> Result<Vec<String
         }
     }
     Ok(notes.into_iter().collect())
+}
+
+/// Groups and the client's secret are changed in the bundle, so there they are newer than in the inventory. Takes from `settings` what
+/// must not be merged.
+fn keep_access(
+    source: &Bundle,
+    settings: &mut Table,
+    tree: &mut Tree,
+    path: &Path,
+    notes: &mut BTreeSet<String>,
+) -> Result<(), Failure> {
+    let client =
+        |table: &Table| ["issuer", "client_id"].map(|key| table.get("provider")?.get(key).cloned());
+    if table(tree, path)?.is_none_or(|new| client(&new) != client(settings)) {
+        notes.insert(format!("{CONSOLE_FILE}: the inventory names another provider or client, so no setting of the old console is kept"));
+        settings.clear();
+        return Ok(());
+    }
+    // How browsers reach it follows from its new machine.
+    settings.retain(|key, _| !["https", "proxies"].contains(&key));
+    let roles = settings.remove("roles");
+    edit(tree, path, |new| {
+        if let Some(roles) = roles.filter(|it| new.get("roles") != Some(it)) {
+            notes.insert(format!("{CONSOLE_FILE}: `roles` stays {roles} as in the old cluster, although the inventory differs"));
+            new.insert("roles".to_owned(), roles);
+        }
+    })?;
+    let secret = path.with_file_name(CLIENT_SECRET_FILE);
+    if let Some(old) = source
+        .files
+        .get(CLIENT_SECRET_FILE)
+        .filter(|old| tree.get(&secret.to_string_lossy()) != Some(old))
+    {
+        notes.insert(format!("{CLIENT_SECRET_FILE} stays as in the old cluster, although the inventory's file differs"));
+        tree.add(secret, old);
+    }
+    Ok(())
 }
 
 /// Lets every gateway in the tree accept the operators of these clusters.

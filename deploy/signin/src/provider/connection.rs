@@ -76,7 +76,7 @@ impl Connection {
         Err(NoAnswer::Unprotected(url.to_string()))
     }
 
-    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, NoAnswer> {
+    pub(super) async fn send(&self, request: HttpRequest) -> Result<HttpResponse, NoAnswer> {
         let url = request.uri().to_string();
         let silent =
             |error: reqwest::Error| NoAnswer::Silent(format!("{url}: {}", cause_of(&error)));

@@ -1,50 +1,132 @@
-//! Lists the audit log.
+//! Lists the audit log, or searches it for a person and says what could not be searched.
 
 use std::sync::Arc;
 
 use futures_util::{Stream, stream::try_unfold};
 use quorate_proto::{
     admin::{self, ListAuditResponse},
-    audit::{AuditEntry, OperatorAction, POSITION},
+    audit::{AuditEntry, ERASED, OperatorAction, POSITION},
+    ids::PepperEpoch,
     limits::PAGE_ROWS_MAX,
     query::Query,
 };
 use tonic::Status;
 
-use super::Admitted;
+use super::{
+    Admitted,
+    permissions::{
+        END_LACKING, IMPORT_REGISTER, ISSUE_CARDS, PLAN_IMPORT, REPLACE_PEPPER, UNDO_IMPORT,
+    },
+};
 use crate::{directory::Target, dispatch::Answered, service::Shared};
 
+/// The actions on tables of holders.
+const ON_TABLES: [&str; 5] = [
+    END_LACKING.action,
+    IMPORT_REGISTER.action,
+    ISSUE_CARDS.action,
+    PLAN_IMPORT.action,
+    UNDO_IMPORT.action,
+];
+
+/// Begins the subject of a call about a sale whose holder the operator has not named.
+pub(super) const UNNAMED: &str = "person unnamed";
+
+/// A search for one person.
+struct Search {
+    pseudonyms: Vec<String>,
+    /// Entries with lower numbers name people under peppers that are retired.
+    comparable_from: u64,
+}
+
 /// Entries after this number, page by page; only those about `person`, if their pseudonyms are given.
-pub(super) fn list(
+pub(super) async fn list(
     shared: Arc<Shared>,
     admitted: Admitted,
     after: u64,
     person: Option<Vec<String>>,
-) -> impl Stream<Item = Result<ListAuditResponse, Status>> + Send + 'static {
-    let start = (shared, admitted, after, person);
-    try_unfold(start, |(shared, admitted, after, person)| async move {
-        let query = Query::Audit {
-            after,
-            entries_max: PAGE_ROWS_MAX,
+) -> Result<impl Stream<Item = Result<ListAuditResponse, Status>> + Send + 'static, Status> {
+    let search = match person {
+        Some(pseudonyms) => Some(Search {
+            pseudonyms,
+            comparable_from: comparable_from(&shared, &admitted).await?,
+        }),
+        None => None,
+    };
+    let start = (shared, admitted, after, search);
+    Ok(try_unfold(
+        start,
+        |(shared, admitted, after, search)| async move {
+            let page = page(&shared, &admitted, after).await?;
+            let Some(last) = page.last().map(|entry| entry.number) else {
+                return Ok(None);
+            };
+            let mut response = ListAuditResponse::default();
+            for found in page {
+                match &search {
+                    Some(search) => search.sort(found, &mut response),
+                    None => response.entries.push(entry(found)),
+                }
+            }
+            Ok(Some((response, (shared, admitted, last, search))))
+        },
+    ))
+}
+
+impl Search {
+    fn sort(&self, found: AuditEntry, response: &mut ListAuditResponse) {
+        let OperatorAction {
+            action, subject, ..
+        } = &found.action;
+        if self.pseudonyms.iter().any(|name| subject.starts_with(name)) {
+            response.entries.push(entry(found));
+        } else if subject == ERASED {
+            response.erased_entries += 1;
+        } else if found.without_person().is_some() && !subject.starts_with(UNNAMED) {
+            response.entries_under_retired_pepper += u32::from(found.number < self.comparable_from);
+        } else if subject.starts_with(UNNAMED) || ON_TABLES.contains(&action.as_str()) {
+            response.unnamed_entries.push(entry(found));
+        }
+    }
+}
+
+/// The number of the entry with which the oldest pepper that the cluster still has came into use.
+async fn comparable_from(shared: &Shared, admitted: &Admitted) -> Result<u64, Status> {
+    let peppers = shared.shards.directory.peppers();
+    let peppers = peppers.filter(|it| it.oldest_epoch() > PepperEpoch::FIRST);
+    let Some(oldest) = peppers
+        .and_then(|it| it.names().last())
+        .map(|it| it.to_string())
+    else {
+        return Ok(0);
+    };
+    let is_replacement = |it: &&AuditEntry| {
+        it.action.action == REPLACE_PEPPER.action && it.action.subject.contains(&oldest)
+    };
+    // An earlier attempt may have failed, so the last one counts. Without any, no entry is known to be comparable.
+    let (mut after, mut from) = (0, u64::MAX);
+    loop {
+        let page = page(shared, admitted, after).await?;
+        from = page
+            .iter()
+            .rfind(is_replacement)
+            .map_or(from, |it| it.number);
+        let Some(last) = page.last() else {
+            return Ok(from);
         };
-        let position = Target::Position(POSITION);
-        let page: Answered<Vec<AuditEntry>> =
-            shared.read(position, query, admitted.deadline).await?;
-        let Some(last) = page.answer.last().map(|entry| entry.number) else {
-            return Ok(None);
-        };
-        let is_wanted = |entry: &AuditEntry| {
-            let about = &entry.action.subject;
-            person
-                .as_ref()
-                .is_none_or(|names| names.iter().any(|name| about.starts_with(name)))
-        };
-        let entries = page.answer.into_iter().filter(is_wanted).map(entry);
-        let response = ListAuditResponse {
-            entries: entries.collect(),
-        };
-        Ok(Some((response, (shared, admitted, last, person))))
-    })
+        after = last.number;
+    }
+}
+
+async fn page(shared: &Shared, admitted: &Admitted, after: u64) -> Result<Vec<AuditEntry>, Status> {
+    let query = Query::Audit {
+        after,
+        entries_max: PAGE_ROWS_MAX,
+    };
+    let page: Answered<_> = shared
+        .read(Target::Position(POSITION), query, admitted.deadline)
+        .await?;
+    Ok(page.answer)
 }
 
 fn entry(entry: AuditEntry) -> admin::AuditEntry {

@@ -71,12 +71,17 @@ pub(super) async fn issue(
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, program)?;
     ensure_issuable(shared, program)?;
-    let (count, holders) = (holders.len() as u32, holders.concat());
+    let (count, all) = (holders.len() as u32, holders.concat());
     let work = Work {
         count,
-        ..Work::new(action, &holders)
+        ..Work::new(action, &all)
     };
     work.begin(shared, &admitted).await?;
+    if ids.len() > 1 {
+        admitted
+            .record_each(shared, ISSUE_CARDS.action, &holders)
+            .await?;
+    }
     let cards = ids
         .into_iter()
         .map(|id| answer(shared, program, id, deadline));

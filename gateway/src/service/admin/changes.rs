@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_proto::{
+    actor,
     admin::{ListChangesResponse, PendingChange, Program, RequireApprovalResponse},
     cluster::{self, ProtectedChange, SettingChange},
     shard_map::ShardMap,
@@ -32,7 +33,7 @@ pub(super) async fn approve(
 ) -> Result<(), Status> {
     let change = SettingChange::Approve {
         number,
-        operator: admitted.operator.clone(),
+        operator: admitted.actor.clone(),
         // Set by the node that proposes it.
         proposed_at_ms: 0,
     };
@@ -76,7 +77,7 @@ pub(super) async fn propose_protected(
 ) -> Result<std::sync::Arc<ShardMap>, Status> {
     let command = SettingChange::Protected {
         change: change.clone(),
-        operator: admitted.operator.clone(),
+        operator: admitted.actor.clone(),
         // Set by the node that proposes it.
         proposed_at_ms: 0,
     };
@@ -112,7 +113,7 @@ fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
     };
     PendingChange {
         number: pending.number,
-        operator: pending.operator.clone(),
+        operator: actor::name(&pending.operator).to_owned(),
         program,
         immediate,
         is_removed: matches!(pending.change, ProtectedChange::RemoveProgram { .. }),

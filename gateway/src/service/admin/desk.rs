@@ -1,6 +1,7 @@
 //! The guards of the help desk: counts what an operator is about to do, and stops what they may not.
 
 use quorate_proto::{
+    actor,
     admin::HelpDeskGuards,
     audit::POSITION,
     cluster::SettingChange,
@@ -90,10 +91,15 @@ let advice = if self.action == DeskAction::Card { " (no card was blocked, which 
             .filter(|_| is_counted(map))?
             .id();
         let hash = Sha256::digest(
-            [&admitted.operator, self.action.budget_name(), self.subject].join("\t"),
+            [
+                actor::identity(&admitted.actor),
+                self.action.budget_name(),
+                self.subject,
+            ]
+            .join("\t"),
         );
         Some(CountDeskWork {
-            operator: admitted.operator.clone(),
+            operator: admitted.actor.clone(),
             action: self.action,
             count: self.count,
             granted: self.granted.to_vec(),

@@ -34,6 +34,10 @@ pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> 
     let nodes = map.nodes().map(|info| info.id);
     let reports = reports(shared, nodes, deadline).await;
     let mut status = assemble(map, &reports);
+    if shared.shards.directory.awaits_restore(map) {
+        status.being_restored = true;
+        status.set_health(Health::Bad);
+    }
     let now_ms = shared.env().unix_ms();
     let gateways = Gateways::of(shared.activity.sighting(), &reports, now_ms);
     status.problems = problems::find(&problems::Evidence {
@@ -116,6 +120,7 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
             address: info.address.clone(),
             zone: info.zone.clone(),
             drained: view.drained.contains(&info.id),
+            trust: reports[&info.id].iter().find_map(|it| it.trust.clone()),
             ..with_findings(node_status(map, info.id, &reports[&info.id]), view)
         })
         .collect();

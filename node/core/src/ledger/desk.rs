@@ -3,6 +3,7 @@
 //! Invariant: work is counted before it is done, so calls at several gateways cannot exceed a budget together.
 
 use quorate_proto::{
+    actor,
     audit::{OperatorAction, POSITION},
     desk::{CountDeskWork, DeskAction, DeskDay, DeskOutcome},
     outcome::Outcome,
@@ -29,7 +30,7 @@ pub(super) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Out
         .day(step.now_ms)?
         .number;
     let (day_key, work_key) = (
-        keys::desk_day(day, &work.operator),
+        keys::desk_day(day, actor::identity(&work.operator)),
         keys::desk_work(day, work.fingerprint),
     );
     let mut done = rows::load(&*step.overlay, &day_key)?.unwrap_or_else(|| DeskDay {
@@ -56,7 +57,7 @@ pub(super) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Out
             audit::append(
                 step,
                 step.now_ms,
-                OperatorAction::new(&work.operator, "refused", &subject),
+                OperatorAction::new(actor::name(&work.operator), "refused", &subject),
             )?;
         }
         (false, false) => {

@@ -6,6 +6,7 @@
 
 use data_encoding::HEXLOWER;
 use quorate_proto::{
+    actor,
     audit::{OperatorAction, POSITION},
     ids::ProgramId,
     outcome::{CommandError, CommandErrorKind, Outcome},
@@ -84,7 +85,7 @@ pub(super) fn set_guards(
     let mut guards = guards(&*step.overlay)?;
     if let Some(is_required) = command.approval_required {
         let first = guards.lifting_proposed_by.take();
-        let is_alone = first.is_none_or(|first| first == command.operator);
+        let is_alone = first.is_none_or(|first| actor::is_same(&first, &command.operator));
         if guards.approval_required && !is_required && is_alone {
             guards.lifting_proposed_by = Some(command.operator.clone());
         } else {
@@ -173,7 +174,8 @@ fn approve(
         ));
     }
     if import.state == State::AwaitsApproval {
-        if import.operator == *operator {
+        if actor::is_same(&import.operator, operator) {
+            let operator = actor::name(operator);
             return Err(format!(
                 "{operator} has proposed import {number}, so another operator must approve it"
             ));
@@ -283,7 +285,7 @@ fn undo(import: &mut Import, operator: &str, is_approved_alone: bool) {
     let may_begin = match import.state {
         State::Undoing(_) => false,
         State::Undone => true,
-        _ => is_approved_alone || first != operator,
+        _ => is_approved_alone || !actor::is_same(first, operator),
     };
     if may_begin {
         import.state = State::Undoing(Cursor::START);
@@ -325,7 +327,7 @@ fn summary(command: &AdvanceImport, import: &Import) -> OperatorAction {
         HEXLOWER.encode(&import.file.sha256),
         import.file.name
     );
-    OperatorAction::new(&command.operator, action, &subject)
+    OperatorAction::new(actor::name(&command.operator), action, &subject)
 }
 
 fn guards(state: &dyn StateReader) -> Result<Guards, CoreError> {

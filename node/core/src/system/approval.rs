@@ -4,6 +4,7 @@
 //! neither does the requirement.
 
 use quorate_proto::{
+    actor,
     cluster::{ClusterView, PendingChange, ProtectedChange},
     ids::ProgramId,
 };
@@ -25,11 +26,12 @@ pub(super) fn propose(
         return Ok(Some(changed));
     }
     if let Some(pending) = view.pending_changes.iter().find(|it| it.change == *change) {
-        return match pending.operator == operator {
+        return match actor::is_same(&pending.operator, operator) {
             true => Ok(None),
             false => Err(format!(
                 "{} has proposed the same: approve change {}",
-                pending.operator, pending.number
+                actor::name(&pending.operator),
+                pending.number
             )),
         };
     }
@@ -37,7 +39,8 @@ pub(super) fn propose(
     if let Some(pending) = view.pending_changes.iter().find(same_target) {
         return Err(format!(
             "change {} by {} awaits approval: approve or discard it first",
-            pending.number, pending.operator
+            pending.number,
+            actor::name(&pending.operator)
         ));
     }
     if view.pending_changes.len() >= limits::PENDING_CHANGES_MAX {
@@ -57,7 +60,8 @@ pub(super) fn propose(
 /// Makes a change that another operator has proposed. `at_ms`: when it was approved, Unix milliseconds.
 pub(super) fn approve(mut view: ClusterView, number: u64, operator: &str, at_ms: i64) -> Decided {
     let pending = take(&mut view, number)?;
-    if pending.operator == operator {
+    if actor::is_same(&pending.operator, operator) {
+        let operator = actor::name(operator);
         return Err(format!(
             "{operator} has proposed change {number}, so another operator must approve it"
         ));

@@ -67,6 +67,7 @@ pub(super) fn first_view(
         deferred: Vec::new(),
         chosen_default: None,
         desk_guards: None,
+        trust: None,
         last_repair: None,
         sales_abandoned_before_ms: None,
         archive_expected: None,

@@ -17,6 +17,7 @@ use quorate_proto::{
     set_aside::{RecordName, SetAsideRecord},
     stock::OutboxKind,
     time::LocalDay,
+    trust::{ChangeId, TrustMark},
 };
 
 use crate::{
@@ -279,6 +280,14 @@ fn values_of_the_seventh_version_are_unchanged() {
             guards,
         ))),
     ));
+    let to = TrustMark::new(ChangeId::new(9), Some(ChangeId::new(7)));
+    view.trust = Some(TrustMark::new(ChangeId::new(5), None));
+    let advance = SystemCommand::ChangeSetting(SettingChange::AdvanceTrust {
+        from: view.trust,
+        to,
+    });
+    vectors.push(("view-with-trust", codec::encode(&view)));
+    vectors.push(("system-advance-trust", codec::encode(&advance)));
     check("values-seventh.hex", &vectors);
     check("values-seventh-imports.hex", &Story::of_undos().encoded());
 }

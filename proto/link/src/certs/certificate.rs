@@ -13,6 +13,9 @@ use crate::{
 /// Characters in a line of PEM (RFC 7468).
 const PEM_LINE_BYTES: usize = 64;
 
+/// Precedes the ids of revocations in the subject.
+pub(super) const ISSUED_AFTER: &str = "issued after ";
+
 /// A certificate that can be parsed. Nothing else about it is verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
@@ -25,12 +28,8 @@ impl Certificate {
     /// # Errors
     /// There is none, or one cannot be parsed.
     pub fn all_in(pem: &[u8]) -> Result<Vec<Certificate>, TlsError> {
-        let parse = |der: CertificateDer<'static>| {
-            let is_valid = parse_x509_certificate(&der).is_ok();
-            is_valid.then_some(Certificate { der })
-        };
         let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(pem)
-            .map(|der| parse(der.ok()?))
+            .map(|der| Self::from_der(&der.ok()?))
             .collect();
         all.filter(|all| !all.is_empty())
             .ok_or(TlsError::Certificate)
@@ -96,6 +95,25 @@ impl Certificate {
     pub fn expires_ms(&self) -> i64 {
         let seconds = self.parsed().validity().not_after.timestamp();
         seconds.saturating_mul(1000)
+    }
+
+    /// `None`: it cannot be parsed.
+    pub(crate) fn from_der(der: &CertificateDer<'_>) -> Option<Certificate> {
+        parse_x509_certificate(der).is_ok().then(|| Certificate {
+            der: der.clone().into_owned(),
+        })
+    }
+
+    /// Whether its subject lists the revocation with this id.
+    pub(super) fn is_issued_after(&self, revocation: &str) -> bool {
+        let parsed = self.parsed();
+        let lists = parsed
+            .subject()
+            .iter_attributes()
+            .filter_map(|it| it.as_str().ok()?.strip_prefix(ISSUED_AFTER));
+        lists
+            .flat_map(|list| list.split(' '))
+            .any(|id| id == revocation)
     }
 
     pub(super) fn is_signed_by(&self, authority: &CertificateDer<'_>) -> bool {

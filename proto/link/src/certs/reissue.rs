@@ -6,7 +6,7 @@ use rcgen::SubjectPublicKeyInfo;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use x509_parser::parse_x509_certificate;
 
-use super::{CertificateAuthority, CertificateError, VALID_FOR_DEVELOPMENT};
+use super::{CertificateAuthority, CertificateError, History, VALID_FOR_DEVELOPMENT};
 use crate::{
     identity::{Role, operator_without_roles},
     operator::{Operator, OperatorRole},
@@ -20,7 +20,7 @@ pub enum ReissueError {
     #[error("not the certificate of an operator without roles")]
     NotNeeded,
     /// Anybody could have made it.
-    #[error("no authority of the cluster has signed the certificate")]
+    #[error("no authority of the cluster has signed the certificate, or its name is revoked")]
     Untrusted,
     /// The key of the authority cannot be used, or signing failed.
     #[error(transparent)]
@@ -51,6 +51,10 @@ pub fn with_roles(
     let der = CertificateDer::from_pem_slice(old_pem).map_err(|_| ReissueError::NotNeeded)?;
     let (cluster_id, name) = operator_without_roles(&der).ok_or(ReissueError::NotNeeded)?;
     let (_, old) = parse_x509_certificate(&der).map_err(|_| ReissueError::NotNeeded)?;
+    // The new certificate would count as issued after the revocation.
+    let is_revoked = !History::in_pem(ca_pem.as_bytes())
+        .revocations_of(&name)
+        .is_empty();
     let has_signed = |authority: CertificateDer<'_>| {
         parse_x509_certificate(&authority)
             .is_ok_and(|(_, authority)| old.verify_signature(Some(authority.public_key())).is_ok())
@@ -58,6 +62,7 @@ pub fn with_roles(
     if !CertificateDer::pem_slice_iter(ca_pem.as_bytes())
         .flatten()
         .any(has_signed)
+        || is_revoked
     {
         return Err(ReissueError::Untrusted);
     }

@@ -1,4 +1,4 @@
-//! A `ca` file: the trusted authorities, and their revocation lists (RFC 5280).
+//! A `ca` file: the trusted authorities, their revocation lists (RFC 5280), and the [`History`] of the directory.
 //!
 //! Invariants: each authority has at most one list, its newest; every list is signed by its authority.
 
@@ -13,7 +13,7 @@ use x509_parser::{
     time::ASN1Time,
 };
 
-use super::{Certificate, CertificateAuthority, certificate::to_pem};
+use super::{Certificate, CertificateAuthority, Change, History, certificate::to_pem};
 use crate::tls::TlsError;
 
 type ListDer = CertificateRevocationListDer<'static>;
@@ -23,6 +23,7 @@ type ListDer = CertificateRevocationListDer<'static>;
 pub struct Trust {
     authorities: Vec<Certificate>,
     lists: Vec<ListDer>,
+    history: History,
 }
 
 /// Why a `ca` file cannot be read or changed.
@@ -57,6 +58,7 @@ impl Trust {
         let mut trust = Trust {
             authorities: Certificate::all_in(pem).map_err(|_| TrustError::Authority)?,
             lists: Vec::new(),
+            history: History::in_pem(pem),
         };
         for list in ListDer::pem_slice_iter(pem) {
             trust.add_list(list.map_err(|_| TrustError::List)?)?;
@@ -82,7 +84,33 @@ impl Trust {
     pub fn pem(&self) -> String {
         let authorities = self.authorities.iter().map(Certificate::pem);
         let lists = self.lists.iter().map(|list| to_pem("X509 CRL", list));
-        authorities.chain(lists).collect()
+        self.history
+            .lines()
+            .chain(authorities)
+            .chain(lists)
+            .collect()
+    }
+
+    /// The changes that have led to this file.
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Appends a change to the history, unless that has it.
+    pub fn record(&mut self, change: Change) {
+        self.history.push(change);
+    }
+
+    /// Whether both files are the same but for their histories.
+    pub fn has_same_pem_blocks(&self, other: &Trust) -> bool {
+        (&self.authorities, &self.lists) == (&other.authorities, &other.lists)
+    }
+
+    /// Whether a list of `other` names a certificate that its own lists accept.
+    pub fn lacks_revocations_of(&self, other: &Trust) -> bool {
+        self.authorities
+            .iter()
+            .any(|it| !self.unlisted(other, it).is_empty())
     }
 
     /// In the order of the file.
@@ -96,8 +124,12 @@ impl Trust {
         authorities.any(|authority| certificate.is_signed_by(&authority.der))
     }
 
-    /// Whether the list of its authority names the certificate.
+    /// Whether the list of its authority names the certificate, or the history revokes its name.
     pub fn is_revoked(&self, certificate: &Certificate) -> bool {
+        self.is_listed(certificate) || self.history.revokes(certificate)
+    }
+
+    fn is_listed(&self, certificate: &Certificate) -> bool {
         let certificate = certificate.parsed();
         self.list_of(certificate.issuer().as_raw())
             .is_some_and(|list| {
@@ -119,16 +151,23 @@ impl Trust {
             .retain(|list| kept.iter().any(|it| is_list_of(&parsed(list), it)));
     }
 
-    /// Takes those lists of another file that are newer than its own. Returns whether there was one.
+    /// Takes those lists of another file that are newer than its own, and the revocations in its history. Returns whether anything
+    /// was new.
     ///
     /// # Errors
     /// See [`TrustError`].
     pub fn add_lists_of(&mut self, other: &Trust) -> Result<bool, TrustError> {
-        let before = self.lists.clone();
+        let before = (self.lists.clone(), self.history.clone());
+        let revocations = other
+            .history
+            .changes()
+            .iter()
+            .filter(|it| it.is_revocation());
+        revocations.for_each(|it| self.record(it.clone()));
         for list in &other.lists {
             self.add_list(list.clone())?;
         }
-        Ok(self.lists != before)
+        Ok((&self.lists, &self.history) != (&before.0, &before.1))
     }
 
     /// Adds a certificate to the list of the authority that has issued it.
@@ -141,12 +180,74 @@ impl Trust {
         authority: &CertificateAuthority,
         now_ms: i64,
     ) -> Result<(), TrustError> {
-        let own = self.authorities.iter().find(|it| it.der == authority.own);
-        let own = own.filter(|_| authority.has_issued(certificate));
-        let own = own.ok_or(TrustError::OtherIssuer)?.parsed();
-        if self.is_revoked(certificate) {
-            return Ok(());
+        if self.certificate_of(authority).is_none() || !authority.has_issued(certificate) {
+            return Err(TrustError::OtherIssuer);
         }
+        if !self.is_listed(certificate) {
+            self.extend_list(
+                vec![certificate.parsed().serial.to_bytes_be()],
+                authority,
+                now_ms,
+            )?;
+        }
+        // The list does not count if the authority's name was not copied byte by byte.
+        if !self.is_listed(certificate) {
+            return Err(TrustError::Signature);
+        }
+        Ok(())
+    }
+
+    /// As [`Trust::add_lists_of`], but it loses no entry if two copies of a directory have each signed lists of these authorities.
+    ///
+    /// # Errors
+    /// See [`TrustError`].
+    pub fn merge_revocations(
+        &mut self,
+        other: &Trust,
+        authorities: &[CertificateAuthority],
+        now_ms: i64,
+    ) -> Result<bool, TrustError> {
+        let before = self.clone();
+        let has_news = self.add_lists_of(other)? || before.lacks_revocations_of(other);
+        for authority in authorities {
+            let own = self.certificate_of(authority).into_iter();
+            let lost: Vec<_> = own
+                .flat_map(|own| [self.unlisted(&before, own), self.unlisted(other, own)].concat())
+                .collect();
+            if !lost.is_empty() {
+                self.extend_list(lost, authority, now_ms)?;
+            }
+        }
+        Ok(has_news)
+    }
+
+    fn certificate_of(&self, authority: &CertificateAuthority) -> Option<&Certificate> {
+        self.authorities.iter().find(|it| it.der == authority.own)
+    }
+
+    /// The serials that only the list in `other` has.
+    fn unlisted(&self, other: &Trust, authority: &Certificate) -> Vec<Vec<u8>> {
+        let [own, mut others] = [self, other].map(|trust| {
+            let list = trust.list_of(authority.parsed().subject().as_raw());
+            let entries = list.iter().flat_map(|it| it.iter_revoked_certificates());
+            entries
+                .map(|it| it.serial().to_bytes_be())
+                .collect::<Vec<_>>()
+        });
+        others.retain(|serial| !own.contains(serial));
+        others
+    }
+
+    fn extend_list(
+        &mut self,
+        serials: Vec<Vec<u8>>,
+        authority: &CertificateAuthority,
+        now_ms: i64,
+    ) -> Result<(), TrustError> {
+        let own = self
+            .certificate_of(authority)
+            .ok_or(TrustError::OtherIssuer)?
+            .parsed();
         let now = ASN1Time::from_timestamp(now_ms / 1000).map_err(|_| rcgen::Error::Time)?;
         let entry = |serial: Vec<u8>, at: ASN1Time| RevokedCertParams {
             serial_number: serial.into(),
@@ -157,7 +258,7 @@ impl Trust {
         let list = self.list_of(own.subject().as_raw());
         let earlier = list.iter().flat_map(|it| it.iter_revoked_certificates());
         let earlier = earlier.map(|it| entry(it.serial().to_bytes_be(), it.revocation_date));
-        let added = entry(certificate.parsed().serial.to_bytes_be(), now);
+        let added = serials.into_iter().map(|serial| entry(serial, now));
         let number = list.as_ref().and_then(|it| it.crl_number()).cloned();
         let key_id = own
             .iter_extensions()
@@ -171,15 +272,10 @@ impl Trust {
             next_update: own.validity().not_after.to_datetime(),
             crl_number: (number.unwrap_or_default() + 1_u8).to_bytes_be().into(),
             issuing_distribution_point: None,
-            revoked_certs: earlier.chain([added]).collect(),
+            revoked_certs: earlier.chain(added).collect(),
             key_identifier_method: key_id.map_or(KeyIdMethod::Sha256, KeyIdMethod::PreSpecified),
         };
-        self.add_list(params.signed_by(&authority.issuer)?.into())?;
-        // The list does not count if the authority's name was not copied byte by byte.
-        if !self.is_revoked(certificate) {
-            return Err(TrustError::Signature);
-        }
-        Ok(())
+        self.add_list(params.signed_by(&authority.issuer)?.into())
     }
 
     fn add_list(&mut self, der: ListDer) -> Result<(), TrustError> {

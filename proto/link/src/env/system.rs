@@ -128,3 +128,9 @@ impl Spawner for SystemSpawner {
         let _ignored = rustix::process::nice(LOW_PRIORITY_NICENESS);
     }
 }
+
+/// The host name of this machine, or the name of its pod. Empty if it is not known.
+pub fn host_name() -> String {
+    let name = std::fs::read_to_string("/proc/sys/kernel/hostname");
+    name.unwrap_or_default().trim().to_owned()
+}

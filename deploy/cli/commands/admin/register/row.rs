@@ -26,7 +26,7 @@ use quorate_shell::{
 };
 
 use super::with_register;
-use crate::{commands::admin::reason, counter::args::PersonArgs};
+use crate::counter::args::PersonArgs;
 
 #[derive(Args, Debug)]
 pub(crate) struct SetArgs {
@@ -88,7 +88,6 @@ pub(crate) struct HoldArgs {
 
 pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
-    reason::check(&id, args.reason.as_deref().as_slice())?;
     let program = with_register(program, context).await?;
     let GetHolderResponse { row, read_at, .. } = holder(&id, &program, context).await?;
     let before = match row.as_ref().filter(|row| row.dated_at.is_some()) {
@@ -177,7 +176,6 @@ pub(super) async fn hold(
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
-    reason::check(&id, &[&args.reason])?;
     let program = with_register(program, context).await?;
     let GetHolderResponse { row, read_at, .. } = holder(&id, &program, context).await?;
     let before = row.unwrap_or_default();

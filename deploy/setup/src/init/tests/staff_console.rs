@@ -90,3 +90,26 @@ fn a_bad_console_is_explained() {
         assert!(!place.path().join("new").exists());
     }
 }
+
+#[test]
+fn a_restore_brings_back_no_group_or_secret_that_the_bundle_has_dropped() {
+    let place = place(&[]);
+    let place = place.path();
+    with_console(place, &[]);
+    init(place, "old", false, None).unwrap();
+    let path = |dir: &str, name: &str| place.join(dir).join("machines/console-1").join(name);
+    let edits = [
+        ("console.toml", "ration-audit"),
+        ("console-client-secret", "shared"),
+    ];
+    for (name, dropped) in edits {
+        let text = fs::read_to_string(path("old", name)).unwrap();
+        fs::write(path("old", name), text.replace(dropped, "edited")).unwrap();
+    }
+    with_console(place, &[("\"national\"", "\"next\"")]);
+    init(place, "new", false, Some("old")).unwrap();
+    for (name, dropped) in edits {
+        let text = fs::read_to_string(path("new", name)).unwrap();
+        assert!(text.contains("edited") && !text.contains(dropped), "{text}");
+    }
+}

@@ -2,6 +2,7 @@
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use quorate_proto::{
+    actor,
     admin::{
         BeginImportRequest, ImportGuards, ImportState, ListImportsRequest, ListImportsResponse,
         RegisterImport, SetImportGuardsRequest,
@@ -106,7 +107,7 @@ pub(in crate::service::admin) async fn set_guards(
         return Err(errors::invalid("mass_change_percent", "must be 0 to 100"));
     }
     let command = GatewayCommand::SetImportGuards(SetGuards {
-        operator: admitted.operator.clone(),
+        operator: admitted.actor.clone(),
         approval_required: request.approval_required,
         mass_change_percent: request.mass_change_percent.map(|it| it as u8),
         date_required: request.date_required,
@@ -177,7 +178,7 @@ pub(super) async fn advance(
     let map = shared.shard_map(admitted.deadline).await?;
     let command = GatewayCommand::AdvanceImport(AdvanceImport {
         program,
-        operator: admitted.operator.clone(),
+        operator: admitted.actor.clone(),
         history: map.view().history(),
         number,
         step,
@@ -204,8 +205,12 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         file_sha256: HEXLOWER.encode(&file.sha256),
         dated: super::day(program, file.dated_ms).to_string(),
         is_complete: file.is_complete,
-        operator: import.operator.clone(),
-        approver: import.approver.clone().unwrap_or_default(),
+        operator: actor::name(&import.operator).to_owned(),
+        approver: import
+            .approver
+            .as_deref()
+            .map_or("", actor::name)
+            .to_owned(),
         begun_at: Some(timestamp(import.begun_ms)),
         added: counts.added,
         changed: counts.changed,
@@ -214,7 +219,11 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         outdated: counts.outdated,
         refused: counts.refused,
         lacking: import.lacking,
-        undone_by: import.undone_by.clone().unwrap_or_default(),
+        undone_by: import
+            .undone_by
+            .as_deref()
+            .map_or("", actor::name)
+            .to_owned(),
         restored: import.restored,
         superseded: import.superseded,
         scanned_percent: cursor.map_or(0, |it| (it.position.get() / (u64::MAX / 100)) as u32),
@@ -253,7 +262,11 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
 fn guards_to_message(guards: Guards) -> ImportGuards {
     ImportGuards {
         approval_required: guards.approval_required,
-        lifting_proposed_by: guards.lifting_proposed_by.unwrap_or_default(),
+        lifting_proposed_by: guards
+            .lifting_proposed_by
+            .as_deref()
+            .map_or("", actor::name)
+            .to_owned(),
         mass_change_percent: guards.mass_change_percent.into(),
         date_required: guards.date_required,
     }

@@ -23,7 +23,10 @@ use quorate_proto::{
 use tonic::{Status, Streaming};
 
 use super::{
-    super::{Admitted, Unrecorded},
+    super::{
+        Admitted, Unrecorded, holder_in,
+        permissions::{IMPORT_REGISTER, PLAN_IMPORT},
+    },
     Responses,
     batch::{self, Checked, Sent},
     imports,
@@ -148,6 +151,22 @@ impl Stream {
                 (Job::Write(import.stamp()), index < import.batches_done)
             }
         };
+        // The answer shows stored rows. A short batch after the first is only the end of a large file.
+        if index == 0 {
+            let holders: Vec<_> = rows
+                .iter()
+                .map(|it| holder_in(&it.row.citizen, program))
+                .collect();
+            let permission = if is_write {
+                IMPORT_REGISTER
+            } else {
+                PLAN_IMPORT
+            };
+            self.admitted.deadline = shared.env().monotonic() + limits::REGISTER_COMMAND_TIMEOUT;
+            self.admitted
+                .record_each(shared, permission.action, &holders)
+                .await?;
+        }
         let sender = Sender {
             shared,
             program,

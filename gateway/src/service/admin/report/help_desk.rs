@@ -7,6 +7,7 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use quorate_proto::{
+    actor,
     admin::{HelpDeskDay, ReportHelpDeskRequest, ReportHelpDeskResponse},
     audit::POSITION,
     desk::{DeskAction, DeskDay},
@@ -77,7 +78,7 @@ fn message(done: &DeskDay, map: &ShardMap) -> HelpDeskDay {
     });
     HelpDeskDay {
         date: done.day.date().to_string(),
-        operator: done.operator.clone(),
+        operator: actor::name(&done.operator).to_owned(),
         grants: count(DeskAction::Grant),
         granted: granted.collect(),
         new_rows: count(DeskAction::NewRow),

@@ -116,6 +116,7 @@ fn status(sighting: &GatewaySighting, own_process: Option<u64>) -> GatewayStatus
     if let Some(summary) = &sighting.summary {
         status.release.clone_from(&summary.release);
         status.address.clone_from(&summary.address);
+        status.host.clone_from(&summary.host);
         status.started_at = Some(timestamp(summary.started_ms));
     }
     match &sighting.summary {
@@ -133,6 +134,8 @@ fn status(sighting: &GatewaySighting, own_process: Option<u64>) -> GatewayStatus
             status.detail.clone_from(&summary.not_ready);
             status.recent = summary.recent.as_ref().map(CallTally::counts);
             status.admission.clone_from(&summary.admission);
+            status.trust.clone_from(&summary.trust);
+            status.key_files.clone_from(&summary.key_files);
         }
     }
     status

@@ -55,6 +55,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
         }
     }
     found.in_gateways(evidence.gateways);
+    found.in_trust(evidence);
     found.in_led_shards(evidence);
     found.in_records(evidence.status);
     found.in_archives(evidence);
@@ -106,7 +107,7 @@ impl Found {
             let detail = "a backup is being restored, and nobody can buy before it is complete";
             self.add(Kind::Restoring, "RestoreUnderWay", detail)
                 .limits(Selling::No)
-                .remedy("wait for `quorate restore`; if it has ended, run it again");
+                .remedy("wait for `quorate restore`; if it does not run, start it again");
             return;
         }
         let mut programs = evidence.map.programs().iter();
@@ -289,7 +290,7 @@ impl Found {
             (false, true) => Selling::Unknown,
             (false, false) => Selling::No,
         };
-        let mut not_ready = BTreeMap::<&str, Vec<&str>>::new();
+        let mut not_ready = BTreeMap::<&str, Vec<String>>::new();
         for gateway in list
             .iter()
             .filter(|it| it.state() == GatewayState::NotReady)
@@ -297,7 +298,7 @@ impl Found {
             not_ready
                 .entry(&gateway.detail)
                 .or_default()
-                .push(&gateway.name);
+                .push(distinct_name(gateway, list));
         }
         for (why, names) in not_ready {
             let detail = format!("no sales at {}: {why}", listed(names));
@@ -311,7 +312,7 @@ impl Found {
         };
         let mut full = list.iter().filter(refuses).peekable();
         if full.peek().is_some() {
-            let names = listed(full.map(|it| &*it.name));
+            let names = listed(full.map(|it| distinct_name(it, list)));
             let detail =
                 format!("connections are refused at {names}, so some counters sell unchecked");
             self.add(
@@ -332,10 +333,45 @@ impl Found {
         if gone.peek().is_some() {
             let detail = format!(
                 "no node has contact with {}",
-                listed(gone.map(|it| &*it.name))
+                listed(gone.map(|it| distinct_name(it, list)))
             );
             self.add(Kind::GatewayGone, "QuorateGatewayDown", detail)
                 .remedy("start the gateway again; if it runs, check its network");
+        }
+    }
+
+    fn in_trust(
+        &mut self,
+        Evidence {
+            status, gateways, ..
+        }: &Evidence,
+    ) {
+        let list = &gateways.list;
+        let gateways = list
+            .iter()
+            .map(|it| (format!("gateway {}", distinct_name(it, list)), &it.trust));
+        let nodes = status
+            .nodes
+            .iter()
+            .map(|it| (format!("node {}", it.node_id), &it.trust));
+        let mut behind = BTreeMap::<&str, Vec<String>>::new();
+        for (name, trust) in gateways.chain(nodes) {
+            let Some(trust) = trust else { continue };
+            if !trust.certificate_detail.is_empty() {
+                let detail = format!("{name}: {}", trust.certificate_detail);
+                self.add(Kind::Certificate, "QuorateCertificateExpiresSoon", detail);
+            }
+            if !trust.missing_change.is_empty() {
+                behind.entry(&trust.missing_change).or_default().push(name);
+            }
+        }
+        for (change, names) in behind {
+            let detail = format!(
+                "the keys or revocations of {} went back, or were not updated: change {change} is missing",
+                listed(names)
+            );
+            self.add(Kind::TrustWentBack, "TrustWentBack", detail)
+                .remedy("install the bundles of the newest copy of the cluster's directory");
         }
     }
 
@@ -436,6 +472,19 @@ impl Found {
             self.add(Kind::StockBehind, "QuorateStockDelayed", detail);
         }
     }
+}
+
+/// The name of a gateway, with its host if others have the same name, as the pods of a Deployment do.
+fn distinct_name(gateway: &GatewayStatus, all: &[GatewayStatus]) -> String {
+    let GatewayStatus { name, host, .. } = gateway;
+    if !host.is_empty()
+        && all
+            .iter()
+            .any(|it| !it.public && it.name == *name && it.host != *host)
+    {
+        return format!("{name} on {host}");
+    }
+    name.clone()
 }
 
 /// Describes the longest delays of any gateway, if they are a problem. Terminals that obey them make no calls, so the share of rejected

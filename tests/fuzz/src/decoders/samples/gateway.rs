@@ -189,6 +189,7 @@ fn replies() -> internal::ReplyFrame {
 /// The status of a node and the summary of a replica.
 fn reports() -> Vec<Vec<u8>> {
     let status = internal::StatusResponse {
+        trust: Some(Default::default()),
         node_id: 2,
         view_version: 5,
         memory_bytes: 1 << 30,

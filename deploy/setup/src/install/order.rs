@@ -1,0 +1,85 @@
+//! Keeps an older copy of the cluster's directory from undoing what a newer one has installed.
+
+use std::path::Path;
+
+use clap::ValueEnum as _;
+use quorate_link::certs::{History, Trust};
+use quorate_shell::{exit::Failure, keys};
+
+use crate::cluster_dir::{
+    authority::TRUST_COPY,
+    bundle::Bundle,
+    history,
+    secrets::{self, Secret},
+};
+
+/// The newest changes that a refusal names.
+const CHANGES_SHOWN: usize = 5;
+
+/// Refuses a bundle that does not descend from the one in `directory`, whose `ca.pem` is `installed`.
+pub(super) fn check(bundle: &Bundle, installed: &[u8], directory: &Path) -> Result<(), Failure> {
+    let (Some(Ok(new)), Ok(installed)) = (
+        bundle.files.get(TRUST_COPY).map(Trust::from_pem),
+        Trust::from_pem(installed),
+    ) else {
+        return Ok(());
+    };
+    let lacking = new.history().lacking(installed.history());
+    let mut undone: Vec<_> = lacking
+        .iter()
+        .rev()
+        .take(CHANGES_SHOWN)
+        .map(|it| history::describe(it))
+        .collect();
+    if lacking.len() > CHANGES_SHOWN {
+        undone.push(format!("{} earlier changes", lacking.len() - CHANGES_SHOWN));
+    }
+    // Releases before 1.1.0 have kept no history.
+    if installed.history().changes().is_empty() && new.lacks_revocations_of(&installed) {
+        undone.push("the revocation of a certificate".to_owned());
+    }
+    if undone.is_empty() {
+        return Ok(());
+    }
+    let what = format!(
+        "this bundle is from an older copy of the cluster's directory, and would undo: {}",
+        undone.join(", ")
+    );
+    Err(Failure::usage(what).next(format!(
+        "nothing was written. Use the newest copy. If that is lost, fetch {} from a gateway's machine, and name it to `quorate pki catch-up`", directory.display())))
+}
+
+/// A warning for each installed key in the file `name` that the bundle drops without having retired it. It may have no other copy.
+pub(super) fn dropped_keys(bundle: &Bundle, name: &str, directory: &Path) -> Vec<String> {
+    let Some(secret) = Secret::value_variants().iter().find(|it| it.file() == name) else {
+        return Vec::new();
+    };
+    let Ok(installed) = keys::read_keys(&directory.join(name)) else {
+        return vec![format!(
+            "the earlier keys in {name} could not be compared with the new ones"
+        )];
+    };
+    let history = History::in_pem(bundle.files.get(TRUST_COPY).unwrap_or_default());
+    let lines = || {
+        bundle
+            .files
+            .get(name)
+            .unwrap_or_default()
+            .split(u8::is_ascii_whitespace)
+    };
+    let dropped = installed.chunks(1).filter(|key| {
+        let text = secrets::text_of(key);
+        !lines().any(|line| line.eq_ignore_ascii_case(text.trim().as_bytes()))
+    });
+    let names = dropped
+        .map(|key| secret.name_of(&key[0]))
+        .filter(|key| !history::is_retired(&history, key));
+    names
+        .map(|key| {
+            format!(
+                "{name} no longer has the key {key}, so {}",
+                secret.effect_of_loss()
+            )
+        })
+        .collect()
+}

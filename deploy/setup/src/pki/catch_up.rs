@@ -1,0 +1,192 @@
+//! `quorate pki catch-up`: repeats in an older copy of the directory what a lost or diverged copy has done.
+//!
+//! Invariants: every revocation of either side holds afterwards; the history is written last, so an interrupted run can be repeated.
+
+use std::path::{Path, PathBuf};
+
+use clap::{Args, ValueEnum as _};
+use quorate_link::{
+    Env,
+    certs::{Change, Trust},
+};
+use quorate_proto::trust::ChangeId;
+use quorate_shell::{
+    exit::Failure,
+    keys,
+    ui::output::{Output, Style, counted},
+};
+use serde_json::json;
+
+use super::how_to_deploy;
+use crate::cluster_dir::{
+    ClusterDir,
+    authority::{TRUST_COPY, TRUST_FILE},
+    history::{self, KeyChange, Verb},
+    key_file::KeyFile,
+    secrets::{self, Key, SECRETS, Secret},
+};
+
+#[derive(Args, Debug)]
+pub(super) struct CatchUpArgs {
+    /// Copies of /etc/quorate from a gateway's machine and from the archiver's, or another copy of the cluster's directory
+    #[arg(value_name = "SOURCE", required_unless_present = "abandon")]
+    sources: Vec<PathBuf>,
+
+    /// Go on although no source has a key that was added, and give up what needs it
+    #[arg(long)]
+    accept_missing_keys: bool,
+
+    /// If no newer file is left: give up the change that `quorate admin status` misses, and all that have led to it; can be repeated
+    #[arg(long, value_name = "CHANGE")]
+    abandon: Vec<ChangeId>,
+}
+
+pub(super) fn run(
+    args: &CatchUpArgs,
+    dir: &ClusterDir,
+    output: Output,
+    env: &Env,
+) -> Result<(), Failure> {
+    let (mut trust, authorities) = (dir.trust()?, dir.authorities()?);
+    let known = trust.history().changes().len();
+    for source in &args.sources {
+        let other = trust_in(source, &trust)?;
+        other
+            .history()
+            .changes()
+            .iter()
+            .for_each(|it| trust.record(it.clone()));
+        let merged = trust.merge_revocations(&other, &authorities, env.unix_ms());
+        merged.map_err(|error| Failure::usage(format!("{}: {error}", source.display())))?;
+    }
+    let missed = trust.history().changes()[known..].to_vec();
+    let (mut files, mut warnings) = (Vec::new(), Vec::new());
+    for secret in Secret::value_variants()
+        .iter()
+        .filter(|it| it.path(dir).exists() || it.is_absent(dir))
+    {
+        let mut file = KeyFile::open(dir, *secret)?;
+        warnings.extend(repeat(
+            &missed,
+            &mut file,
+            keys_in(&args.sources, *secret)?,
+            &trust,
+            env,
+        ));
+        files.push(file);
+    }
+    if missed.iter().any(Change::is_of_authorities) {
+        warnings.push("the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, which all terminals and operators must then trust".to_owned());
+    }
+    if !warnings.is_empty() && !args.accept_missing_keys {
+        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Name the files of both a gateway and the archiver; if the keys are lost, add --accept-missing-keys"));
+    }
+    if missed.iter().any(|it| it.what == history::RENEW) {
+        warnings.push(format!(
+            "this copy has older certificates than the machines: run `{}`",
+            dir.command("pki rotate certificates")
+        ));
+    }
+    for id in &args.abandon {
+        trust.record(Change::new(*id, env.unix_ms(), "abandoned".to_owned()));
+        warnings.push(format!("the changes up to {id} are lost: revoke again whomever you have revoked since this copy was made"));
+    }
+    files
+        .iter()
+        .filter(|it| !it.keys.is_empty())
+        .try_for_each(KeyFile::store)?;
+    dir.commit(trust, "catch up", env)?;
+
+    let (changes, next) = (
+        Vec::from_iter(missed.iter().map(history::describe)),
+        how_to_deploy(dir, TRUST_FILE)?,
+    );
+    output.print(&json!({ "changes": changes, "warnings": warnings, "next": next }), |painter| {
+        let mut text = painter.paint(Style::Good, &format!("this copy has caught up with {}", counted(changes.len(), "change")));
+        text.extend(changes.iter().map(|it| format!("\n  {it}")));
+        text.extend(warnings.iter().map(|it| format!("\nwarning: {it}")));
+        format!("{text}\nEdits of configuration files and added machines are not taken over: compare those yourself. Next, {next}.")
+    })
+}
+
+/// Repeats the missed changes of one file in memory, with the keys that were `found`. Returns a sentence for each key that is lost.
+fn repeat(
+    missed: &[Change],
+    file: &mut KeyFile<'_>,
+    mut found: Vec<Key>,
+    merged: &Trust,
+    env: &Env,
+) -> Vec<String> {
+    let (secret, mut lost) = (file.secret, Vec::new());
+    let had_keys = !file.keys.is_empty();
+    // Releases before 1.1.0 have added keys without a record.
+    for key in &found {
+        if !file.retired.contains(key)
+            && history::of_key(merged.history(), &secret.name_of(key)).is_empty()
+        {
+            file.apply(Verb::Add, key);
+        }
+    }
+    found.extend(file.keys.iter().chain(&file.retired).cloned());
+    for KeyChange { verb, name, .. } in missed
+        .iter()
+        .filter_map(KeyChange::of)
+        .filter(|it| it.secret == secret)
+    {
+        match found.iter().find(|key| secret.name_of(key) == name) {
+            Some(key) => file.apply(verb, key),
+            None if verb != Verb::Add || history::is_retired(merged.history(), name) => {}
+            None => lost.push(format!(
+                "no source has the key {name} of {}, so {}",
+                secret.file(),
+                secret.effect_of_loss()
+            )),
+        }
+    }
+    if had_keys && file.keys.is_empty() {
+        lost.push(format!(
+            "no key of {} is left, so it gets a new one",
+            secret.file()
+        ));
+        file.keys.push(secrets::random_key(env));
+    }
+    lost
+}
+
+/// The `ca.pem` of a bundle or of a cluster's directory, if it is related to `own`.
+fn trust_in(source: &Path, own: &Trust) -> Result<Trust, Failure> {
+    let path = Some(source.join(TRUST_FILE))
+        .filter(|it| it.exists())
+        .unwrap_or_else(|| source.join(TRUST_COPY));
+    let other = Trust::from_pem(&keys::read(&path)?)
+        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?;
+    // After a change of the authority, only the history can show it. That stops for the operator's decision anyway.
+    let has_changed = other
+        .history()
+        .changes()
+        .iter()
+        .any(Change::is_of_authorities);
+    if !has_changed
+        && !other
+            .authorities()
+            .iter()
+            .any(|it| own.authorities().contains(it))
+    {
+        return Err(Failure::usage(format!(
+            "{} shares no authority with this directory: is it of another cluster?",
+            path.display()
+        )));
+    }
+    Ok(other)
+}
+
+fn keys_in(sources: &[PathBuf], secret: Secret) -> Result<Vec<Key>, Failure> {
+    let paths = sources
+        .iter()
+        .flat_map(|it| [it.join(secret.file()), it.join(SECRETS).join(secret.file())]);
+    let mut found = Vec::new();
+    for path in paths.filter(|it| it.exists()) {
+        found.extend(keys::read_keys(&path)?);
+    }
+    Ok(found)
+}

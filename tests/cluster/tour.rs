@@ -33,6 +33,9 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// The ports that pages name: those of a demo with the default port base, which is the first.
 const PORTS: [u16; 4] = [7400, 7450, 7501, 7551];
 
+/// Commands that start a demo, and so run in the first terminal.
+const DEMOS: [&str; 2] = ["quorate demo", "make demo"];
+
 /// Commands that change nothing, and whose output follows an earlier step with a delay. They are repeated until it fits.
 const POLLED: [&str; 3] = ["curl ", "quorate admin status", "quorate admin report "];
 
@@ -129,7 +132,7 @@ impl Reader<'_> {
     fn take(&mut self, step: &Step) -> anyhow::Result<()> {
         match step {
             Step::Save { name, content } => Ok(fs::write(self.directory.join(name), content)?),
-            Step::Run { command, shown } if command.starts_with("make demo") => {
+            Step::Run { command, shown } if DEMOS.iter().any(|it| command.starts_with(it)) => {
                 self.start_demo(command)?;
                 self.watch_demo(shown)
             }
@@ -155,16 +158,17 @@ impl Reader<'_> {
         }
     }
 
-    /// Does what the Makefile does after the build.
+    /// Starts a demo on free ports. For `make demo`, does what the Makefile does after the build.
     fn start_demo(&mut self, command: &str) -> anyhow::Result<()> {
         self.end_demo()?;
-        let variables = command.trim_start_matches("make demo");
         let mut terminal = Shell::open(self.directory, self.programs)?;
-        terminal.enter(&format!("DEMO_DIR=quorate-demo DEMO_FLAGS= {variables}"))?;
-        terminal.enter(&format!(
-            "exec quorate demo --dir $DEMO_DIR $DEMO_FLAGS --port-base {}",
-            self.port_base
-        ))?;
+        let command = if let Some(variables) = command.strip_prefix("make demo") {
+            terminal.enter(&format!("DEMO_DIR=quorate-demo DEMO_FLAGS= {variables}"))?;
+            "quorate demo --dir $DEMO_DIR $DEMO_FLAGS"
+        } else {
+            command
+        };
+        terminal.enter(&format!("exec {command} --port-base {}", self.port_base))?;
         self.demo = Some(terminal);
         Ok(())
     }

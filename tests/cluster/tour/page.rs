@@ -3,8 +3,8 @@
 //! * A block with a file name after its language is saved under that name.
 //! * In a `console` block, a line with `$ ` is a command; `\` continues it. The lines below it must be among those that
 //!   it prints, in this order. A command without such lines must succeed.
-//! * `make demo` runs in the first terminal, and ends the demo before it. A `console` block without a command shows
-//!   what that terminal prints next.
+//! * `quorate demo` or `make demo` runs in the first terminal, and ends the demo before it. A `console` block without a
+//!   command shows what that terminal prints next.
 //! * In output, the number of spaces does not matter, and `…` stands for any text. `<NAME>` stands for one word, and for
 //!   the same word in all later commands and output.
 

@@ -123,6 +123,11 @@ test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,bui
 test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
 	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
 
+.PHONY: test-kubernetes
+test-kubernetes: $(if $(PROGRAM),,build) ## as root: install, upgrade, break and recover the chart on a real Kubernetes; OLD=PATH names the last release's binary; slow
+	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && PYTHONPATH=tests/deploy/packaging \
+		exec python3 -B tests/deploy/kubernetes/main.py --new $(or $(PROGRAM),$(QUORATE)) --old "$$old" --released $(RELEASED)
+
 .PHONY: test-upgrade-page
 test-upgrade-page: $(if $(PROGRAM),,build)
 	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))

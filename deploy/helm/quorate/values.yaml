@@ -1,5 +1,8 @@
 # Every name below is that of a machine in the inventory of `quorate init`. The chart reads the machine's bundle from the Secret of
 # that name, and gives the name to its Service. It creates no secrets.
+#
+# All pods but those of nodes leave a lost worker 10 seconds after Kubernetes has noticed the loss. To change that, name the taints
+# node.kubernetes.io/unreachable and node.kubernetes.io/not-ready in a component's `tolerations`.
 
 image:
   # Required: where you have pushed the image of `make image`.
@@ -45,7 +48,7 @@ node:
   # A service account that exists. Default: that of the namespace.
   serviceAccountName: ""
 
-# For terminals and operators.
+# For terminals and operators. The Service NAME-internal, with port 7400, also includes the gateways that are not ready.
 gateway:
   name: quorate-gateway
   replicas: 3

@@ -1,4 +1,4 @@
-"""Installs the Helm chart into a real Kubernetes control plane, runs its pods with podman, and sells.
+"""Checks what the Helm chart renders, and the bundles of its sample inventory. tests/deploy/kubernetes runs the chart.
 
 Usage: python3 tests/deploy/packaging/helm.py PROGRAM
 """
@@ -7,29 +7,27 @@ import json
 import os
 import re
 import shutil
+import sys
+import tempfile
 from pathlib import Path
 
-from kubernetes import ZONES, Kubelet, control_plane, evict, kubectl, objects
-from support import DENIED, PEOPLE, ROOT, Cluster, build_image, get, need, passed, program, provided, run, sandbox, wait_until
+from support import ROOT, attempt, passed, program, provided, run
 
 CHART = ROOT / "deploy/helm/quorate"
 VALUES = ["--values", ROOT / "deploy/helm/values.yaml", "--set-json", 'image.repository="localhost/quorate"']
 VALUES += ["--set-json", "gateway.replicas=2,publicGateway.replicas=1"]
-NODES = ["quorate-node-1-0", "quorate-node-2-0", "quorate-node-3-0"]
-EVERY_OPTION = {
-    "image": {"tag": "1", "pullSecrets": ["registry"]},
-    "node": {
-        "storage": {"className": "fast"},
-        "env": {"QUORATE_LOG": "debug"},
-        "podAnnotations": {"example.org/note": "1"},
-        "nodeSelector": {"disk": "ssd"},
-        "tolerations": [{"key": "database", "operator": "Exists"}],
-        "priorityClassName": "high",
-        "serviceAccountName": "nodes",
-    },
-    "gateway": {"tills": True, "service": {"type": "LoadBalancer", "annotations": {"example.org/note": "1"}}},
-    "console": {"enabled": True},
-}
+# What an inventory needs for a console, which starts without its provider.
+CONSOLE = """
+[[machine]]
+address = "quorate-console"
+roles = ["console"]
+
+[console]
+url = "https://console.example.org"
+proxies = ["192.0.2.0/24"]
+roles = { support = ["help-desk"] }
+provider = { issuer = "https://127.0.0.1:8443", client_id = "console", name_claim = "sub" }
+"""
 
 
 def machines(*zones, names=(1, 2, 3)):
@@ -101,121 +99,61 @@ def check_console() -> None:
     passed("the console is off by default, and has one pod behind an internal Service")
 
 
+def check_tolerations() -> None:
+    def seconds(template: str, *tolerations: dict[str, object]) -> list[int]:
+        values = {"archiver": {"enabled": True, "tolerations": tolerations}, "console": {"enabled": True}}
+        manifests = render("--values", "-", "--show-only", f"templates/{template}.yaml", input=json.dumps(values))
+        return [int(it) for it in re.findall(r"tolerationSeconds: (\d+)", manifests)]
+
+    assert [seconds(it) for it in ["nodes", "gateways", "archiver", "console"]] == [[], [10] * 4, [10] * 2, [10] * 2]
+    own = {"key": "node.kubernetes.io/unreachable", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": 90}
+    assert seconds("archiver", own) == [90, 10]
+    assert seconds("archiver", {"operator": "Exists"}) == []
+    assert seconds("archiver", {"operator": "Exists", "effect": "NoSchedule"}, {"key": "database"}) == [10, 10]
+    passed("the pods of Deployments leave a lost worker after 10 s, unless the values say otherwise")
+
+
+def check_internal_service() -> None:
+    outside = "gateway.service.type=LoadBalancer,gateway.service.port=443"
+    manifests = render("--set", outside, "--show-only", "templates/gateways.yaml")
+    (internal,) = [it for it in manifests.split("\n---\n") if "publishNotReadyAddresses: true" in it]
+    for part in ["name: quorate-gateway-internal", "type: ClusterIP", "port: 7400"]:
+        assert part in internal, part
+    passed("only the internal Service includes unready gateways, and it stays inside Kubernetes")
+
+
 def check_inventory(quorate: Path, scratch: Path) -> None:
-    head, archive = (ROOT / "deploy/helm/inventory.toml").read_text().split("in the values:\n")
+    sample = ROOT / "deploy/helm/inventory.toml"
+    advice = attempt(quorate, "init", sample, "--dir", scratch / "sample")
+    assert advice.returncode == 0 and not re.search("SSH|quorate deploy|only one machine", advice.stdout), advice.stdout
+    head, archive = sample.read_text().split("in the values:\n")
     inventory, directory = scratch / "archiving.toml", scratch / "archiving"
-    inventory.write_text(head + "\n" + re.sub(r"^# ", "", archive, flags=re.MULTILINE))
+    inventory.write_text(head + "\n" + re.sub(r"^# ", "", archive, flags=re.MULTILINE) + CONSOLE)
     run(quorate, "init", inventory, "--dir", directory)
-    assert '["quorate-gateway:7400"]' in (directory / "machines/quorate-archiver/context.toml").read_text()
+    check_internal_address(directory)
     assert "forwarded_for" in (directory / "machines/quorate-public/public-gateway.toml").read_text()
-    passed("with the inventory, the archiver dials the Service, and the public gateway believes the ingress")
+    passed("with the inventory, the archiver and the console dial the internal Service, and the ingress is believed")
 
 
-def check_manifests():
-    for options in [{}, EVERY_OPTION]:
-        manifests = render("--values", "-", input=json.dumps(options))
-        kubectl("apply", "--dry-run=server", "--validate=strict", "--warnings-as-errors", "--filename", "-", input=manifests)
-    passed("the API server accepts the manifests without a warning, also with every option")
-
-
-def install(cluster):
-    for bundle in (cluster.directory / "machines").iterdir():
-        kubectl("create", "secret", "generic", bundle.name, f"--from-file={bundle}")
-    command = ["helm", "install", "quorate", CHART, *VALUES]
-    refusal = run(*command, "--set-json", machines(*reversed(ZONES)), code=1)
-    assert 'has zone = "zone-a", but the chart needs "zone-c"' in refusal, refusal
-    assert "tills.listen" in run(*command, "--set", "gateway.tills=true", code=1)
-    passed("values that contradict a bundle are refused")
-    run(*command)
-    wait_until("six pods are scheduled", lambda: len(scheduled()) == 6)
-    pods = scheduled()
-    assert [pods[name]["spec"]["nodeName"] for name in NODES] == ZONES
-    assert len({pod["spec"]["nodeName"] for pod in named(pods, "quorate-gateway")}) == 2
-    passed("all pods are admitted as restricted; each node is scheduled into its zone, and the gateways into different ones")
-    return pods
-
-
-def scheduled():
-    return {pod["metadata"]["name"]: pod for pod in objects("pods") if "nodeName" in pod["spec"]}
-
-
-def named(pods, prefix):
-    return [pod for name, pod in pods.items() if name.startswith(prefix)]
-
-
-def start(kubelet, pods, cluster):
-    for pod in pods.values():
-        kubelet.start(pod)
-    for name, pod in pods.items():
-        wait_until(f"{name} is live", lambda pod=pod: kubelet.probe(pod, "livenessProbe"))
-        assert not kubelet.probe(pod, "readinessProbe"), f"{name} is ready before the cluster is founded"
-    # In place of the load balancer that the inventory names.
-    gateways = [kubelet.address(pod, "clients") for pod in named(pods, "quorate-gateway")]
-    for context in cluster.directory.rglob("context.toml"):
-        context.write_text(context.read_text().replace('"gateway.example.org:7400"', json.dumps(gateways)[1:-1]))
-    cluster.open("--gateway", gateways[0])
-    for pod in pods.values():
-        kubelet.report_ready(pod)
-    cluster.sell(PEOPLE[0])
-    public = kubelet.address(named(pods, "quorate-public")[0], "clients")
-    wait_until("the public sees the site", lambda: get(f"http://{public}/v1/sites/11000001"))
-    passed("the pods start from their secrets, answer their probes, and sell")
-
-
-def check_upgrade_and_eviction(kubelet, cluster):
-    assert "No node was restarted" in run(
-        "helm", "upgrade", "quorate", CHART, *VALUES, "--set", "node.resources.limits.memory=7Gi"
-    )
-    wait_until(
-        "the controller has seen it", lambda: all(it["status"]["observedGeneration"] == 2 for it in objects("statefulsets"))
-    )
-    assert not any("deletionTimestamp" in pod["metadata"] for pod in objects("pods"))
-    passed("helm upgrade restarts no node")
-
-    wait_until("one node may be evicted", lambda: evict(NODES[0]).returncode == 0)
-    kubelet.stop(NODES[0])
-    successor = wait_until("the pod is replaced", lambda: scheduled().get(NODES[0]))
-    refusal = evict(NODES[1]).stdout
-    assert "disruption budget" in refusal, refusal
-    cluster.sell(PEOPLE[1])
-    assert successor["spec"]["nodeName"] == ZONES[0]
-    assert successor["spec"]["containers"][0]["resources"]["limits"]["memory"] == "7Gi"
-    kubelet.start(successor)
-    kubelet.report_ready(successor)
-    cluster.verify()
-    cluster.sell(PEOPLE[0], code=DENIED)
-    wait_until("the next node may be evicted", lambda: evict(NODES[1]).returncode == 0)
-    passed("one node is evicted at a time; sales go on, and it returns with its volume and the new settings")
-
-
-def check_uninstall():
-    run("helm", "uninstall", "quorate")
-    claims = objects("persistentvolumeclaims")
-    assert len(claims) == 3 and not any({"deletionTimestamp", "ownerReferences"} & claim["metadata"].keys() for claim in claims)
-    assert len(objects("secrets")) == 5
-    passed("helm uninstall keeps volumes and secrets")
+def check_internal_address(directory: Path) -> None:
+    for machine in ["quorate-archiver", "quorate-console"]:
+        (context,) = (directory / "machines" / machine).glob("*context.toml")
+        assert '["quorate-gateway-internal:7400"]' in context.read_text(), f"{context}:\n{context.read_text()}"
 
 
 def main():
     quorate = program()
-    need(promtool="prometheus", openssl="openssl")
+    if not shutil.which("promtool"):
+        sys.exit("cannot run: apt-get install prometheus")
     os.environ["PATH"] = f"{provided('kubernetes')}:{os.environ['PATH']}"
-    with sandbox() as scratch:
+    with tempfile.TemporaryDirectory(prefix="quorate-") as scratch:
         check_values()
-        check_monitoring(scratch)
+        check_monitoring(Path(scratch))
         check_accounts_and_affinity()
         check_console()
-        check_inventory(quorate, scratch)
-        build_image(quorate)
-        shutil.copy(ROOT / "deploy/helm/inventory.toml", scratch)
-        cluster = Cluster(quorate, scratch / "inventory.toml")
-        with control_plane(scratch / "kubernetes"):
-            check_manifests()
-            pods = install(cluster)
-            kubelet = Kubelet(scratch / "volumes")
-            start(kubelet, pods, cluster)
-            check_upgrade_and_eviction(kubelet, cluster)
-            check_uninstall()
+        check_tolerations()
+        check_internal_service()
+        check_inventory(quorate, Path(scratch))
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ imagePullSecrets:
 {{- with .values.nodeSelector }}
 nodeSelector: {{- toYaml . | nindent 2 }}
 {{- end }}
-{{- with .values.tolerations }}
+{{- with include "quorate.tolerations" . | fromYamlArray }}
 tolerations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- with .values.priorityClassName }}
@@ -103,6 +103,29 @@ containers:
       {{- if eq .command "node" }}
       - { name: data, mountPath: /var/lib/quorate }
       {{- end }}
+{{- end }}
+
+{{/*
+The tolerations of a component. Takes `component` and its `values`. Kubernetes leaves a pod on a lost worker for 300 seconds, during
+which nothing would be archived, so the pods of Deployments leave sooner. A node keeps the default, because its pod is not replaced
+until the old one is known to have ended. A toleration in the values that covers the same taint takes precedence.
+*/}}
+{{- define "quorate.tolerations" -}}
+{{- $all := .values.tolerations | default list }}
+{{- if ne .component "node" }}
+  {{- range $taint := list "node.kubernetes.io/unreachable" "node.kubernetes.io/not-ready" }}
+    {{- $covered := false }}
+    {{- range $all }}
+      {{- if and (eq (.key | default $taint) $taint) (eq (.effect | default "NoExecute") "NoExecute") }}
+        {{- $covered = true }}
+      {{- end }}
+    {{- end }}
+    {{- if not $covered }}
+      {{- $all = append $all (dict "key" $taint "operator" "Exists" "effect" "NoExecute" "tolerationSeconds" 10) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- toYaml $all }}
 {{- end }}
 
 {{/* Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`. */}}

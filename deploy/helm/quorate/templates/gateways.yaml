@@ -37,6 +37,21 @@ spec:
   selector: {{- include "quorate.selector" . | nindent 4 }}
   ports:
     - { name: clients, port: {{ .values.service.port }}, targetPort: clients }
+{{- if eq .component "gateway" }}
+---
+# The archiver and the console dial this Service, because they also need a gateway while the cluster does not sell.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .name }}-internal
+  labels: {{- include "quorate.labels" . | nindent 4 }}
+spec:
+  type: ClusterIP
+  publishNotReadyAddresses: true
+  selector: {{- include "quorate.selector" . | nindent 4 }}
+  ports:
+    - { name: clients, port: 7400, targetPort: clients }
+{{- end }}
 {{- if .values.tills }}
 ---
 # Never outside the cluster: national IDs travel here in plain HTTP.

@@ -123,6 +123,10 @@ test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,bui
 test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
 	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
 
+.PHONY: test-rotation
+test-rotation: $(if $(PROGRAM),,build) ## as root: three years on a shifted clock, in which every secret is replaced during sales; needs faketime
+	@python3 -B tests/deploy/packaging/rotation.py $(or $(PROGRAM),$(QUORATE))
+
 .PHONY: test-kubernetes
 test-kubernetes: $(if $(PROGRAM),,build) ## as root: install, upgrade, break and recover the chart on a real Kubernetes; OLD=PATH names the last release's binary; slow
 	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && PYTHONPATH=tests/deploy/packaging \

@@ -21,7 +21,7 @@ const LONG_ID_CHARACTERS: usize = 12;
 /// With a check digit, one of this length seldom appears by chance.
 const CHECKED_ID_CHARACTERS: usize = 9;
 
-/// In a text about a holder, capitals and digits of this length are more likely a plate than anything else.
+/// In a text about a holder, letters and digits of this length are more likely a plate than anything else.
 const MIXED_ID_CHARACTERS: usize = 6;
 
 /// An ID is written in at most this many groups.
@@ -152,7 +152,9 @@ fn is_distinctive_id(written: &str, scheme: &DefinedScheme, is_about_holder: boo
     let is_strict =
         |shape: &Shape| shape.runs().all(|(kind, _)| kind != 'X') && shape.matches(id.as_bytes());
     let is_one_piece = !written.contains(' ') || scheme.shapes.iter().any(is_strict);
-    let least = if is_about_holder && digits < id.len() && !written.contains(char::is_lowercase) {
+    // "May 2026" and "May-2026" have the shape of a plate.
+    let may_be_words = written.contains(char::is_lowercase) && written.contains([' ', '-']);
+    let least = if is_about_holder && digits < id.len() && !may_be_words {
         MIXED_ID_CHARACTERS
     } else if scheme.checks.is_empty() {
         LONG_ID_CHARACTERS
@@ -197,6 +199,7 @@ mod tests {
                 "000000-00-0001 and 0000 0000 0002",
                 "[ID] and [ID]",
             ),
+            ("A{2,3}9{4}", "other zzz0001", "other [ID]"),
             ("A{2}X{4,20}", "licence ZZ0000001", "licence [ID]"),
         ] {
             assert_eq!(hidden(shape, text, true), expected);

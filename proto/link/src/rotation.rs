@@ -29,7 +29,7 @@ use crate::{
     env::{Elapsed, Env},
     identity::{GATEWAY_SERVER_NAME, IdentityError, NODE_SERVER_NAME, Role, node_server_name},
     limits,
-    tls::{ClientAuth, ServerSettings, TlsError, TlsMaterial, TlsServer, provider},
+    tls::{ClientAuth, ServerSettings, TlsError, TlsMaterial, TlsServer, provider, without_bom},
 };
 
 /// A value that is read from files, and read again when they change.
@@ -221,7 +221,7 @@ impl CertificateState {
         let at = unix_time(valid_from_ms);
         verify(material, TlsMaterial::roots(&material.ca_pem)?, at)?;
         let mut authority_expires_ms = 0;
-        for authority in CertificateDer::pem_slice_iter(&material.ca_pem) {
+        for authority in CertificateDer::pem_slice_iter(without_bom(&material.ca_pem)) {
             let authority = authority.map_err(|_| TlsError::Authority)?;
             let (_, until_ms) = lifetime(&authority).ok_or(TlsError::Authority)?;
             let mut alone = RootCertStore::empty();

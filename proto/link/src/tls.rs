@@ -111,10 +111,15 @@ pub enum TlsError {
     ServerName(String),
 }
 
+/// Editors on Windows put a byte order mark before the first line, which would hide the first block.
+pub(crate) fn without_bom(pem: &[u8]) -> &[u8] {
+    pem.strip_prefix("\u{feff}".as_bytes()).unwrap_or(pem)
+}
+
 impl TlsMaterial {
     pub(crate) fn roots(ca_pem: &[u8]) -> Result<Arc<RootCertStore>, TlsError> {
         let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(ca_pem) {
+        for certificate in CertificateDer::pem_slice_iter(without_bom(ca_pem)) {
             let certificate = certificate.map_err(|_| TlsError::Authority)?;
             roots.add(certificate).map_err(|_| TlsError::Authority)?;
         }
@@ -135,7 +140,7 @@ impl TlsMaterial {
     }
 
     pub(crate) fn chain(&self) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-        let chain = CertificateDer::pem_slice_iter(&self.cert_pem)
+        let chain = CertificateDer::pem_slice_iter(without_bom(&self.cert_pem))
             .collect::<Result<Vec<_>, _>>()
             .map_err(|_| TlsError::Certificate)?;
         if chain.is_empty() {
@@ -145,7 +150,7 @@ impl TlsMaterial {
     }
 
     pub(crate) fn key(&self) -> Result<PrivateKeyDer<'static>, TlsError> {
-        PrivateKeyDer::from_pem_slice(&self.key_pem).map_err(|_| TlsError::Key)
+        PrivateKeyDer::from_pem_slice(without_bom(&self.key_pem)).map_err(|_| TlsError::Key)
     }
 }
 

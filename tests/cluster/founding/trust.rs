@@ -41,8 +41,44 @@ async fn a_rotation_waits_where_it_must_and_no_step_back_goes_unnoticed() -> Res
     ensure!(site.rotate("certificates")?.is_empty());
     site.until(0, "admin status --check", "").await?;
 
+    an_authority_is_replaced_by_either_copy(&site)
+}
+
+fn an_authority_is_replaced_by_either_copy(site: &Site) -> Result<()> {
+    let key = || fs::read(site.path("quorate-cluster/ca/ca.key"));
     ensure!(site.rotate("authority")?.contains("--confirm ca-file"));
+    site.copy_directory("both")?;
+    site.copy_directory("finished")?;
+    site.run(0, "pki renew --dir finished")?;
+    site.run(0, "pki authority retire --dir finished")?;
+    site.run(0, "pki catch-up finished/machines/a --dir both")?;
+    ensure!(
+        fs::read_to_string(site.path("both/machines/a/ca.pem"))?
+            .matches("BEGIN CERTIFICATE")
+            .count()
+            == 1
+    );
+
     ensure!(site.rotate("certificates")?.contains("a new authority"));
+    let stolen = key()?;
+    ensure!(
+        site.rotate("authority --stolen --confirm ca-file")?
+            .contains("--confirm certificates")
+    );
+    ensure!(
+        site.rotate("authority --confirm certificates,ca-file")?
+            .contains("--confirm ca-file")
+    );
+    ensure!(key()? != stolen);
+
+    for file in ["ca.pem", "operator.pem", "operator.key"] {
+        let path = site.path(&format!("quorate-cluster/operators/leaver/{file}"));
+        fs::write(&path, format!("\u{feff}{}", fs::read_to_string(&path)?))?;
+    }
+    site.run(
+        0,
+        "admin status --context quorate-cluster/operators/leaver/context.toml",
+    )?;
     Ok(())
 }
 
@@ -97,16 +133,28 @@ async fn cards_work_until_their_key_is_retired(site: &Site) -> Result<()> {
             == 2
     );
     ensure!(site.rotate("--confirm copies")?.contains("log in again"));
+    let stolen = fs::read_to_string(site.path("a/card-keys"))?;
     ensure!(
         site.rotate("card-keys --stolen")?
+            .contains("--confirm copies")
+    );
+    ensure!(
+        site.rotate("card-keys --stolen --confirm copies")?
             .contains("--confirm cards")
     );
+    site.copy_directory("midway")?;
     let new = format!("check {} {TILL}", site.card("AAA0001")?);
     site.run(0, &old)?;
     ensure!(site.rotate("--confirm cards")?.is_empty());
     site.run(0, &new)?;
     site.run(2, &old)?;
-    site.run(0, "pki key restore card-keys")?;
+    let left = fs::read_to_string(site.path("a/card-keys"))?;
+    ensure!(stolen.lines().all(|key| !left.contains(key)));
+    site.run(0, "pki catch-up a --dir midway")?;
+    ensure!(site.run(0, "pki rotate --dir midway")?["rotations"] == json!([]));
+    for _ in stolen.lines() {
+        site.run(0, "pki key restore card-keys")?;
+    }
     site.run(0, "deploy --ssh ./login")?;
     site.until(0, &old, "").await
 }

@@ -129,6 +129,11 @@ def secrets() -> set[str]:
     return {key for name in names for key in Path("etc", name).read_text().split()} | {(DIR / "ca/ca.key").read_text()}
 
 
+def has_backup(number: int) -> bool:
+    date = time.strftime("%Y-%m-%dT", time.gmtime(time.time() + number * 86400))
+    return date in quorate("admin backup list archive --key etc/a/backup.key -o json").stdout
+
+
 def renew(operator: Operator, number: int) -> None:
     with day(number):
         assert "certificate expires" in (checked := quorate("admin status --check", check=False)).stdout and checked.returncode == 6
@@ -149,7 +154,13 @@ def replace_all_secrets(operator: Operator, first: int) -> None:
         assert "authority" not in operator.rotate("--confirm certificates,vouchers")
         print_cards()
         assert len(operator.rotate("--confirm cards")) == len(before) - 1
+    # Pruning counts its days back from the second newest backup.
+    with day(first + 40):
+        until(lambda: has_backup(first + 40))
+    with day(first + 60):
+        until(lambda: has_backup(first + 60))
     with day(first + 75):
+        until(lambda: not has_backup(first))
         assert not operator.rotate()
         assert "pepper that is retired" in quorate("admin audit person -", typed="ZZZ0001").stderr
     assert len(secrets()) == len(before) and not secrets() & before

@@ -16,8 +16,8 @@ use crate::cluster_dir::{
 /// The newest changes that a refusal names.
 const CHANGES_SHOWN: usize = 5;
 
-/// Refuses a bundle that does not descend from the one in `directory`, whose `ca.pem` is `installed`.
-pub(super) fn check(bundle: &Bundle, installed: &[u8], directory: &Path) -> Result<(), Failure> {
+/// Refuses a bundle that does not descend from the one whose `ca.pem` is `installed`.
+pub(super) fn check(bundle: &Bundle, installed: &[u8]) -> Result<(), Failure> {
     let (Some(Ok(new)), Ok(installed)) = (
         bundle.files.get(TRUST_COPY).map(Trust::from_pem),
         Trust::from_pem(installed),
@@ -45,8 +45,7 @@ pub(super) fn check(bundle: &Bundle, installed: &[u8], directory: &Path) -> Resu
         "this bundle is from an older copy of the cluster's directory, and would undo: {}",
         undone.join(", ")
     );
-    Err(Failure::usage(what).next(format!(
-        "nothing was written. Use the newest copy. If that is lost, fetch {} from a gateway's machine, and name it to `quorate pki catch-up`", directory.display())))
+    Err(Failure::usage(what).next("nothing was written. Use the newest copy. If that is lost, or both copies were changed, fetch the installed files of a gateway and of the archiver, and name them to `quorate pki catch-up`"))
 }
 
 /// A warning for each installed key in the file `name` that the bundle drops without having retired it. It may have no other copy.

@@ -100,7 +100,7 @@ impl<'a> Target<'a> {
         let (mut placed, mut in_the_way) = (Placed::default(), Tree::default());
         let mut with_dropped_keys = Tree::default();
         if let Some(installed) = self.read(TRUST_COPY)?.filter(|_| self.is_of(bundle, &last)) {
-            order::check(bundle, &installed, self.directory)?;
+            order::check(bundle, &installed)?;
             let both = Trust::from_pem(&installed).ok().zip(
                 bundle
                     .files

@@ -17,7 +17,7 @@ use quorate_shell::{
 };
 use serde_json::json;
 
-use super::how_to_deploy;
+use super::{authority, how_to_deploy, issue, rotate::progress};
 use crate::cluster_dir::{
     ClusterDir,
     authority::{TRUST_COPY, TRUST_FILE},
@@ -49,8 +49,11 @@ pub(super) fn run(
 ) -> Result<(), Failure> {
     let (mut trust, authorities) = (dir.trust()?, dir.authorities()?);
     let known = trust.history().changes().len();
+    let mut has_finished_authority = false;
     for source in &args.sources {
         let other = trust_in(source, &trust)?;
+        has_finished_authority |= authorities.len() > 1
+            && matches!(other.authorities(), [only] if authorities[0].has_issued(only));
         other
             .history()
             .changes()
@@ -75,13 +78,16 @@ pub(super) fn run(
         ));
         files.push(file);
     }
-    if missed.iter().any(Change::is_of_authorities) {
-        warnings.push("the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, which all terminals and operators must then trust".to_owned());
+    if missed.iter().any(|it| it.what == history::ADD_AUTHORITY) {
+        warnings.push("the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, even to one that was retired. All terminals and operators must then trust those, and all machines must be installed at once".to_owned());
     }
     if !warnings.is_empty() && !args.accept_missing_keys {
-        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Name the files of both a gateway and the archiver; if the keys are lost, add --accept-missing-keys"));
+        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Other keys than the authority's are in the files of a gateway and of the archiver. If the keys are lost, add --accept-missing-keys"));
     }
-    if missed.iter().any(|it| it.what == history::RENEW) {
+    warnings.extend(progress::forget_overtaken(&missed, dir)?);
+    if has_finished_authority {
+        trust = retire_old_authority(&trust, dir, env)?;
+    } else if missed.iter().any(|it| it.what == history::RENEW) {
         warnings.push(format!(
             "this copy has older certificates than the machines: run `{}`",
             dir.command("pki rotate certificates")
@@ -107,6 +113,25 @@ pub(super) fn run(
         text.extend(warnings.iter().map(|it| format!("\nwarning: {it}")));
         format!("{text}\nEdits of configuration files and added machines are not taken over: compare those yourself. Next, {next}.")
     })
+}
+
+/// Ends the replacement of the authority, as the other copy has done. Returns what follows from `merged`.
+fn retire_old_authority(merged: &Trust, dir: &ClusterDir, env: &Env) -> Result<Trust, Failure> {
+    // The revocations come first, so that no revoked certificate is renewed.
+    let mut own = dir.trust()?;
+    own.merge_revocations(merged, &dir.authorities()?, env.unix_ms())
+        .map_err(|error| Failure::unexpected(error.to_string()))?;
+    dir.commit(own, "take over revocations", env)?;
+    // The other copy may have replaced the keys of the certificates, because they were stolen.
+    issue::renew_all(true, dir, env)?;
+    authority::retire(dir, env)?;
+    let mut own = dir.trust()?;
+    merged
+        .history()
+        .changes()
+        .iter()
+        .for_each(|it| own.record(it.clone()));
+    Ok(own)
 }
 
 /// Repeats the missed changes of one file in memory, with the keys that were `found`. Returns a sentence for each key that is lost.

@@ -64,6 +64,9 @@ pub(super) enum KeyCommand {
         /// The file of keys
         #[arg(value_enum)]
         secret: Secret,
+        /// Do not ask at a terminal
+        #[arg(long)]
+        yes: bool,
     },
     /// Print the public sealing key, with which a terminal sells on paper before its first login
     Sealing {
@@ -113,7 +116,9 @@ pub(super) async fn run(
             )
             .await
         }
-        KeyCommand::Restore { secret } => restore(KeyFile::open(&dir()?, secret)?, output, env),
+        KeyCommand::Restore { secret, yes } => {
+            restore(KeyFile::open(&dir()?, secret)?, yes, output, env)
+        }
         KeyCommand::Sealing { file } => {
             let keys = match file {
                 Some(file) => keys::read_keys(&file)?,
@@ -185,7 +190,7 @@ async fn retire(
     print(&file, &change, output)
 }
 
-fn restore(mut file: KeyFile<'_>, output: Output, env: &Env) -> Result<(), Failure> {
+fn restore(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Result<(), Failure> {
     file.require_room()?;
     let none = || {
         Failure::usage(format!(
@@ -194,6 +199,12 @@ fn restore(mut file: KeyFile<'_>, output: Output, env: &Env) -> Result<(), Failu
         ))
     };
     let key = file.retired.last().ok_or_else(none)?.clone();
+    if !yes {
+        question::confirm(&format!(
+            "if the key {} was stolen, the thief can use it again once this is deployed",
+            file.secret.name_of(&key)
+        ))?;
+    }
     file.change(Verb::Add, &key, env)?;
     print(
         &file,

@@ -3,6 +3,7 @@
 //! Invariants: a step begins only when the servers use the result of the one before; each step is idempotent, and is noted after it is
 //! done, so the command can be interrupted anywhere.
 
+pub(super) mod progress;
 mod rollout;
 mod steps;
 
@@ -19,15 +20,17 @@ use quorate_shell::{
     files,
     ui::output::{Output, Style},
 };
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use self::steps::{Kind, Step, Task};
+use self::{
+    progress::{Progress, changed_by_hand, has_two_authorities},
+    steps::{Kind, Step, Task},
+};
 use super::{authority, backup_key, issue};
 use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, MACHINES,
-        authority::{AUTHORITY_DAYS, KEY_FILE, OLD_KEY_FILE},
+        authority::{AUTHORITY_DAYS, KEY_FILE},
         bundle::GATEWAY_FILE,
         history::Verb,
         key_file::KeyFile,
@@ -38,9 +41,6 @@ use crate::{
         gateway::{self, GatewayFile},
     },
 };
-
-/// The rotations that are under way. It is among the secrets, so that a recovery carries it over.
-const STATE_FILE: &str = "secrets/rotations.toml";
 
 #[derive(Args, Debug)]
 pub(super) struct RotateArgs {
@@ -65,17 +65,6 @@ pub(super) struct RotateArgs {
 
     #[command(flatten)]
     backups: backup_key::RetireArgs,
-}
-
-/// How far one rotation has come.
-#[derive(Clone, Deserialize, Serialize)]
-struct Progress {
-    steps_done: usize,
-    /// When the last of them ended.
-    since: Timestamp,
-    /// The names of the keys that it replaces.
-    old_keys: Vec<String>,
-    is_stolen: bool,
 }
 
 /// Why a rotation does not go on.
@@ -103,10 +92,7 @@ pub(super) async fn run(
 ) -> Result<(), Failure> {
     let mut dir = ClusterDir::open_current(root)?;
     let _only_rotation = files::lock(&dir.path(SECRETS))?;
-    let stored = Some(dir.path(STATE_FILE))
-        .filter(|it| it.exists())
-        .map(|it| config::load(&it));
-    let before: BTreeMap<_, _> = stored.transpose()?.map(|it| it.value).unwrap_or_default();
+    let before = progress::load(&dir)?;
     let context = CliContext::at(&dir.path(CONTEXT_FILE), common, output, env.clone())?;
     let mut rotator = Rotator {
         args,
@@ -153,31 +139,15 @@ impl Rotator<'_> {
             None => self.under_way.keys().copied().collect(),
         };
         for kind in &kinds {
-            let mut old_keys = Vec::new();
-            if let Some(secret) = kind.secret() {
-                // A second pepper is the new one of a rotation that was begun step by step.
-                let count = if secret == Secret::Pepper {
-                    1
-                } else {
-                    usize::MAX
-                };
-                old_keys.extend(
-                    secret
-                        .read(dir)?
-                        .iter()
-                        .take(count)
-                        .map(|key| secret.name_of(key)),
-                );
+            let new = Progress::new(*kind, self.args.stolen, self.now(), dir)?;
+            match self.under_way.get_mut(kind) {
+                Some(open) if open.is_stolen || !new.is_stolen => {}
+                Some(open) if new.is_repeated => (open.is_stolen, open.is_repeated) = (true, true),
+                // A thief has the new key of an open rotation too, so that begins again.
+                _ => self.replace(*kind, new),
             }
-            let new = Progress {
-                steps_done: 0,
-                since: self.now(),
-                old_keys,
-                is_stolen: false,
-            };
-            self.under_way.entry(*kind).or_insert(new).is_stolen |= self.args.stolen;
         }
-        self.store(dir).map(|()| kinds)
+        progress::store(&self.under_way, dir).map(|()| kinds)
     }
 
     async fn advance(&mut self, kind: Kind, dir: &ClusterDir) -> Result<Halt, Failure> {
@@ -193,8 +163,19 @@ impl Rotator<'_> {
             }
             self.note_step(kind, dir)?;
         }
-        self.under_way.remove(&kind);
-        self.store(dir).map(|()| Halt::Done)
+        if self
+            .under_way
+            .remove(&kind)
+            .is_some_and(|it| it.is_repeated)
+        {
+            self.context.output.print_progress(&format!(
+                "{kind}: the thief may have the new one too, so it is replaced once more"
+            ));
+            self.replace(kind, Progress::new(kind, true, self.now(), dir)?);
+            progress::store(&self.under_way, dir)?;
+            return Box::pin(self.advance(kind, dir)).await;
+        }
+        progress::store(&self.under_way, dir).map(|()| Halt::Done)
     }
 
     /// `None`: the step is done.
@@ -213,6 +194,12 @@ impl Rotator<'_> {
         match step {
             Step::Deploy => return Ok(Some(Halt::NeedsDeploy)),
             Step::Confirm(task) if was_asked && self.args.confirm.contains(&task) => {}
+            Step::Confirm(task) if progress.is_stolen => {
+                return waits(format!(
+                    "{}. Until this rotation ends, the stolen key is accepted",
+                    task.instruction()
+                ));
+            }
             Step::Confirm(task) => return waits(task.instruction()),
             Step::Wait(time, _) if progress.is_stolen || self.now() >= progress.since + time => {}
             Step::Wait(time, meanwhile) => {
@@ -313,42 +300,18 @@ impl Rotator<'_> {
         self.under_way
             .entry(kind)
             .and_modify(|it| (it.steps_done, it.since) = (it.steps_done + 1, now));
-        self.store(dir)
+        progress::store(&self.under_way, dir)
     }
 
-    fn store(&self, dir: &ClusterDir) -> Result<(), Failure> {
-        let keys = toml::to_string(&self.under_way).expect("it has only texts and numbers");
-        files::replace(
-            &dir.path(STATE_FILE),
-            format!("# For `quorate pki rotate`.\n\n{keys}").as_bytes(),
-        )
+    /// What the earlier rotation has asked for cannot be confirmed for the new one.
+    fn replace(&mut self, kind: Kind, new: Progress) {
+        self.before.remove(&kind);
+        self.under_way.insert(kind, new);
     }
 
     fn now(&self) -> Timestamp {
         Timestamp::from_millisecond(self.context.env.unix_ms()).unwrap_or_default()
     }
-}
-
-impl Progress {
-    fn new_key(&self, file: &KeyFile<'_>) -> Result<Key, Failure> {
-        let new = file
-            .keys
-            .iter()
-            .find(|key| !self.old_keys.contains(&file.secret.name_of(key)));
-        new.cloned().ok_or_else(|| changed_by_hand(file))
-    }
-}
-
-fn changed_by_hand(file: &KeyFile<'_>) -> Failure {
-    let what = format!(
-        "{} has gone back to its old key since this rotation began",
-        file.secret.file()
-    );
-    Failure::unexpected(what).next(format!(
-        "delete [{}] and its lines from {}, and begin again",
-        file.secret.argument(),
-        file.dir.path(STATE_FILE).display()
-    ))
 }
 
 /// A refusal to retire says what still needs the key.
@@ -357,12 +320,6 @@ fn waiting_if_refused(ended: Result<(), Failure>) -> Result<Option<Halt>, Failur
         Err(failure) if failure.exit == Exit::Usage => Ok(Some(Halt::Waits(failure.to_string()))),
         ended => ended.map(|()| None),
     }
-}
-
-/// An interrupted `authority add` leaves the same key in both files.
-fn has_two_authorities(dir: &ClusterDir) -> Result<bool, Failure> {
-    Ok(dir.path(OLD_KEY_FILE).exists()
-        && dir.authority(OLD_KEY_FILE)?.key_pem() != dir.authority(KEY_FILE)?.key_pem())
 }
 
 /// Whether an authority was added from which some machine has no certificate yet.

@@ -7,7 +7,7 @@ use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
 use crate::{
     identity::{IdentityError, Role, identity_of, role_of},
     integration::{Integration, integration_of},
-    tls::TlsError,
+    tls::{TlsError, without_bom},
 };
 
 /// Characters in a line of PEM (RFC 7468).
@@ -28,7 +28,7 @@ impl Certificate {
     /// # Errors
     /// There is none, or one cannot be parsed.
     pub fn all_in(pem: &[u8]) -> Result<Vec<Certificate>, TlsError> {
-        let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(pem)
+        let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(without_bom(pem))
             .map(|der| Self::from_der(&der.ok()?))
             .collect();
         all.filter(|all| !all.is_empty())

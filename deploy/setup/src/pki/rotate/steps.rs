@@ -154,16 +154,18 @@ impl Step {
         Some(match self {
             Self::AddAuthority => "a new authority is trusted beside the old one",
             Self::Renew => {
-                "the certificates are renewed; operators and connected systems need their new files"
+                "the certificates in the directory are renewed; operators and connected systems need their new files"
             }
-            Self::RetireAuthority => "only the new authority is trusted",
+            Self::RetireAuthority => {
+                "only the new authority is trusted; give ca/ca.pem to everybody once more"
+            }
             Self::AddKey(_) => "a new key is accepted",
             Self::PromoteKey(_) => "the new key is used",
             Self::UsePepper => {
                 "the new pepper is used; import every register again before the old one is retired"
             }
             Self::RetirePepper => "the cluster has given up the old pepper",
-            Self::RetireKeys(_) => "the old key is retired",
+            Self::RetireKeys(_) => "every older key is retired",
             Self::AwaitAuthority | Self::Deploy | Self::Confirm(_) | Self::Wait(..) => return None,
         })
     }

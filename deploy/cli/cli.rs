@@ -33,7 +33,7 @@ use crate::{
         stock::StockCommand,
         terminal::TerminalCommand,
     },
-    usage_error,
+    help, usage_error,
 };
 
 /// A ration ledger: may this person take N more of this today, here?
@@ -58,7 +58,7 @@ pub(crate) enum Command {
     Install(InstallArgs),
     /// Found the cluster, and give it its program, its sites and a first terminal
     Open(OpenArgs),
-    /// Issue, renew, list and revoke certificates; replace the authority and the gateways' keys
+    /// Rotate certificates and keys; issue, list and revoke certificates
     Pki(PkiArgs),
     /// Run one node
     Node(NodeArgs),
@@ -88,12 +88,12 @@ pub(crate) enum Command {
     /// Keep the stock of this site: goods received, corrections, tickets, stop and resume
     #[command(subcommand)]
     Stock(StockCommand),
-    /// Run the cluster; needs an operator's certificate
+    /// See the status, and manage programs, sites, holders, reports and nodes; needs an operator's certificate
     #[command(subcommand)]
     Admin(AdminCommand),
     /// Open a page in which an operator sees the cluster, and can change it; or serve that page to staff who sign in
     Console(ConsoleArgs),
-    /// Fill a new, empty cluster from a backup and its archived log
+    /// Fill an empty cluster from a backup and its archived log. This is one step of `recover`, which is the usual way
     #[command(after_help = EXIT_CODES_HELP)]
     Restore(RestoreArgs),
     /// Bring a lost cluster back on empty machines, from its directory and its archive; or rehearse that on this machine
@@ -125,6 +125,12 @@ impl Cli {
     /// Parses the command line of this process, and ends it if that is wrong.
     pub(crate) fn read() -> Self {
         let matches = Self::command().try_get_matches().unwrap_or_else(|error| {
+            // Grouping takes milliseconds, so it is done only when help may be printed.
+            let error = help::grouped(Self::command())
+                .try_get_matches()
+                .err()
+                .unwrap_or(error);
+            let error = usage_error::name_command(error, &Self::command());
             usage_error::name_variable(error, &Self::command(), process::variables()).exit()
         });
         let mut cli = Self::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());

@@ -9,6 +9,7 @@ mod audit_chain;
 mod cli;
 mod commands;
 mod counter;
+mod help;
 #[cfg(test)]
 #[path = "../../tests/reference/mod.rs"]
 mod reference;

@@ -58,24 +58,24 @@ pub(crate) enum AdminCommand {
     /// Split or repair a shard, or move one of its replicas or its leadership
     #[command(subcommand)]
     Shard(operations::ShardCommand),
-    /// Give every node its share of the replicas; starts by itself when a new node joins
+    /// Rebalance the replicas among the nodes, which starts by itself when a node joins. For a holder's balance, see `history`
     Balance(operations::StartArgs),
     /// Changes of the cluster that take a while
     #[command(subcommand, visible_aliases = ["ops", "operation"])]
     Operations(operations::OperationsCommand),
-    /// Upgrades: when the nodes use what only the new build can read
+    /// Pin the cluster version during an upgrade, and finish the upgrade
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeCommand),
     /// The secret with which national IDs become keys
     #[command(subcommand)]
     Pepper(pepper::PepperCommand),
-    /// Sales sites
+    /// Import, list and suspend the sites that sell
     #[command(subcommand, visible_alias = "site")]
     Sites(sites::SitesCommand),
     /// Terminals that are logged in at the same time
     #[command(subcommand)]
     Sessions(sessions::SessionsCommand),
-    /// Devices at sites
+    /// Enrol, list and revoke the terminals of sites
     #[command(subcommand, visible_alias = "devices")]
     Device(device::DeviceCommand),
     /// Ration programs and their rules

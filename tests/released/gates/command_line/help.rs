@@ -33,7 +33,7 @@ impl Help {
         for (heading, entry) in entries(text) {
             let name = entry.split(' ').next().unwrap_or_default();
             let aliases = [note(&entry, "alias"), note(&entry, "aliases")].concat();
-            if heading == "Commands:" && name != "help" {
+            if heading.starts_with("Commands") && name != "help" {
                 help.commands.push(name.to_owned());
                 help.aliases.extend(aliases);
             } else if heading == "Arguments:" {

@@ -169,7 +169,7 @@ fn project_files_are_complete() {
 
 #[test]
 fn the_tests_that_prove_security_exist() {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/operating/security.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/reference/security.md");
     let text = fs::read_to_string(path).expect("the page exists");
     let tables = text.lines().filter(|line| line.starts_with("| "));
     let quoted = tables.flat_map(|line| line.split('`').skip(1).step_by(2));

@@ -42,17 +42,17 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ("CHANGELOG.md", "has --grounds", "says that it is gone"),
     ("CHANGELOG.md", "has --lang", "says that it is gone"),
     (
-        "docs/operating/upgrading-from-0.1.md",
+        "docs/reference/upgrading-from-0.1.md",
         "has --grounds",
         "says that it is gone",
     ),
     (
-        "docs/operating/upgrading-from-0.1.md",
+        "docs/reference/upgrading-from-0.1.md",
         "has --lang",
         "says that it is gone",
     ),
     (
-        "docs/operating/upgrading.md",
+        "docs/reference/releases.md",
         "`0.1.0`",
         "the output of a command",
     ),

@@ -213,7 +213,7 @@ impl Report {
              {} attempts with unknown outcome, all resolved. {}.\n\n\
              {}\n\
              ## By kind of fault\n\n\
-             Milliseconds; p50 / p99 / max.\n\n\
+             Milliseconds; the median / the longest.\n\n\
              | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least | longest gap with a majority, alone | the same, mixed |\n\
              |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
             Vec::from_iter(machines).join("; "),
@@ -247,7 +247,7 @@ impl Report {
         if silence.count > 0 {
             targets.add(
                 &format!("a shard grants again within {SILENCE_MS_P99_MAX} ms of its leader's death (p99)"),
-                &format!("{} ms, of {} shards", silence.p99, silence.count),
+                &format!("{} ms, {} of {} shards", silence.p99, if silence.count < 100 { "the slowest" } else { "p99" }, silence.count),
                 silence.p99 <= SILENCE_MS_P99_MAX,
             );
         }

@@ -11,7 +11,7 @@ pub struct Spread {
     pub count: usize,
     /// The median.
     pub p50: u64,
-    /// The 99th percentile.
+    /// The 99th percentile. Of fewer than 100 values, that is the largest.
     pub p99: u64,
     /// The largest.
     pub max: u64,
@@ -39,7 +39,7 @@ impl fmt::Display for Spread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.count {
             0 => Ok(()),
-            _ => write!(f, "{} / {} / {}", self.p50, self.p99, self.max),
+            _ => write!(f, "{} / {}", self.p50, self.max),
         }
     }
 }

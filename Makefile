@@ -123,6 +123,10 @@ test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,bui
 test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
 	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
 
+.PHONY: test-shared-machine
+test-shared-machine: $(if $(PROGRAM),,build)
+	@python3 -B tests/deploy/packaging/shared_machine.py $(or $(PROGRAM),$(QUORATE))
+
 .PHONY: test-rotation
 test-rotation: $(if $(PROGRAM),,build) ## as root: three years on a shifted clock, in which every secret is replaced during sales; needs faketime
 	@python3 -B tests/deploy/packaging/rotation.py $(or $(PROGRAM),$(QUORATE))

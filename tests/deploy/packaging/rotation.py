@@ -1,8 +1,8 @@
 """Three years of a fuel cluster on a shifted clock, as docs/operating/rotation.md describes them: rotation.py PROGRAM
 
-On each day with work, the cluster starts under libfaketime, and a station sells to a new card again and again while the operator's
-command runs. The station and an auditor have their own copies of their files, and get new ones only when the command asks for that.
-It needs root for a network namespace of its own, and the package faketime.
+On each day with work, the cluster starts under libfaketime, and a station sells to a new card again and again while the
+operator's command runs. The station and an auditor have their own copies of their files, and get new ones only when the
+command asks for that. It needs root for a network namespace of its own, and the package faketime.
 """
 
 import csv
@@ -23,7 +23,8 @@ PROGRAM = str(Path(sys.argv[1]).resolve())
 DIR = Path("quorate-cluster")
 SERVERS = {"n1": "node", "n2": "node", "n3": "node", "g1": "gateway", "g2": "gateway", "a": "archiver"}
 FUEL = """{id: fuel, time_zone: UTC, id_schemes: [{name: PLATE, shapes: ["A{3}9{4}"]}], cards: required,
-products: [{id: petrol, name: Petrol}], rules: [{id: r, from: "2020-01-01T00:00", largest_sale: 9, allow: [{amount: 9, per: week}]}]}"""
+products: [{id: petrol, name: Petrol}],
+rules: [{id: r, from: "2020-01-01T00:00", largest_sale: 9, allow: [{amount: 9, per: week}]}]}"""
 # Stands in for `ssh -- HOST sudo -n quorate install -`. The servers notice their new files by themselves.
 LOGIN = f'#!/bin/sh\nexec "{PROGRAM}" install - --to "etc/$2"\n'
 
@@ -136,7 +137,8 @@ def has_backup(number: int) -> bool:
 
 def renew(operator: Operator, number: int) -> None:
     with day(number):
-        assert "certificate expires" in (checked := quorate("admin status --check", check=False)).stdout and checked.returncode == 6
+        checked = quorate("admin status --check", check=False)
+        assert "certificate expires" in checked.stdout and checked.returncode == 6
         assert not operator.rotate("certificates")
         shutil.copy(DIR / "operators/audit/operator.pem", "audit")
 

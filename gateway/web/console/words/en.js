@@ -17,7 +17,8 @@ export const words = {
       first: "Sign in with your organisation's account.",
       ended: "Your session has ended. Sign in again.",
       noRole: "Your account is in no group that may use this console. Ask for access, and then sign in again.",
-      remembered: "Your organisation's sign-in service still knows the last person at this computer. Sign out there, and then sign in again.",
+      remembered:
+        "Your organisation's sign-in service still knows the last person at this computer. Sign out there, and then sign in again.",
       unreachable: "Your organisation's sign-in service does not answer. Try again in a few minutes.",
       stale: "Signing in took too long, or began in another window. Try again.",
       failed: "You could not be signed in. If this happens again, tell the operators of this console: its log has the reason.",

@@ -33,7 +33,7 @@ fn sets(command: &Command, variable: &str, flag: &str) -> bool {
         || command.get_subcommands().any(|it| sets(it, variable, flag))
 }
 
-/// Names the commands with the unknown name at any other place, such as `quorate admin status` for `quorate status`. clap looks only
+/// Names the commands with the unknown name at any other place, such as `quorate admin status` for a bare "status". clap looks only
 /// for similar names at the same place.
 pub(crate) fn name_command(mut error: Error, root: &Command) -> Error {
     let Some(ContextValue::String(typed)) = error.get(ContextKind::InvalidSubcommand) else {

@@ -138,7 +138,9 @@ impl Survey {
         for flag in &flags {
             let subject = format!("{command} {}", flag.long);
             self.facts.exists(&subject);
-            if command == "quorate" || !self.common.contains(flag) {
+            // A flag that was released for one command may have become a common one.
+            let was_own = self.known.taken_by(&subject).next().is_some();
+            if command == "quorate" || was_own || !self.common.contains(flag) {
                 self.flag(command, flag, &help, &required)?;
             }
         }

@@ -207,6 +207,14 @@ impl ClusterDir {
             .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
     }
 
+    /// `None`: the directory was made by hand for the secrets alone, so it has no history.
+    pub(crate) fn trust_if_any(&self) -> Result<Option<Trust>, Failure> {
+        self.path(TRUST_FILE)
+            .exists()
+            .then(|| self.trust())
+            .transpose()
+    }
+
     /// What a certificate grants in this cluster. Of a former cluster, only operators count.
     pub(crate) fn role_of(&self, certificate: &Certificate) -> Result<Role, IdentityError> {
         certificate.role(&self.cluster.cluster_id).or_else(|error| {

@@ -78,11 +78,15 @@ impl<'d> KeyFile<'d> {
 
     /// Makes a change, stores it, and records it in the history.
     pub(crate) fn change(&mut self, verb: Verb, key: &Key, env: &Env) -> Result<(), Failure> {
-        let (secret, name, trust) = (self.secret, &self.secret.name_of(key), self.dir.trust()?);
+        let (secret, name, trust) = (
+            self.secret,
+            &self.secret.name_of(key),
+            self.dir.trust_if_any()?,
+        );
         self.apply(verb, key);
         self.store()?;
-        self.dir
-            .commit(trust, &KeyChange { verb, secret, name }.to_string(), env)
+        let what = KeyChange { verb, secret, name }.to_string();
+        trust.map_or(Ok(()), |trust| self.dir.commit(trust, &what, env))
     }
 
     /// Makes a change in memory. A promotion brings no retired key back.

@@ -142,9 +142,10 @@ fn add(mut file: KeyFile<'_>, output: Output, env: &Env) -> Result<(), Failure> 
 }
 
 fn promote(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Result<(), Failure> {
-    let (key, trust) = (last_of_several(&file)?, file.dir.trust()?);
+    let (key, trust) = (last_of_several(&file)?, file.dir.trust_if_any()?);
+    let changes = trust.map(|it| it.history().clone()).unwrap_or_default();
     let [first, last] =
-        [&file.keys[0], &key].map(|it| history::of_key(trust.history(), &file.secret.name_of(it)));
+        [&file.keys[0], &key].map(|it| history::of_key(&changes, &file.secret.name_of(it)));
     if !yes && first.ends_with(&[Verb::Promote]) && last != [Verb::Add] {
         question::confirm(&format!(
             "the newest key of {} is the first already, so this goes back to an older one",

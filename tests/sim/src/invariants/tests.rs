@@ -32,6 +32,7 @@ const SHARD: ShardId = ShardId::new(1);
 type Case = (&'static str, Vec<Step>, &'static [&'static str]);
 
 /// One observation, or a change of a disk.
+#[allow(clippy::large_enum_variant, reason = "a test has only a few steps")]
 enum Step {
     /// A replica with its whole log.
     Look(NodeRun, ObservedReplica, Vec<ObservedEntry>),

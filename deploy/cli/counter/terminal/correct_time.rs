@@ -19,7 +19,7 @@ pub(crate) struct CorrectTimeArgs {
     #[arg(value_name = "SLIP")]
     sequence: u64,
 
-    /// When the sale was made, in the program's time zone, such as 2020-03-11T09:05
+    /// When the sale was made, in the context's time zone, such as 2020-03-11T09:05
     #[arg(value_name = "TIME", value_parser = Moment::parse)]
     sold_at: Moment,
 }

@@ -201,7 +201,7 @@ impl Recoverer<'_> {
         let archive = source::open(self.args, &old, &self.env)?;
         let source = Source::choose(self, archive, &old).await?;
         let mut plan = Plan::new(self, &source, &old, into).await?;
-        let finding = Finding::of(self, &old).await?;
+        let finding = Finding::of(self, &old, None).await?;
         plan.notes.extend(finding.note());
         if self.args.dry_run {
             self.output
@@ -209,13 +209,7 @@ impl Recoverer<'_> {
             return Ok(None);
         }
         self.output.print_progress(&plan.text(&source));
-        self.require_yes()?;
-        finding.require_stopped()?;
-        let (verified, stopped) = tokio::join!(
-            source.verify(self.output),
-            source.check_unchanged(&self.env)
-        );
-        stopped.and(verified)?;
+        self.check(&source, &finding).await?;
         plan.files.add(BEGUN_FILE, self.begun(&source, None).text());
         plan.files.create(into)?;
         Ok(Some(source))
@@ -234,7 +228,8 @@ impl Recoverer<'_> {
                 "repeat the options in its {BEGUN_FILE}, or empty the machines and name a new directory with --into"
             )));
         }
-        let archive = source::open(self.args, &ClusterDir::open(&self.args.dir.dir)?, &self.env)?;
+        let old = ClusterDir::open(&self.args.dir.dir)?;
+        let archive = source::open(self.args, &old, &self.env)?;
         let status = self.probe(&into.join(CONTEXT_FILE)).await;
         let resuming = status.as_ref().and_then(restore::backup_in);
         // Two copies of the old directory give the same id and authority.
@@ -255,9 +250,22 @@ impl Recoverer<'_> {
             return Ok(None);
         }
         self.output.print_progress(&plan);
-        self.require_yes()?;
-        source.verify(self.output).await?;
+        // The old cluster may have returned since the recovery began.
+        let successor = ClusterDir::open(into)?.unlocked();
+        let finding = Finding::of(self, &old, Some(&successor)).await?;
+        self.check(&source, &finding).await?;
         Ok(Some(source))
+    }
+
+    /// What must hold before the plan is carried out: the operator agrees, the old cluster is stopped, and the backup is whole.
+    async fn check(&self, source: &Source, finding: &Finding) -> Result<(), Failure> {
+        self.require_yes()?;
+        finding.require_stopped()?;
+        let (verified, stopped) = tokio::join!(
+            source.verify(self.output),
+            source.check_unchanged(&self.env)
+        );
+        stopped.and(verified)
     }
 
     async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {

@@ -27,6 +27,8 @@ use tonic::{
 pub use causes::{LoggedCauses, RefusedCertificate, cause_of};
 use connector::Connector;
 use names::Names;
+#[doc(hidden)]
+pub use probe::Answerer;
 pub use tunnel::{HttpProxy, NotAProxy};
 
 use crate::{

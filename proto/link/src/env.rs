@@ -19,6 +19,7 @@ use std::{
     time::Duration,
 };
 
+#[doc(hidden)]
 pub use background::BackgroundJob;
 pub use current::{EnvRng, current_env, with_current_env};
 #[doc(hidden)]

@@ -127,6 +127,10 @@ impl Identity {
         })
     }
 
+    pub(crate) fn into_cluster_id(self) -> String {
+        self.cluster_id
+    }
+
     pub(crate) fn role_in(&self, cluster_id: &str) -> Result<&Role, IdentityError> {
         match self.subject_in(cluster_id)? {
             Subject::Role(role) => Ok(role),

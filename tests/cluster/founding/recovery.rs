@@ -88,6 +88,7 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     site.run(0, "pki key promote backup-key --dir kept")?;
     // Nothing starts the processes, so the first attempt is interrupted.
     site.run(5, &format!("{recover} --yes --wait 1s --timeout 1s"))?;
+    a_gateway_that_returns_stops_the_recovery(&mut site, &recover).await?;
     site.start_some(&[&PROCESSES[..], &ARCHIVER].concat())?;
     let recovered = site.run(0, &format!("{recover} --yes --timeout 60s"))?;
     ensure!(
@@ -167,6 +168,15 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     site.until(0, &format!("{again} kept"), r#""operators":["first"]"#)
         .await?;
     site.run(0, &format!("{again} kept-r1")).map(drop)
+}
+
+async fn a_gateway_that_returns_stops_the_recovery(site: &mut Site, recover: &str) -> Result<()> {
+    site.run(0, "install kept/machines/a --to old")?;
+    site.start_some(&[("old", "gateway")])?;
+    let again = format!("{recover} --yes --wait 1s --timeout 1s");
+    site.until(2, &again, "could buy in two").await?;
+    site.kill();
+    Ok(())
 }
 
 async fn a_deleted_file_is_replaced_by_a_new_base(site: &Site) -> Result<()> {

@@ -4,7 +4,7 @@
 //! that are not ready, and those sell again as soon as their nodes return.
 
 use futures_util::future::join_all;
-use quorate_link::TlsClient;
+use quorate_link::{Env, HttpProxy, TlsClient, client::Answerer};
 use quorate_shell::{context_file, exit::Failure, ui::question};
 
 use super::{PROBE_TIME, Recoverer};
@@ -24,26 +24,28 @@ pub(super) enum Finding {
 }
 
 impl Finding {
-    pub(super) async fn of(recoverer: &Recoverer<'_>, old: &ClusterDir) -> Result<Self, Failure> {
-        let path = old.path(CONTEXT_FILE);
-        let dialled = context_file::load(&path)?.value.gateways;
+    /// `successor`: the directory of a recovery that has begun. Its gateways may answer at the old addresses.
+    pub(super) async fn of(
+        recoverer: &Recoverer<'_>,
+        old: &ClusterDir,
+        successor: Option<&ClusterDir>,
+    ) -> Result<Self, Failure> {
+        let context = context_file::load(&old.path(CONTEXT_FILE))?.value;
+        let dialled = context.gateways;
         let (gateways, nodes) = own_addresses(old, &dialled)?;
         let all = [&dialled[..], &gateways, recoverer.common.gateway.as_slice()].concat();
-        // Only the call goes through a context's HTTP proxy.
-        let (status, gateway, node) = tokio::join!(
-            recoverer.probe(&path),
-            first_answering(&all, recoverer, old),
-            first_answering(&nodes, recoverer, old)
-        );
+        let probe = Probe::new(successor.unwrap_or(old), context.proxy, &recoverer.env)?;
+        let (gateways_found, nodes_found) = tokio::join!(probe.all(&all), probe.all(&nodes));
+        let ours = successor.map(|it| Answerer::Gateway(it.cluster.cluster_id.clone()));
+        let gateway = gateways_found
+            .iter()
+            .find(|(_, it)| Some(it) != ours.as_ref());
         let is_direct = dialled.len() > 1 && dialled.iter().all(|it| gateways.contains(it));
-        Ok(match (status, gateway?, node?) {
-            (Some(status), ..) => Self::Runs(format!(
-                "a gateway of cluster {} answers",
-                status.cluster_id
-            )),
-            (_, Some(address), _) => Self::Runs(format!("a gateway answers at {address}")),
-            _ if recoverer.args.machines.gateways_stopped => Self::Silent,
-            (.., Some(address)) => Self::MayRun(format!("a node answers at {address}")),
+        Ok(match (gateway, nodes_found.first()) {
+            (Some((address, _)), _) => Self::Runs(format!("a gateway answers at {address}")),
+            // The question was answered when the recovery began, and the nodes may be the successor's by now.
+            _ if successor.is_some() || recoverer.args.machines.gateways_stopped => Self::Silent,
+            (_, Some((address, _))) => Self::MayRun(format!("a node answers at {address}")),
             _ if is_direct => Self::Silent,
             _ => Self::MayRun(format!(
                 "nothing answers at {}, but a load balancer would hide gateways that are not ready",
@@ -103,21 +105,29 @@ fn own_addresses(
     Ok((gateways, nodes))
 }
 
-async fn first_answering(
-    addresses: &[String],
-    Recoverer { env, .. }: &Recoverer<'_>,
-    old: &ClusterDir,
-) -> Result<Option<String>, Failure> {
-    let tls = TlsClient::anonymous(old.trust()?.pem().as_bytes(), env)
-        .map_err(|error| Failure::usage(error.to_string()))?;
-    let answers = join_all(
-        addresses
-            .iter()
-            .map(|it| env.timeout(PROBE_TIME, tls.is_answered_at(it))),
-    )
-    .await;
-    Ok(answers
-        .iter()
-        .position(|it| matches!(it, Ok(true)))
-        .map(|at| addresses[at].clone()))
+/// Tries addresses directly, and through the HTTP proxy of the old context.
+struct Probe<'a> {
+    clients: Vec<TlsClient>,
+    env: &'a Env,
+}
+
+impl<'a> Probe<'a> {
+    fn new(trusted: &ClusterDir, proxy: Option<HttpProxy>, env: &'a Env) -> Result<Self, Failure> {
+        let direct = TlsClient::anonymous(trusted.trust()?.pem().as_bytes(), env)
+            .map_err(|error| Failure::usage(error.to_string()))?;
+        let proxied = proxy.map(|it| direct.clone().through(Some(it)));
+        let clients = proxied.into_iter().chain([direct]).collect();
+        Ok(Self { clients, env })
+    }
+
+    /// The addresses at which a server answers.
+    async fn all<'s>(&self, addresses: &'s [String]) -> Vec<(&'s str, Answerer)> {
+        let attempts = addresses.iter().flat_map(|address| {
+            self.clients.iter().map(move |client| async move {
+                let answer = self.env.timeout(PROBE_TIME, client.answerer_at(address));
+                Some((address.as_str(), answer.await.ok()??))
+            })
+        });
+        join_all(attempts).await.into_iter().flatten().collect()
+    }
 }

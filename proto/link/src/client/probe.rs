@@ -1,34 +1,50 @@
 //! Finds out whether a server runs, whatever it thinks of our certificate and we of its own.
 
-use rustls::{ClientConnection, pki_types::ServerName};
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
-};
+use std::io;
 
-use super::TlsClient;
-use crate::identity::GATEWAY_SERVER_NAME;
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
-/// The types of the records with which a server can answer a greeting: an alert, or its handshake (RFC 8446, section 5.1).
-const FIRST_RECORDS: [u8; 2] = [21, 22];
+use super::{HttpProxy, TlsClient};
+use crate::identity::{GATEWAY_SERVER_NAME, Identity};
+
+/// Who has answered in TLS.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Answerer {
+    /// A gateway with a valid certificate of the cluster with this id.
+    Gateway(String),
+    /// A server that has refused the handshake, or whose certificate is not that of a gateway, or is not valid here.
+    Unknown,
+}
 
 impl TlsClient {
-    /// Whether `host:port` answers a greeting in TLS. A load balancer without a server behind it only accepts the connection.
+    /// Begins a handshake with `host:port`. `None`: no server answers; a load balancer without one only accepts the connection.
     /// The caller limits the time.
-    pub async fn is_answered_at(&self, address: &str) -> bool {
-        let first_byte = async {
-            let (name, mut greeting) =
-                (ServerName::try_from(GATEWAY_SERVER_NAME).ok()?, Vec::new());
-            ClientConnection::new(self.config(), name)
-                .ok()?
-                .write_tls(&mut greeting)
-                .ok()?;
-            let mut stream = TcpStream::connect(address).await.ok()?;
-            stream.write_all(&greeting).await.ok()?;
-            stream.read_u8().await.ok()
-        };
-        first_byte
-            .await
-            .is_some_and(|it| FIRST_RECORDS.contains(&it))
+    #[doc(hidden)]
+    pub async fn answerer_at(&self, address: &str) -> Option<Answerer> {
+        match self.cluster_at(address).await {
+            Ok(id) => Some(id.map_or(Answerer::Unknown, Answerer::Gateway)),
+            Err(error) => match error.get_ref()?.downcast_ref::<rustls::Error>()? {
+                // A proxy without a server can answer in HTTP.
+                rustls::Error::InvalidMessage(_) => None,
+                _ => Some(Answerer::Unknown),
+            },
+        }
+    }
+
+    async fn cluster_at(&self, address: &str) -> io::Result<Option<String>> {
+        let dialled = self.proxy.as_ref().map_or(address, HttpProxy::address);
+        let mut socket = TcpStream::connect(dialled).await?;
+        if let Some(proxy) = &self.proxy {
+            proxy.open_tunnel(&mut socket, address).await?;
+        }
+        let name = ServerName::try_from(GATEWAY_SERVER_NAME).map_err(io::Error::other)?;
+        let handshake = TlsConnector::from(self.config()).connect(name, socket);
+        let stream = handshake.await?;
+        let chain = stream.get_ref().1.peer_certificates().unwrap_or_default();
+        let identity = chain.first().and_then(|it| Identity::read(it).ok());
+        Ok(identity.map(Identity::into_cluster_id))
     }
 }

@@ -8,7 +8,10 @@ use std::{
 
 use futures_util::FutureExt as _;
 use quorate_proto::ids::NodeId;
-use tokio::net::TcpListener;
+use tokio::{
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
+    net::{TcpListener, TcpStream},
+};
 use tonic::transport::Server;
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
@@ -159,4 +162,59 @@ async fn an_error_says_whose_certificate_is_refused_and_why() {
         let error = call(&client, name, LONG).await.unwrap_err();
         assert!(error.contains(whose) && error.contains(why), "{error}");
     }
+}
+
+#[tokio::test]
+async fn a_probe_counts_any_answer_in_tls_and_names_the_cluster_of_a_valid_gateway() {
+    let (authority, env) = (CertificateAuthority::new("demo").unwrap(), Env::system());
+    let gateway = |validity| {
+        let issued = authority.issue_valid(&Role::Gateway("a".to_owned()), &[], validity);
+        authority.material(&issued.unwrap())
+    };
+    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &env).unwrap();
+    for (material, expected) in [
+        (
+            gateway(VALID_FOR_DEVELOPMENT),
+            Answerer::Gateway("demo".to_owned()),
+        ),
+        (gateway(EXPIRED), Answerer::Unknown),
+        (any_material(), Answerer::Unknown),
+    ] {
+        let address = serve(&material).await.to_string();
+        assert_eq!(client.answerer_at(&address).await, Some(expected));
+    }
+    // As load balancers without a server behind them.
+    for answer in ["", "HTTP/1.1 503 Service Unavailable\r\n\r\n"] {
+        let (listener, address) = listener().await;
+        let answers = async {
+            let (mut socket, _) = listener.accept().await.unwrap();
+            socket.write_all(answer.as_bytes()).await.unwrap();
+            socket.shutdown().await.unwrap();
+            socket
+        };
+        let address = address.to_string();
+        let (found, _open) = tokio::join!(client.answerer_at(&address), answers);
+        assert_eq!(found, None, "{answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_probe_goes_through_the_proxy_of_its_client() {
+    let (material, env) = (any_material(), Env::system());
+    let (server, (listener, address)) = (serve(&material).await, listener().await);
+    let proxy = async {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut request = Vec::new();
+        while !request.ends_with(b"\r\n\r\n") {
+            request.push(socket.read_u8().await.unwrap());
+        }
+        assert!(request.starts_with(format!("CONNECT {NAME} ").as_bytes()));
+        socket.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+        let mut server = TcpStream::connect(server).await.unwrap();
+        let _ends_with_the_probe = tokio::io::copy_bidirectional(&mut socket, &mut server).await;
+    };
+    let client = TlsClient::anonymous(&material.ca_pem, &env).unwrap();
+    let client = client.through(format!("http://{address}").parse().ok());
+    let (found, ()) = tokio::join!(client.answerer_at(NAME), proxy);
+    assert_eq!(found, Some(Answerer::Unknown));
 }

@@ -12,6 +12,20 @@ if [ $# -gt 1 ] || [ ! -d "$directory/machines" ]; then
 fi
 
 existing=$(kubectl get secrets,deployments --output name)
+
+# As `quorate install` does, refuses a bundle that lacks the last change of keys or revocations in the installed ca.pem.
+for bundle in "$directory"/machines/*; do
+  name=${bundle##*/}
+  grep -qxF "secret/$name" <<<"$existing" || continue
+  last=$(kubectl get secret "$name" --output 'jsonpath={.data.ca\.pem}' | base64 --decode |
+    sed -n 's/^\(# quorate change [0-9a-f]*\) .*/\1/p' | tail -n 1)
+  if [ -n "$last" ] && ! grep -qF "$last" "$bundle/ca.pem"; then
+    echo "$directory is an older copy of the cluster's directory, and would undo changes in the Secret $name; nothing was changed." \
+      "Use the newest copy, or \`quorate pki catch-up\`. If the Secrets are those of another cluster, delete them first" >&2
+    exit 2
+  fi
+done
+
 to_restart=()
 for bundle in "$directory"/machines/*; do
   name=${bundle##*/}

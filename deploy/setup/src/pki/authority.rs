@@ -10,7 +10,10 @@ use quorate_link::{
 use quorate_shell::{
     exit::Failure,
     files, keys,
-    ui::output::{Output, Style},
+    ui::{
+        output::{Output, Style},
+        question,
+    },
 };
 use serde_json::json;
 
@@ -21,6 +24,8 @@ use crate::cluster_dir::{
     history,
 };
 
+const RETIREMENT_EFFECT: &str = "once this is deployed, the certificates of the old authority are refused, also those that are kept elsewhere; this cannot be undone";
+
 #[derive(Debug, Subcommand)]
 pub(super) enum AuthorityCommand {
     /// Make a new authority, which signs from now on; the old one stays trusted
@@ -30,7 +35,11 @@ pub(super) enum AuthorityCommand {
         days: u16,
     },
     /// Trust only the newest authority, and delete the key of the old one
-    Retire,
+    Retire {
+        /// Do not ask at a terminal
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 pub(super) fn run(
@@ -49,7 +58,10 @@ pub(super) fn run(
             );
             ("the old and a new authority are trusted", next)
         }
-        AuthorityCommand::Retire => {
+        AuthorityCommand::Retire { yes } => {
+            if !yes && dir.trust()?.authorities().len() > 1 {
+                question::confirm(RETIREMENT_EFFECT)?;
+            }
             retire(dir, env)?;
             ("only the newest authority is trusted", deploy)
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum as _};
 use quorate_link::{
     Env,
-    certs::{Change, Trust},
+    certs::{Change, History, Trust},
 };
 use quorate_proto::trust::ChangeId;
 use quorate_shell::{
@@ -82,7 +82,7 @@ pub(super) fn run(
         warnings.push("the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, even to one that was retired. All terminals and operators must then trust those, and all machines must be installed at once".to_owned());
     }
     if !warnings.is_empty() && !args.accept_missing_keys {
-        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Other keys than the authority's are in the files of a gateway and of the archiver. If the keys are lost, add --accept-missing-keys"));
+        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Other keys than the authority's are in the files of a gateway and of the archiver. If the keys are lost or retired, add --accept-missing-keys"));
     }
     warnings.extend(progress::forget_overtaken(&missed, dir)?);
     if has_finished_authority {
@@ -142,16 +142,8 @@ fn repeat(
     merged: &Trust,
     env: &Env,
 ) -> Vec<String> {
-    let (secret, mut lost) = (file.secret, Vec::new());
-    let had_keys = !file.keys.is_empty();
-    // Releases before 1.1.0 have added keys without a record.
-    for key in &found {
-        if !file.retired.contains(key)
-            && history::of_key(merged.history(), &secret.name_of(key)).is_empty()
-        {
-            file.apply(Verb::Add, key);
-        }
-    }
+    let (secret, had_keys) = (file.secret, !file.keys.is_empty());
+    let mut lost = repeat_unrecorded(file, &found, merged.history());
     found.extend(file.keys.iter().chain(&file.retired).cloned());
     for KeyChange { verb, name, .. } in missed
         .iter()
@@ -176,6 +168,34 @@ fn repeat(
         file.keys.push(secrets::random_key(env));
     }
     lost
+}
+
+/// Releases before 1.1.0 have changed keys without a record, so only the keys that were `found` show what they did. Returns a sentence
+/// for each key that this retires.
+fn repeat_unrecorded(file: &mut KeyFile<'_>, found: &[Key], history: &History) -> Vec<String> {
+    let secret = file.secret;
+    let verbs = |key: &Key| history::of_key(history, &secret.name_of(key));
+    let mut older = found.to_vec();
+    older.retain(|key| !file.retired.contains(key) && verbs(key).first() != Some(&Verb::Add));
+    older.iter().for_each(|key| file.apply(Verb::Add, key));
+    let is_promoted = |key: &Key| verbs(key).contains(&Verb::Promote);
+    if let Some(used) = older.iter().find(|key| !is_promoted(key))
+        && !is_promoted(&file.keys[0])
+    {
+        file.apply(Verb::Promote, used);
+    }
+    let mut gone = file.keys.clone();
+    gone.retain(|key| !found.is_empty() && !found.contains(key) && verbs(key).is_empty());
+    let retire = |key: &Key| {
+        file.apply(Verb::Retire, key);
+        format!(
+            "no source has the key {} of {}, so a release before 1.1.0 has probably retired it, perhaps after a theft. Once this copy retires it too, {}",
+            secret.name_of(key),
+            secret.file(),
+            secret.effect_of_loss()
+        )
+    };
+    gone.iter().map(retire).collect()
 }
 
 /// The `ca.pem` of a bundle or of a cluster's directory, if it is related to `own`.

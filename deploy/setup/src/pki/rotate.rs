@@ -56,7 +56,7 @@ pub(super) struct RotateArgs {
     #[arg(long, value_name = "TASK,…", value_enum, value_delimiter = ',')]
     confirm: Vec<Task>,
 
-    /// The secret was stolen: skip the waiting times, although what still needs the old key stops working, and give certificates new keys
+    /// The secret was stolen: skip the waiting times, although what still needs the old key stops working. With the authority, all certificates get new keys
     #[arg(long, requires = "kind")]
     stolen: bool,
 
@@ -91,6 +91,13 @@ pub(super) async fn run(
     env: &Env,
 ) -> Result<(), Failure> {
     let mut dir = ClusterDir::open_current(root)?;
+    if args.stolen && args.kind == Some(Kind::Certificates) {
+        return Err(Failure::usage("a stolen certificate stays valid beside a new one; nothing was changed").next(format!(
+            "for that of an operator or a connected system, run `{}`. For that of a server, run `{}`",
+            dir.command("pki revoke NAME"),
+            dir.command("pki rotate authority --stolen")
+        )));
+    }
     let _only_rotation = files::lock(&dir.path(SECRETS))?;
     let before = progress::load(&dir)?;
     let context = CliContext::at(&dir.path(CONTEXT_FILE), common, output, env.clone())?;

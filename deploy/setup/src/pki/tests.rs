@@ -350,6 +350,51 @@ async fn a_copy_of_an_earlier_release_undoes_no_revocation_and_destroys_no_key()
 }
 
 #[tokio::test]
+async fn catching_up_repeats_what_an_earlier_release_did_to_keys() {
+    let [add, promote, retire] = ["add", "promote --yes", "retire --yes"];
+    for (unrecorded, recorded) in [
+        (&[add, promote][..], &[][..]),
+        (&[add, promote, retire], &[]),
+        (&[add], &[promote]),
+        (&[add, promote], &[retire]),
+    ] {
+        let mut world = World::new().await;
+        world.copy(0, 0);
+        let trust = world.copies[0].0.join("ca/ca.pem");
+        let before = fs::read(&trust).unwrap();
+        for verb in unrecorded {
+            let words = format!("key {verb} card-keys");
+            world.pki(0, &words).await.unwrap();
+        }
+        let dir = ClusterDir::open(&world.copies[0].0).unwrap().unlocked();
+        dir.replace_everywhere(&trust, &before).unwrap();
+        for verb in recorded {
+            let words = format!("key {verb} card-keys");
+            world.pki(0, &words).await.unwrap();
+        }
+        world.install(0).await.unwrap();
+
+        let words = format!("catch-up {}", world.etc().display());
+        let stopped = world.pki(1, &words).await.err().unwrap_or_default();
+        let is_named = stopped.contains("has probably retired it");
+        assert_eq!(is_named, unrecorded.contains(&retire), "{stopped}");
+        world.catch_up(1, 1).await;
+        assert_eq!(
+            card_keys(&world.copies[1].0.join("secrets")),
+            card_keys(&world.etc()),
+            "{unrecorded:?}, then {recorded:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn new_certificates_are_no_remedy_for_a_theft() {
+    let world = World::new().await;
+    let refusal = world.pki(0, "rotate certificates --stolen").await;
+    assert!(refusal.unwrap_err().contains("pki revoke"));
+}
+
+#[tokio::test]
 async fn catching_up_stops_before_a_key_or_an_authority_is_lost() {
     for (change, cause) in [
         ("key add card-keys", "every card"),

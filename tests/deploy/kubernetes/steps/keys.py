@@ -3,9 +3,10 @@
 import base64
 import shutil
 import subprocess
+from pathlib import Path
 
 import desk
-from kubectl import objects, pod_ids, pods
+from kubectl import kubectl, objects, pod_ids, pods
 from sales import Sales
 from support import attempt, passed, run, wait_until
 
@@ -21,7 +22,11 @@ def revoke_and_go_back(sales: Sales) -> None:
     desk.wait_until_healthy()
     passed("a revocation reaches all running gateways")
 
-    run("./secrets.sh", "older-copy")
+    assert "older copy" in run("./secrets.sh", "older-copy", code=2)
+    passed("secrets.sh refuses an older copy")
+    for bundle in Path("older-copy/machines").iterdir():
+        secret = kubectl("create", "secret", "generic", bundle.name, f"--from-file={bundle}", "--dry-run=client", "--output=yaml")
+        kubectl("replace", "--filename", "-", input=secret)
     # Once all gateways have gone back, a comparison between them would show nothing.
     wait_until("all gateways have the older files", lambda: all(it.returncode == 0 for it in ask_each_gateway()))
     problem = wait_until("the status names each gateway that went back", problem_of_all_gateways)

@@ -79,6 +79,13 @@ fn lagging(status: &GetStatusResponse, dir: &ClusterDir) -> Result<Option<String
     );
     let is_current =
         |trust: &Option<TrustStatus>| trust.as_ref().is_some_and(|it| it.last_change == last);
+    let mut trusts = status.gateways.iter().flat_map(|it| &it.trust);
+    if let Some(trust) = trusts.find(|it| it.last_change == last && !it.missing_change.is_empty()) {
+        return Ok(Some(format!(
+            "this is an older copy of the directory, which lacks the change {}: install the bundles of the newest copy",
+            trust.missing_change
+        )));
+    }
     let mut names = Vec::new();
     for gateway in status
         .gateways

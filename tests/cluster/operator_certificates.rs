@@ -1,18 +1,20 @@
-//! What an operator is told whose certificate ends soon, or is not accepted.
+//! What an operator is told whose certificate ends soon, or is not accepted, and what a server's probe says after the end of its own.
 
-use std::{fs, process::Command};
+use std::{fs, process::Command, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::{Timestamp, ToSpan as _, tz::TimeZone};
 use quorate_client::Context;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
+    http::get,
     with_cluster,
 };
 use quorate_link::{
     Role,
     certs::{CertificateAuthority, Validity},
 };
+use quorate_proto::ids::NodeId;
 
 use crate::PROGRAM;
 
@@ -105,6 +107,41 @@ fn an_operator_is_warned_in_time_and_then_told_the_cause() {
         ensure!(ended == Some(5), "{ended:?}: {said}");
         for words in ["authority expires on", "context of another cluster"] {
             ensure!(said.contains(words), "{said}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn a_server_is_not_ready_after_its_certificate_has_expired() {
+    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+        let (past, mut issued) = (days(cluster, -9, -1)?, Vec::new());
+        cluster.change_authorities(|all| {
+            let roles = [Role::Node(NodeId(1)), Role::Gateway("a".to_owned())];
+            issued.extend(roles.iter().map(|it| all[0].issue_valid(it, &[], past)));
+        })?;
+        for (issued, name) in issued.into_iter().zip(["node-1/node", "gateway-1/gateway"]) {
+            let issued = issued?;
+            fs::write(cluster.path(&format!("{name}.pem")), &issued.cert_pem)?;
+            fs::write(cluster.path(&format!("{name}.key")), &*issued.key_pem)?;
+        }
+        // A running process would refuse these files.
+        for process in [&mut cluster.nodes[0], &mut cluster.gateways[0]] {
+            process.kill();
+            process.start(&[])?;
+        }
+        let give_up = cluster.env.monotonic() + Duration::from_secs(60);
+        let (nodes, gateways) = (
+            cluster.node_metrics_addresses(),
+            cluster.gateway_metrics_addresses(),
+        );
+        for address in [&nodes[0], &gateways[0]] {
+            while get(address, "/live").is_err() {
+                ensure!(cluster.env.monotonic() < give_up, "{address} is silent");
+                cluster.env.sleep(Duration::from_millis(50)).await;
+            }
+            let (status, why) = get(address, "/ready")?;
+            ensure!(status == 503 && why.contains("expired on"), "{why}");
         }
         Ok(())
     });

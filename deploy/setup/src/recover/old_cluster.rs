@@ -30,8 +30,8 @@ impl Finding {
         old: &ClusterDir,
         successor: Option<&ClusterDir>,
     ) -> Result<Self, Failure> {
-        let context = context_file::load(&old.path(CONTEXT_FILE))?.value;
-        let dialled = context.gateways;
+        let context = context_file::load(&old.path(CONTEXT_FILE))?;
+        let dialled = context.value.gateways;
         let (gateways, nodes) = own_addresses(old, &dialled)?;
         let all = [&dialled[..], &gateways, recoverer.common.gateway.as_slice()].concat();
         let probe = Probe::new(successor.unwrap_or(old), context.proxy, &recoverer.env)?;

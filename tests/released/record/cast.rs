@@ -28,6 +28,8 @@ pub(crate) const POST: &str = "post";
 pub(crate) const SECOND_POST: &str = "second-post";
 /// At the pharmacy.
 pub(crate) const PYTHON: &str = quorate_released::python::TERMINAL;
+/// At the pharmacy; its journal has corrections that the ledger has acknowledged.
+pub(crate) const PUMP: &str = "pump";
 /// At a suspended site.
 pub(crate) const MART: &str = "mart";
 
@@ -39,10 +41,13 @@ pub(crate) const PYTHON_CUSTOMER: &str = "8505041300001";
 pub(crate) const PYTHON_PLATE: &str = "ZZB0001";
 
 /// The cars of `tests/web/released/scene.mjs`.
-pub(crate) const TILL_PLATES: [&str; 2] = ["ZZB0002", "ZZB0003"];
+pub(crate) const TILL_PLATES: [&str; 3] = ["ZZB0002", "ZZB0003", "ZZB0004"];
 
 /// Uploads more sales to [`Person::Frequent`] than a citizen's record holds.
 pub(crate) const UPLOAD_LIST: &str = "terminal upload $DIR/terminals/list.csv --program water";
+
+/// Uploads the line that says what [`Vehicle::OnList`] has taken.
+pub(crate) const UPLOAD_PUMPED: &str = "terminal upload $DIR/terminals/pumped.csv --program fuel";
 
 /// Exit codes.
 pub(crate) const OK: i32 = 0;
@@ -96,10 +101,16 @@ pub(crate) enum Person {
     New,
     /// A void has arrived before their sale.
     Overtaken,
+    /// Bought while the clocks were two days ahead, and again after they were set back.
+    Redated,
+    /// Bought water under another program than `water`.
+    AtTheWell,
+    /// Has a void that the journal keeps, in case the cluster loses it.
+    Undone,
 }
 
 impl Person {
-    pub(crate) const ALL: [Self; 21] = [
+    pub(crate) const ALL: [Self; 24] = [
         Self::Returning,
         Self::Unseen,
         Self::Copied,
@@ -121,6 +132,9 @@ impl Person {
         Self::LateVoided,
         Self::New,
         Self::Overtaken,
+        Self::Redated,
+        Self::AtTheWell,
+        Self::Undone,
     ];
 
     /// The id of this person's request with this number.
@@ -208,10 +222,18 @@ pub(crate) enum Vehicle {
     InFeed,
     /// Has an online sale that is still open in the journal.
     AtThePump,
+    /// Has a settlement that the journal keeps, in case the cluster loses it.
+    Pumped,
+    /// Has a sale that a line of a paper list has settled.
+    OnList,
+    /// Has a slip that is less far beyond the ration since another sale was settled.
+    Relieved,
+    /// Was changed by two imports, of which only the first is undone.
+    Reimported,
 }
 
 impl Vehicle {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Settled,
         Self::Granted,
         Self::WithBasket,
@@ -223,6 +245,10 @@ impl Vehicle {
         Self::Reclassified,
         Self::InFeed,
         Self::AtThePump,
+        Self::Pumped,
+        Self::OnList,
+        Self::Relieved,
+        Self::Reimported,
     ];
 
     pub(crate) fn plate(self) -> String {
@@ -264,13 +290,17 @@ pub(crate) const IMPORT_LATER: &str =
     "admin register import $DIR/terminals/later.csv --program fuel --dated 2020-06-03";
 /// How that file is read.
 pub(crate) const DIALECT: &str = "$DIR/terminals/dialect.toml";
+pub(crate) const IMPORT_VANS: &str =
+    "admin register import $DIR/terminals/vans.csv --program fuel --dated 2020-06-02";
+/// Ignores a column of that file.
+pub(crate) const VANS_DIALECT: &str = "$DIR/terminals/vans.toml";
 
 /// Prints the events that follow the stored cursor.
 pub(crate) const RESUME_FEED: &str = "admin feed --cursor $DIR/terminals/feed.cursor";
 
-/// Gives [`Vehicle::Helped`] five more litres.
-pub(crate) fn grant() -> String {
-    let (holder, request) = (Vehicle::Helped, Vehicle::Helped.request(2));
+/// Gives [`Vehicle::Helped`] five more litres, as the request with this number.
+pub(crate) fn grant(number: u8) -> String {
+    let (holder, request) = (Vehicle::Helped, Vehicle::Helped.request(number));
     format!("admin grant {holder} --line petrol=5 --reason theft --case 19 --request-id {request}")
 }
 

@@ -1,6 +1,7 @@
 //! What happens to a cluster until its files become a fixture. Only the released program acts, through its commands, its
 //! till and its Python package.
 
+mod seventh;
 mod sixth;
 
 use std::{
@@ -21,7 +22,7 @@ use serde_json::Value;
 
 use crate::cast::{Person::*, Vehicle::*, *};
 
-/// Programs and sites.
+/// Programs, sites and an inventory.
 const INPUT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/record/input");
 
 const DISKS: [&str; 3] = ["node-1/data", "node-2/data", "node-3/data"];
@@ -66,8 +67,7 @@ impl History {
         self.found().await?;
         self.in_march().await?;
 
-        self.restart_at(at("10:00")).await?;
-        self.scene.cluster.await_whole().await?;
+        self.sell_under_a_wrong_date().await?;
         self.across_peppers().await?;
         self.reshape().await?;
         self.sell_online().await?;
@@ -78,11 +78,13 @@ impl History {
         self.at_third_version().await?;
         let [blocked_card, card] = self.at_fifth_version().await?;
         self.at_sixth_version().await?;
+        self.at_seventh_version().await?;
         self.run(PYTHON, OK, "fill").await?;
         browser::run(&self.scene, "released/record.mjs")?;
         self.administer().await?;
         self.stop_archiver(archiver).await?;
         self.leave_slips_waiting().await?;
+        self.sell_while_suspended().await?;
         self.back_up_and_stop().await?;
 
         self.crash().await?;
@@ -111,6 +113,7 @@ impl History {
             let file = file?;
             fs::copy(file.path(), self.path("").join(file.file_name()))?;
         }
+        self.write_trust_history().await?;
         self.scene.start().await?;
         self.scene.setup.is_new = false;
 
@@ -124,6 +127,7 @@ impl History {
             (STOLEN, PHARMACY_SITE),
             (VOUCHER_DESK, PHARMACY_SITE),
             (PYTHON, PHARMACY_SITE),
+            (PUMP, PHARMACY_SITE),
             (POST, POST_SITE),
             (SECOND_POST, POST_SITE),
             (MART, MART_SITE),
@@ -167,7 +171,16 @@ impl History {
 
     /// What has expired by June.
     async fn in_march(&mut self) -> anyhow::Result<()> {
-        self.restart_at(on("2020-03-09", "10:00")).await?;
+        self.set_clocks_back(on("2020-03-09", "10:00")).await?;
+        self.replace_pepper(0x12).await?;
+        self.run(PHARMACY, OK, &stock("receive 500", 1)).await?;
+        self.run(PHARMACY, OK, &Returning.buys(2, 1)).await?;
+        drained(&self.scene.cluster).await
+    }
+
+    /// Restarts the cluster at an earlier time. No shard may have been split yet.
+    async fn set_clocks_back(&mut self, time: Timestamp) -> anyhow::Result<()> {
+        self.restart_at(time).await?;
         let have_leaders = async |status: &GetStatusResponse| {
             let shards = &status.shards;
             !shards.is_empty() && shards.iter().all(|shard| shard.leader().is_some())
@@ -180,12 +193,7 @@ impl History {
             let set_back = format!("admin clock set-back --shard {shard} --reason wrong-date");
             self.operate(&set_back).await?;
         }
-        cluster.await_whole().await?;
-
-        self.replace_pepper(0x12).await?;
-        self.run(PHARMACY, OK, &stock("receive 500", 1)).await?;
-        self.run(PHARMACY, OK, &Returning.buys(2, 1)).await?;
-        drained(&self.scene.cluster).await
+        cluster.await_whole().await.map(|_| ())
     }
 
     async fn across_peppers(&mut self) -> anyhow::Result<()> {

@@ -156,6 +156,8 @@ impl List {
         self.ledger();
         self.fuel(issued);
         self.register();
+        self.covered_import();
+        self.help_desk();
     }
 
     fn contents(&mut self, issued: &Issued) {
@@ -166,7 +168,10 @@ impl List {
         self.slips();
         self.fuel(issued);
         self.register();
+        self.covered_import();
+        self.help_desk();
         self.open_sale();
+        self.pump();
     }
 
     fn settings(&mut self) {
@@ -188,10 +193,16 @@ impl List {
         self.shows = "the feed is kept";
         self.ask(OPERATOR, OK, "admin feed status");
         self.ask(FEED_READER, OK, "admin feed");
+        self.ask(FEED_READER, OK, "admin feed --updates");
     }
 
     fn ledger(&mut self) {
         self.sums("stock, reports and counts are kept");
+        self.shows = "the books tell the programs of one product apart, also a removed one";
+        for program in ["water", "well", "spring"] {
+            let scope = format!("--program {program} --from 2020-06-01 --to {DAY}");
+            self.ask(OPERATOR, OK, format!("admin report sites {scope}"));
+        }
         self.shows = "every purchase is kept";
         for person in Person::ALL {
             self.ask(OPERATOR, OK, format!("admin history {person}"));
@@ -230,6 +241,7 @@ impl List {
             Represented,
             OnPaper,
             Confirmed,
+            Redated,
         ] {
             self.ask(PHARMACY, DENIED, person.buys(1, 9));
         }
@@ -295,7 +307,7 @@ impl List {
 
     fn register(&mut self) {
         self.shows = "a grant is given once, and can be used";
-        self.ask(OPERATOR, OK, grant());
+        self.ask(OPERATOR, OK, grant(2));
         self.ask(POST, OK, Helped.buys("--qty 40 --or-less", 3));
         self.shows = "a hold and a first day still deny";
         self.ask(POST, DENIED, Held.buys("--qty 1", 2));
@@ -314,6 +326,22 @@ impl List {
         self.ask(OPERATOR, OK, "admin program changes");
     }
 
+    fn covered_import(&mut self) {
+        self.shows = "a saved dialect keeps its ignored column";
+        let plan = format!("{IMPORT_VANS} --dialect {VANS_DIALECT} --dry-run");
+        self.ask(OPERATOR, OK, plan);
+        self.shows = "an undo also takes back the undone import that it has covered";
+        self.ask(OPERATOR, OK, format!("admin register show {Reimported}"));
+        self.ask(OPERATOR, OK, "admin register undo 5 --program fuel");
+        self.ask(OPERATOR, OK, format!("admin register show {Reimported}"));
+    }
+
+    fn help_desk(&mut self) {
+        self.shows = "the guards of the help desk are kept, and its budget stays used up";
+        self.ask(OPERATOR, OK, "admin help-desk guards");
+        self.ask(OPERATOR, REFUSED, grant(5));
+    }
+
     fn open_sale(&mut self) {
         self.shows = "the journal settles its open sale without the ID";
         let (sale, request) = (AtThePump.request(1), AtThePump.request(2));
@@ -322,19 +350,37 @@ impl List {
         self.ask(OPERATOR, OK, format!("admin history {AtThePump}"));
     }
 
+    fn pump(&mut self) {
+        self.shows = "the journal sends its acknowledged settlement and void again";
+        self.ask(PUMP, OK, "terminal hand-in --again");
+        self.shows = "a line that has settled a sale is recognised";
+        self.ask(PUMP, OK, UPLOAD_PUMPED);
+        self.shows = "the journal remembers a refusal";
+        let slip = Held.buys("--qty 1 --on-paper", 4);
+        self.ask(PUMP, OK, format!("terminal {slip}"));
+    }
+
     fn till(&mut self) {
         self.shows = "every sale of the tills is recorded once";
         for number in TILL_CUSTOMERS {
             self.ask(PHARMACY, OK, format!("history 8505041{}", 200_000 + number));
         }
         // The other car also buys during the test, under a random request id.
-        let [granted, _] = TILL_PLATES;
-        self.ask(PHARMACY, OK, format!("history {granted} --program fuel"));
+        let [granted, _, settled] = TILL_PLATES;
+        for plate in [granted, settled] {
+            self.ask(PHARMACY, OK, format!("history {plate} --program fuel"));
+        }
     }
 
     fn python(&mut self) {
         self.shows = "the journal of the Python package goes on, and all that waits is recorded";
-        for command in ["list", "go-on-offline", "remember", "hand-in"] {
+        for command in [
+            "list",
+            "repeat-denial",
+            "go-on-offline",
+            "remember",
+            "hand-in",
+        ] {
             self.ask(PYTHON, OK, command);
         }
         self.ask(
@@ -358,6 +404,8 @@ impl List {
         self.ask(OPERATOR, OK, format!("admin report sites {days} --by-day"));
         self.ask(OPERATOR, OK, "admin report over-quota");
         self.ask(OPERATOR, OK, "admin report irregular");
+        self.ask(OPERATOR, OK, "admin report unsettled");
+        self.ask(OPERATOR, OK, "admin report help-desk");
         self.ask(
             OPERATOR,
             OK,

@@ -37,6 +37,7 @@ pub fn stabilise(answer: &mut Value, opened_at: Timestamp) {
         Value::Object(fields) => {
             fields.retain(|name, _| !UNSTABLE_FIELDS.contains(&name.as_str()));
             forget_new_audit_hashes(fields, &run);
+            forget_end_of_new_refusal(fields, &run);
             // Uploads are answered as their shards decide them.
             if let Some(Value::Array(slips)) = fields.get_mut("slips") {
                 slips.sort_by_key(|slip| slip["sequence"].as_u64());
@@ -91,6 +92,14 @@ fn forget_new_audit_hashes(fields: &mut Map<String, Value>, run: &Range<Timestam
     }
 }
 
+/// The allowance of a refused holder begins with the verdict, and ends a fixed time after it.
+fn forget_end_of_new_refusal(fields: &mut Map<String, Value>, run: &Range<Timestamp>) {
+    let start = fields.get("window_start").and_then(Value::as_str);
+    if start.is_some_and(|start| is_within(start, run)) {
+        fields.remove("window_end");
+    }
+}
+
 fn is_within(text: &str, run: &Range<Timestamp>) -> bool {
     text.parse().is_ok_and(|time| run.contains(&time))
 }
@@ -129,6 +138,17 @@ mod tests {
         let mut answer = json!({"times": [before, "2020-06-03T10:30:07+09:00", tomorrow]});
         stabilise(&mut answer, "2020-06-03T01:30:00Z".parse()?);
         assert_eq!(answer, json!({"times": [before, NOW, tomorrow]}));
+        Ok(())
+    }
+
+    #[test]
+    fn only_a_window_that_begins_during_the_run_loses_its_end() -> anyhow::Result<()> {
+        let window =
+            |start: &str| json!({"window_start": start, "window_end": "2020-06-17T01:30:07Z"});
+        let earlier = window("2020-06-03T01:00:07Z");
+        let mut answer = json!([earlier, window("2020-06-03T01:30:07Z")]);
+        stabilise(&mut answer, "2020-06-03T01:30:00Z".parse()?);
+        assert_eq!(answer, json!([earlier, {"window_start": NOW}]));
         Ok(())
     }
 }

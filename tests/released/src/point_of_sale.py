@@ -48,13 +48,14 @@ def grant(till: quorate.PointOfSale, number: int) -> None:
 
 
 def fill() -> None:
-    """Leaves a recorded slip; a waiting slip, undo and settlement; an open sale online and on a slip; and a used ration."""
+    """Leaves a recorded slip; a waiting slip, undo and settlement; an open sale online and on a slip; a used ration; a denial."""
     with online() as till:
         till.prepare()
         assert till.sell(CUSTOMER, program="water", request_id=request(1)).granted
         grant(till, 2)
         grant(till, 7)
         assert till.sell(CUSTOMER, 2, program="mask", request_id=request(8)).granted
+        assert not till.sell(CUSTOMER, 1, program="mask", request_id=request(9)).granted
     with offline() as till:
         assert till.sell(CUSTOMER, 2, program="water", request_id=request(3)).on_paper
     with online() as till:
@@ -79,6 +80,14 @@ def remember() -> None:
     with offline() as till:
         assert till.settle(request(7), None, Decimal("0.75"), program="fuel").waiting
         assert not till.check(CUSTOMER, 1, program="mask").granted
+
+
+def repeat_denial() -> None:
+    """Needs the table of denials, which release 1.1.0 has added."""
+    with offline() as till:
+        sale = till.sell(CUSTOMER, 1, program="mask", request_id=request(9))
+        assert sale.repeated
+        assert sale.reason == "OVER_LIMIT", sale
 
 
 def hand_in() -> None:
@@ -113,7 +122,14 @@ def shift_clock(seconds: float) -> None:
             vars(module)["time"] = shifted
 
 
-COMMANDS = {"fill": fill, "list": lambda: None, "go-on-offline": go_on_offline, "remember": remember, "hand-in": hand_in}
+COMMANDS = {
+    "fill": fill,
+    "list": lambda: None,
+    "go-on-offline": go_on_offline,
+    "remember": remember,
+    "repeat-denial": repeat_denial,
+    "hand-in": hand_in,
+}
 
 if __name__ == "__main__":
     shift_clock(int(os.environ["QUORATE_CLOCK_OFFSET_MS"]) / 1000)

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! node-N/data/       the disk of a node
-//! secrets/           the keys of the gateways
+//! secrets/           the keys of the gateways, and the history of the `ca` file
 //! terminals/NAME/    a terminal's key and journal, and terminal.toml: the [terminal] section of its context
 //! ```
 
@@ -36,6 +36,12 @@ pub const PUBLIC: &str = "public";
 
 /// Calls with a certificate that may only read the feed. Its output is a list of events.
 pub const FEED_READER: &str = "feed-reader";
+
+/// The authorities that all processes trust.
+pub const CA_FILE: &str = "ca/ca.pem";
+
+/// The lines of history that belong into [`CA_FILE`]. Fixtures before release 1.1.0 lack them.
+pub const TRUST_HISTORY: &str = "secrets/trust-history";
 
 /// Stands for the scene's directory in commands and answers.
 const DIRECTORY: &str = "$DIR";
@@ -114,7 +120,22 @@ impl Scene {
                 process.environment(name, value);
             }
         }
+        // The disks remember the last change, so a server without it would report that its keys went back.
+        if !scene.setup.is_new && root.join(TRUST_HISTORY).exists() {
+            scene.add_trust_history()?;
+        }
         Ok(scene)
+    }
+
+    /// Puts [`TRUST_HISTORY`] at the start of [`CA_FILE`].
+    ///
+    /// # Errors
+    /// One of them cannot be read or written.
+    pub fn add_trust_history(&self) -> anyhow::Result<()> {
+        let history = fs::read_to_string(self.cluster.path(TRUST_HISTORY))?;
+        let path = self.cluster.path(CA_FILE);
+        let authorities = fs::read_to_string(&path)?;
+        Ok(fs::write(path, history + &authorities)?)
     }
 
     /// Starts every process, and waits until the cluster is healthy.

@@ -2,7 +2,7 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { launch, quorate } from "../browser.mjs";
+import { launch, quorate, until } from "../browser.mjs";
 import { enrol, sell, show, submit, tills, undo } from "../till.mjs";
 import {
   authorise,
@@ -36,6 +36,12 @@ const undoLast = (page) => undo(page, page.locator("aside li:not(.foreign)").fir
 
 /** The worker, and the files that it has kept, as the gateway serves them. */
 async function filesOf(page) {
+  // A new language installs the worker again. That fills a second cache, and then deletes the first.
+  const hasBothLanguages = async () => {
+    const names = await caches.keys();
+    return names.length === 1 && Boolean(await caches.match("/languages/en.json", { cacheName: names[0] }));
+  };
+  await until(() => page.evaluate(hasBothLanguages), "the worker has not kept the second language");
   const kept = await page.evaluate(async () => {
     const [name] = await caches.keys();
     return (await (await caches.open(name)).keys()).map(({ url }) => new URL(url).pathname);
@@ -61,6 +67,9 @@ async function recordStorage() {
   await reconnect(page, line);
 
   await choose(page, "Petrol");
+  await authorise(page, plates.settled, "good");
+  await Promise.all([page.waitForResponse("**/Settle"), handOver(page, "4.5")]);
+  await reconnect(page, line);
   await authorise(page, plates.granted, "good");
   await page.keyboard.press("Escape");
   line.isUp = false;

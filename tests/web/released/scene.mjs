@@ -28,7 +28,7 @@ export const customers = {
 };
 
 /** Cars in the register of the program `fuel`. */
-export const plates = { granted: "ZZB0002", onSlip: "ZZB0003" };
+export const plates = { granted: "ZZB0002", onSlip: "ZZB0003", settled: "ZZB0004" };
 
 /** Units of a delivery that the till could not send. */
 export const unansweredDelivery = 30;
@@ -41,7 +41,9 @@ export async function startLine() {
   const line = { isUp: true, files: null };
   const server = createServer((request, response) => {
     const { method, headers, url } = request;
-    const file = url === "/empty" ? { headers: { "content-type": "text/html" }, base64: "" } : line.files?.[url];
+    // The address of the worker names its languages in a query.
+    const [path] = url.split("?");
+    const file = path === "/empty" ? { headers: { "content-type": "text/html" }, base64: "" } : line.files?.[path];
     if (file) return response.writeHead(200, file.headers).end(Buffer.from(file.base64, "base64"));
     if (method === "POST" && !line.isUp) return response.writeHead(502).end();
     const forwarded = forward(tills + url, { method, headers }, (answer) => {

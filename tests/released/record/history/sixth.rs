@@ -32,7 +32,7 @@ impl History {
         let open = format!("terminal {}", AtThePump.buys("--qty 9 --or-less", 1));
         self.run_all(&[
             (POST, OK, Helped.buys("--qty 15", 1)),
-            (OPERATOR, OK, grant()),
+            (OPERATOR, OK, grant(2)),
             (PHARMACY, OK, open),
             // The slip is irregular, because its holder is on hold.
             (

@@ -103,6 +103,8 @@ impl<'d> Heritage<'d> {
         for name in replaced {
             trust.record(history::new_change(&Change::revoking(name), env));
         }
+        // From here on, the old directory is an older copy of the new one.
+        trust.record(history::new_change(history::RECOVER, env));
         Ok(Self {
             authority: authority::with_key(cluster_id, &trust.pem(), &old.path(KEY_FILE))?,
             old,

@@ -15,6 +15,7 @@ use super::{ClusterDir, secrets::Secret};
 
 pub(crate) const ADD_AUTHORITY: &str = "add authority";
 pub(crate) const RETIRE_AUTHORITY: &str = "retire authority";
+pub(crate) const RECOVER: &str = "recover the cluster";
 pub(crate) const RENEW: &str = "renew certificates";
 
 /// What can happen to a key.

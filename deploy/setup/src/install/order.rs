@@ -16,14 +16,15 @@ use crate::cluster_dir::{
 /// The newest changes that a refusal names.
 const CHANGES_SHOWN: usize = 5;
 
-/// Refuses a bundle that does not descend from the one whose `ca.pem` is `installed`.
-pub(super) fn check(bundle: &Bundle, installed: &[u8]) -> Result<(), Failure> {
-    let (Some(Ok(new)), Ok(installed)) = (
-        bundle.files.get(TRUST_COPY).map(Trust::from_pem),
-        Trust::from_pem(installed),
-    ) else {
-        return Ok(());
-    };
+/// Whether both are from copies of one directory, or from its successors.
+pub(super) fn are_related(one: &Trust, other: &Trust) -> bool {
+    let (mut authorities, mut changes) = (one.authorities().iter(), one.history().changes().iter());
+    authorities.any(|it| other.authorities().contains(it))
+        || changes.any(|it| other.history().contains(it.id))
+}
+
+/// Refuses a bundle whose `new` trust does not descend from that which is `installed`.
+pub(super) fn check(new: &Trust, installed: &Trust) -> Result<(), Failure> {
     let lacking = new.history().lacking(installed.history());
     let mut undone: Vec<_> = lacking
         .iter()
@@ -35,7 +36,7 @@ pub(super) fn check(bundle: &Bundle, installed: &[u8]) -> Result<(), Failure> {
         undone.push(format!("{} earlier changes", lacking.len() - CHANGES_SHOWN));
     }
     // Releases before 1.1.0 have kept no history.
-    if installed.history().changes().is_empty() && new.lacks_revocations_of(&installed) {
+    if installed.history().changes().is_empty() && new.lacks_revocations_of(installed) {
         undone.push("the revocation of a certificate".to_owned());
     }
     if undone.is_empty() {
@@ -45,6 +46,9 @@ pub(super) fn check(bundle: &Bundle, installed: &[u8]) -> Result<(), Failure> {
         "this bundle is from an older copy of the cluster's directory, and would undo: {}",
         undone.join(", ")
     );
+    if lacking.iter().any(|it| it.what == history::RECOVER) {
+        return Err(Failure::usage(what).next("nothing was written. Use the directory that `quorate recover` has written. To give up the recovered cluster, move its installed files away first"));
+    }
     Err(Failure::usage(what).next("nothing was written. Use the newest copy. If that is lost, or both copies were changed, fetch the installed files of a gateway and of the archiver, and name them to `quorate pki catch-up`"))
 }
 

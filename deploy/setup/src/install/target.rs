@@ -99,15 +99,14 @@ impl<'a> Target<'a> {
         };
         let (mut placed, mut in_the_way) = (Placed::default(), Tree::default());
         let mut with_dropped_keys = Tree::default();
-        if let Some(installed) = self.read(TRUST_COPY)?.filter(|_| self.is_of(bundle, &last)) {
-            order::check(bundle, &installed)?;
-            let both = Trust::from_pem(&installed).ok().zip(
-                bundle
-                    .files
-                    .get(TRUST_COPY)
-                    .and_then(|it| Trust::from_pem(it).ok()),
-            );
-            placed.has_same_trust = both.is_some_and(|(old, new)| old.has_same_pem_blocks(&new));
+        let trust = |pem: &[u8]| Trust::from_pem(pem).ok();
+        if let Some(installed) = self.read(TRUST_COPY)?.and_then(|it| trust(&it))
+            && let Some(new) = bundle.files.get(TRUST_COPY).and_then(trust)
+            // A recovery gives the bundles other ids.
+            && (self.is_of(bundle, &last) || order::are_related(&new, &installed))
+        {
+            order::check(&new, &installed)?;
+            placed.has_same_trust = installed.has_same_pem_blocks(&new);
         }
         for (path, content) in bundle.files.iter() {
             let name = files::name_of(path);

@@ -84,14 +84,15 @@ pub(super) fn run(
     if !warnings.is_empty() && !args.accept_missing_keys {
         return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Other keys than the authority's are in the files of a gateway and of the archiver. If the keys are lost or retired, add --accept-missing-keys"));
     }
-    warnings.extend(progress::forget_overtaken(&missed, dir)?);
+    progress::forget_overtaken(&missed, dir)?;
+    let mut next = how_to_deploy(dir, TRUST_FILE)?;
     if has_finished_authority {
         trust = retire_old_authority(&trust, dir, env)?;
     } else if missed.iter().any(|it| it.what == history::RENEW) {
-        warnings.push(format!(
-            "this copy has older certificates than the machines: run `{}`",
+        next = format!(
+            "run `{}`, which also deploys: this copy has older certificates than the machines",
             dir.command("pki rotate certificates")
-        ));
+        );
     }
     for id in &args.abandon {
         trust.record(Change::new(*id, env.unix_ms(), "abandoned".to_owned()));
@@ -103,10 +104,8 @@ pub(super) fn run(
         .try_for_each(KeyFile::store)?;
     dir.commit(trust, "catch up", env)?;
 
-    let (changes, next) = (
-        Vec::from_iter(missed.iter().map(history::describe)),
-        how_to_deploy(dir, TRUST_FILE)?,
-    );
+    warnings.extend(progress::unfinished(dir)?);
+    let changes = Vec::from_iter(missed.iter().map(history::describe));
     output.print(&json!({ "changes": changes, "warnings": warnings, "next": next }), |painter| {
         let mut text = painter.paint(Style::Good, &format!("this copy has caught up with {}", counted(changes.len(), "change")));
         text.extend(changes.iter().map(|it| format!("\n  {it}")));

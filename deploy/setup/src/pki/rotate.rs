@@ -366,11 +366,18 @@ fn print(
     let rotations = results
         .iter()
         .map(|(kind, waits)| json!({ "kind": kind, "complete": waits.is_none(), "waits": waits }));
+    let warnings = progress::unfinished(dir)?;
     output.print(
-        &json!({ "rotations": Vec::from_iter(rotations) }),
+        &json!({ "rotations": Vec::from_iter(rotations), "warnings": warnings }),
         |painter| {
+            let warnings: String = warnings
+                .iter()
+                .map(|it| format!("\nwarning: {it}"))
+                .collect();
             if results.is_empty() {
-                return "no rotation is under way: name what to replace, or add --all".to_owned();
+                return format!(
+                    "no rotation is under way: name what to replace, or add --all{warnings}"
+                );
             }
             let line = |(kind, waits): (&Kind, &Option<String>)| match waits {
                 None => painter.paint(Style::Good, &format!("{kind}: replaced")),
@@ -387,7 +394,7 @@ fn print(
                     dir.command("pki rotate")
                 ));
             }
-            lines.join("\n")
+            lines.join("\n") + &warnings
         },
     )
 }

@@ -388,6 +388,29 @@ async fn catching_up_repeats_what_an_earlier_release_did_to_keys() {
 }
 
 #[tokio::test]
+async fn a_bundle_from_before_a_recovery_is_refused_even_with_replace() {
+    let mut world = World::new().await;
+    let bundle = world.copies[0].0.join("machines/a");
+    assert!(world.recover(0, 0).await);
+    let (from, to) = (bundle.display(), world.etc());
+    let ended = quorate(&format!("install {from} --to {} --replace", to.display())).await;
+    assert!(ended.unwrap_err().contains("`quorate recover` has written"));
+}
+
+#[tokio::test]
+async fn a_rotation_that_another_copy_has_begun_is_named() {
+    let mut world = World::new().await;
+    world.copy(0, 0);
+    let path = world.copies[1].0.clone();
+    let unfinished = || rotate::progress::unfinished(&ClusterDir::open(&path).unwrap()).unwrap();
+    world.pki(0, "key add card-keys").await.unwrap();
+    world.install(0).await.unwrap();
+    assert!(unfinished().is_empty());
+    world.catch_up(1, 1).await;
+    assert!(matches!(&unfinished()[..], [only] if only.contains("pki rotate card-keys")));
+}
+
+#[tokio::test]
 async fn new_certificates_are_no_remedy_for_a_theft() {
     let world = World::new().await;
     let refusal = world.pki(0, "rotate certificates --stolen").await;

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use clap::ValueEnum as _;
 use jiff::Timestamp;
 use quorate_link::certs::Change;
 use quorate_shell::{exit::Failure, files};
@@ -103,11 +104,8 @@ pub(super) fn store(under_way: &BTreeMap<Kind, Progress>, dir: &ClusterDir) -> R
     )
 }
 
-/// Forgets the rotations that another copy has taken further, and returns a warning for each. Their steps would change nothing.
-pub(in crate::pki) fn forget_overtaken(
-    missed: &[Change],
-    dir: &ClusterDir,
-) -> Result<Vec<String>, Failure> {
+/// Forgets the rotations that another copy has taken further. Their steps would change nothing.
+pub(in crate::pki) fn forget_overtaken(missed: &[Change], dir: &ClusterDir) -> Result<(), Failure> {
     let is_changed = |secret: Secret| {
         missed
             .iter()
@@ -122,10 +120,24 @@ pub(in crate::pki) fn forget_overtaken(
     if !overtaken.is_empty() {
         store(&others, dir)?;
     }
-    let warning = |kind| {
-        format!(
-            "the other copy went on with the rotation of {kind}; unless it finished that, begin it again"
-        )
-    };
-    Ok(overtaken.keys().map(warning).collect())
+    Ok(())
+}
+
+/// A warning for each kind that has an old and a new secret, although no rotation of it is under way. Another copy, a lost cluster or
+/// single steps have begun one.
+pub(in crate::pki) fn unfinished(dir: &ClusterDir) -> Result<Vec<String>, Failure> {
+    let (under_way, mut warnings) = (load(dir)?, Vec::new());
+    for kind in Kind::value_variants() {
+        let has_several = match kind.secret() {
+            Some(secret) => secret.path(dir).exists() && secret.read(dir)?.len() > 1,
+            None => *kind == Kind::Authority && has_two_authorities(dir)?,
+        };
+        if has_several && !under_way.contains_key(kind) {
+            warnings.push(format!(
+                "an earlier rotation of {kind} was not finished, so the old one is still accepted; `{}` ends that",
+                dir.command(&format!("pki rotate {kind}"))
+            ));
+        }
+    }
+    Ok(warnings)
 }

@@ -56,6 +56,7 @@ pub(crate) fn name_command(mut error: Error, root: &Command) -> Error {
         let paths: Vec<_> = meant.map(|(path, _)| format!("'{path}'")).collect();
         if !paths.is_empty() {
             let tip = format!("did you mean {}?", paths.join(" or "));
+            error.remove(ContextKind::SuggestedSubcommand);
             error.insert(
                 ContextKind::Suggested,
                 ContextValue::StyledStrs(vec![tip.into()]),
@@ -81,6 +82,7 @@ mod tests {
             ("status", "admin status"),
             ("backups", "admin backup"),
             ("program", "admin program"),
+            ("report", "admin report"),
             ("rotate", "pki rotate"),
             ("admin recover", "recover"),
         ] {
@@ -89,7 +91,8 @@ mod tests {
                 .unwrap_err();
             let shown = name_command(error, &Cli::command()).to_string();
             assert!(
-                shown.contains(&format!("did you mean 'quorate {meant}'?")),
+                shown.contains(&format!("did you mean 'quorate {meant}'?"))
+                    && !shown.contains("similar"),
                 "{shown}"
             );
         }

@@ -114,7 +114,11 @@ fn an_operator_is_warned_in_time_and_then_told_the_cause() {
 
 #[test]
 fn a_server_is_not_ready_after_its_certificate_has_expired() {
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+    let options = ClusterOptions {
+        serves_metrics: true,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
         let (past, mut issued) = (days(cluster, -9, -1)?, Vec::new());
         cluster.change_authorities(|all| {
             let roles = [Role::Node(NodeId(1)), Role::Gateway("a".to_owned())];

@@ -17,11 +17,18 @@ use crate::facts::Facts;
 ///
 /// All commands that read a table share its flags, so the values of those are tried on one.
 const HIDDEN: &str = "\
+quorate --gateway | takes 127.0.0.1:7501
 quorate --timeout | takes 500ms
 quorate --timeout | takes 5m
 quorate admin device codes --url | takes https://tills.example.org
 quorate admin device enrol
 quorate admin grant --line | takes rice=2.5
+quorate admin help-desk guards --cards | takes unlimited
+quorate admin help-desk guards --corrections | takes unlimited
+quorate admin help-desk guards --grants | takes unlimited
+quorate admin help-desk guards --lookups | takes unlimited
+quorate admin help-desk guards --releases | takes unlimited
+quorate admin help-desk guards --rows | takes unlimited
 quorate admin program explain --granted | takes 2020-03-09T10:00=rice=2.5
 quorate admin program explain --id-scheme | takes TW-NID
 quorate admin program explain --id-scheme | takes VOUCHER
@@ -30,6 +37,8 @@ quorate admin register import --calendar | takes gregorian
 quorate admin register import --calendar | takes hijri
 quorate admin register import --calendar | takes minguo
 quorate admin register import --calendar | takes persian
+quorate admin register import --date-cells | takes stored
+quorate admin register import --date-cells | takes swapped
 quorate admin register import --date-order | takes dmy
 quorate admin register import --date-order | takes mdy
 quorate admin register import --date-order | takes ymd
@@ -44,12 +53,15 @@ quorate admin register import --encoding | takes cp949
 quorate admin register import --encoding | takes cp950
 quorate admin register import --encoding | takes utf-8
 quorate admin register import --encoding | takes windows-1252
+quorate admin register import --month-cells | takes first
+quorate admin register import --month-cells | takes last
 quorate admin register import --separator | takes ;
 quorate admin register import --separator | takes bar
 quorate admin register import --separator | takes comma
 quorate admin register import --separator | takes semicolon
 quorate admin register import --separator | takes tab
 quorate admin report sites --month | takes 2020-03
+quorate admin sites import --default-type | takes 01
 quorate archiver --parent
 quorate console --parent
 quorate demo --program | takes own.yaml

@@ -14,6 +14,9 @@ pub const STORAGE_TEST: &str = "released/till.test.mjs";
 /// The same for a fixture whose till has an open grant.
 pub const PUMP_TEST: &str = "released/pump.test.mjs";
 
+/// Has a till send the settlements and voids again that the till of a fixture has kept.
+pub const CORRECTIONS_TEST: &str = "released/corrections.test.mjs";
+
 /// Runs a script, named relative to `tests/web`.
 ///
 /// # Errors

@@ -11,6 +11,8 @@ mod release_b;
 mod release_c;
 #[allow(warnings, clippy::all, reason = "frozen")]
 mod release_d;
+#[allow(warnings, clippy::all, reason = "frozen")]
+mod release_e;
 
 use quorate_harness::{
     citizens,
@@ -58,6 +60,13 @@ fn programs_for_the_releases_sell() {
             console: cluster.integration(IntegrationRole::Console)?,
             feed: cluster.integration(IntegrationRole::Feed)?,
             holders: cluster.integration(IntegrationRole::Holders)?,
+        })
+        .await?;
+
+        release_e::run(release_e::Setup {
+            operator: cluster.context(),
+            console: cluster.integration(IntegrationRole::Console)?,
+            feed: cluster.integration(IntegrationRole::Feed)?,
         })
         .await
     });

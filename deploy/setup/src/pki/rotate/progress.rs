@@ -134,7 +134,7 @@ pub(in crate::pki) fn unfinished(dir: &ClusterDir) -> Result<Vec<String>, Failur
         };
         if has_several && !under_way.contains_key(kind) {
             warnings.push(format!(
-                "an earlier rotation of {kind} was not finished, so the old one is still accepted; `{}` ends that",
+                "an earlier rotation of {kind} was not finished, so the old one is still accepted; `{}` begins anew, and retires it in the end",
                 dir.command(&format!("pki rotate {kind}"))
             ));
         }

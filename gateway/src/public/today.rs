@@ -225,7 +225,7 @@ impl LimitRow {
         };
         Some(LimitRow {
             amount: amount.map(|it| it.to_string()),
-            unit: amount.and(program.unit()).map(str::to_owned),
+            unit: amount.and(program.amount_unit(limit)).map(str::to_owned),
             per_member: matches!(limit.allowance, Allowance::AmountPerMember(_)),
             sales,
             classes: limit.classes.iter().map(ToString::to_string).collect(),

@@ -2,10 +2,11 @@
 
 use minicbor::{Decode, Encode};
 
-use super::Program;
+use super::{Limit, Program};
 use crate::{
     ids::ProductId,
     quantity::{Amount, Counted, Decimals},
+    v1,
 };
 
 /// A rationed product, as it is written. [`Program::measure`] fills in the defaults.
@@ -110,6 +111,14 @@ impl Program {
         }
     }
 
+    /// The unit in which a limit's amount is shown: that of its products if they share one and have no weights, or else the program's.
+    #[must_use]
+    pub fn amount_unit(&self, limit: &Limit) -> Option<&str> {
+        let covered = self.product_ids().filter(|id| limit.covers(*id));
+        let measures = covered.map(|id| self.measure(Some(id)));
+        shared(measures.map(|it| it.unit.filter(|_| it.weight == Amount::ONE))).or(self.unit())
+    }
+
     /// The levels of stock of a product; `None`: of the first one.
     #[must_use]
     pub fn stock_levels(&self, product: Option<ProductId>) -> StockLevels {
@@ -121,4 +130,22 @@ impl Program {
         let mut products = self.products().iter();
         products.find(|listed| product.is_none_or(|id| listed.id == id))
     }
+}
+
+impl v1::ProgramSummary {
+    /// As [`Program::amount_unit`]. Empty: pieces.
+    #[must_use]
+    pub fn amount_unit(&self, limit: &v1::Limit) -> &str {
+        let products = self.products.iter();
+        let covered =
+            products.filter(|it| limit.products.is_empty() || limit.products.contains(&it.id));
+        let is_unweighted = |it: &v1::ProductSummary| it.weight.parse().ok() == Some(Amount::ONE);
+        shared(covered.map(|it| is_unweighted(it).then_some(&*it.unit))).unwrap_or(&self.unit)
+    }
+}
+
+/// The unit that all have.
+fn shared<'p>(mut units: impl Iterator<Item = Option<&'p str>>) -> Option<&'p str> {
+    let first = units.next().flatten();
+    first.filter(|_| units.all(|unit| unit == first))
 }

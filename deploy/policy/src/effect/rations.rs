@@ -170,7 +170,7 @@ impl Axes {
                 counts_visits: limit.counts_visits(),
                 allowed: [1, MEMBERS_MAX].map(|members| limit.allowed(members)),
                 period: allow::period(limit.per).into(),
-                unit: allow::unit(program, limit),
+                unit: program.amount_unit(limit),
                 shared: if is_shared { products } else { 0 },
                 products,
             }

@@ -3,7 +3,6 @@
 use quorate_proto::{
     ids::ClassId,
     program::{Allowance, Limit, Period, Program, Rule},
-    quantity::Amount,
 };
 use quorate_shell::ui::output::counted;
 
@@ -17,7 +16,7 @@ pub fn label(index: usize) -> String {
 /// "5 kg of rice and wheat per member a calendar month, for priority".
 pub fn sentence(program: &Program, limit: &Limit) -> String {
     let amount = |amount| {
-        let amount = with_unit(amount, unit(program, limit));
+        let amount = with_unit(amount, program.amount_unit(limit));
         if limit.products.is_empty() {
             return amount;
         }
@@ -34,19 +33,6 @@ pub fn sentence(program: &Program, limit: &Limit) -> String {
         listed(&limit.classes, "and")
     };
     format!("{allowed} {}, for {whom}", period(limit.per))
-}
-
-/// The unit of an amount: that of its products if they share one and have no weights, or else the program's.
-pub(crate) fn unit<'p>(program: &'p Program, limit: &Limit) -> Option<&'p str> {
-    let covered = program.product_ids().filter(|id| limit.covers(*id));
-    let mut units = covered.map(|id| {
-        let measure = program.measure(Some(id));
-        let is_weighed = measure.weight != Amount::ONE;
-        measure.unit.filter(|_| !is_weighed)
-    });
-    let first = units.next().flatten();
-    let shared = first.filter(|_| units.all(|unit| unit == first));
-    shared.or(program.unit())
 }
 
 /// "12.5 L"; pieces have no unit.

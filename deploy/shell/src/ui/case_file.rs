@@ -6,11 +6,12 @@ use quorate_proto::{
     program::Program,
     v1::{
         Decision, DenialDetail, DenialReason, HolderBalance, HolderGrant, Line, LineBalance,
-        Purchase, SettleResponse, Standing, VoidRefusal, VoidResponse,
+        ProgramSummary, Purchase, SettleResponse, Standing, VoidRefusal, VoidResponse,
     },
 };
 
 use crate::ui::{
+    counter,
     output::{Painter, Style, facts, table},
     show, time,
 };
@@ -198,12 +199,13 @@ fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str,
 /// Such as "2.5 of 15 kg (rice, wheat), Sun 1 Mar 2026 to Tue 31 Mar 2026".
 fn standing(program: &Program, standing: &Standing) -> String {
     let limit = standing.limit.clone().unwrap_or_default();
-    let mut text = format!("{} of {}", standing.remaining, standing.allowed);
-    if limit.sales > 0 {
-        text.push_str(" visits");
-    } else if let Some(unit) = program.unit() {
-        text.push_str(&format!(" {unit}"));
-    }
+    let summary = ProgramSummary::from(program);
+    let unit = match limit.sales {
+        0 => summary.amount_unit(&limit),
+        _ => "visits",
+    };
+    let allowed = counter::with_unit(&standing.allowed, unit);
+    let mut text = format!("{} of {allowed}", standing.remaining);
     if !limit.products.is_empty() {
         text.push_str(&format!(" ({})", limit.products.join(", ")));
     }

@@ -191,11 +191,8 @@ impl Counter<'_> {
     /// Such as "2.5 left of 15 kg (rice, wheat) a month".
     fn standing(self, standing: &Standing) -> String {
         let limit = standing.limit.clone().unwrap_or_default();
-        let mut products = self.program.products.iter();
-        let product = products.find(|it| limit.products.contains(&it.id) && !it.unit.is_empty());
-        let unit = product.map_or(&self.program.unit, |it| &it.unit);
         let allowed = match (limit.sales, &*standing.allowed) {
-            (0, amount) => with_unit(amount, unit),
+            (0, amount) => with_unit(amount, self.program.amount_unit(&limit)),
             (_, "1") => "1 visit".to_owned(),
             (_, visits) => format!("{visits} visits"),
         };
@@ -282,6 +279,41 @@ mod tests {
 
     use super::*;
     use crate::ui::output::{Format, Output};
+
+    #[test]
+    fn an_amount_is_not_shown_in_the_unit_of_a_weighted_product() {
+        let product = |id: &str, unit: &str, weight: &str| ProductSummary {
+            id: id.to_owned(),
+            unit: unit.to_owned(),
+            weight: weight.to_owned(),
+            ..ProductSummary::default()
+        };
+        let program = ProgramSummary {
+            unit: "L".to_owned(),
+            products: vec![product("oil", "bottle", "0.5"), product("sugar", "kg", "1")],
+            ..ProgramSummary::default()
+        };
+        let counter = Counter {
+            program: &program,
+            zone: &TimeZone::UTC,
+            painter: Output::new(Format::Table, true).painter(),
+        };
+        for (products, unit) in [(&["oil"][..], "L"), (&["sugar"], "kg"), (&[], "L")] {
+            let text = counter.standing(&Standing {
+                limit: Some(Limit {
+                    products: products.iter().map(ToString::to_string).collect(),
+                    ..Limit::default()
+                }),
+                allowed: "4".to_owned(),
+                remaining: "0.5".to_owned(),
+                ..Standing::default()
+            });
+            assert!(
+                text.starts_with(&format!("0.5 left of 4 {unit} ")),
+                "{text}"
+            );
+        }
+    }
 
     #[test]
     fn a_denied_basket_names_the_limit_that_it_exceeds() {

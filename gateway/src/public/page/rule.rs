@@ -204,7 +204,7 @@ impl Writer<'_> {
         let words = self.language.words;
         let quantity = self
             .language
-            .quantity(limit.allowed(1), self.offer.program.unit());
+            .quantity(limit.allowed(1), self.offer.program.amount_unit(limit));
         let amount = match limit.allowance {
             Allowance::Amount(_) => quantity,
             Allowance::AmountPerMember(_) => words.per_member.with(&[("amount", &quantity)]),
@@ -403,6 +403,22 @@ mod tests {
              | Comedor: 105 kg from 1 Jan to 31 Mar [all products together] + 2 purchases a week [] \
              | Exceptions: Sin huella"
         );
+    }
+
+    #[test]
+    fn an_amount_has_the_unit_that_only_its_products_name() {
+        let mut draft = abroad::program().to_draft();
+        let unit = draft.unit.take();
+        for grain in &mut draft.products[..2] {
+            grain.unit.clone_from(&unit);
+        }
+        let text = said(
+            &Program::new(draft).unwrap(),
+            "rice",
+            "es",
+            abroad::now_ms(),
+        );
+        assert!(text.contains("Familia: 2,5 kg por persona"), "{text}");
     }
 
     #[test]

@@ -153,6 +153,13 @@ impl AnyHistory {
         }
     }
 
+    /// Notes that the cluster was at version 6 for some of the run. Format 1 has no grants, which that version decides differently.
+    pub fn add_sixth_version(&mut self) {
+        if let Self::Extended(history) = self {
+            history.facts.push(second::Fact::SixthVersion {});
+        }
+    }
+
     /// Writes a file, replacing what was there.
     ///
     /// # Errors

@@ -138,6 +138,8 @@ impl Trial {
             let mut history = self.workload.finish().await?;
             if self.first_version < ClusterVersion::SIXTH {
                 history.add_earlier_version();
+            } else if self.first_version == ClusterVersion::SIXTH {
+                history.add_sixth_version();
             }
             check_calls(&history)?;
             let of_clerks = self.clerks.finish(&cluster).await?;

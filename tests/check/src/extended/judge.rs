@@ -32,6 +32,7 @@ pub fn check(history: &History) -> Report {
     let found = match Terms::new(&history.program) {
         Ok(mut terms) => {
             terms.believes_flags = history.facts.contains(&Fact::EarlierVersion {});
+            terms.gives_lapsing_grants = history.facts.contains(&Fact::SixthVersion {});
             check_all(history, &terms, &mut report)
         }
         Err(error) => vec![Violation {

@@ -151,12 +151,13 @@ impl Account {
     }
 
     fn would_lapse(&self, lines: &[Line], now: Occasion<'_>) -> bool {
-        let possible = super::lapse::possible(
+        let mut possible = super::lapse::possible(
             now.terms,
             self.register.now(),
             &self.usage(&[]),
             (now.at_ms, lines),
         );
+        possible.extend(now.terms.gives_lapsing_grants.then_some(false));
         let answered = now.is_answered(Outcome::NotYourDay);
         if possible.contains(&answered) {
             answered

@@ -29,6 +29,9 @@ pub(super) fn count(operations: &[Operation<'_>], terms: &Terms<'_>, skips: &mut
                 let is_believed = matches!(outcome, Outcome::TooLate | Outcome::TooManyToday);
                 skips.note(Excuse::BELIEVED_REFUSAL, is_believed);
             }
+            Call::Grant { .. } if outcome == Outcome::Granted => {
+                skips.note(Excuse::LAPSING_GRANT, terms.gives_lapsing_grants);
+            }
             _ => {}
         }
     }

@@ -15,10 +15,11 @@ use crate::{
 const FORMAT: u32 = 2;
 
 /// The keys that make a line a fact.
-const FACTS: [&str; 7] = [
+const FACTS: [&str; 8] = [
     "stock",
     "pepper_replaced",
     "earlier_version",
+    "sixth_version",
     "enrolled",
     "known_before",
     "totals",

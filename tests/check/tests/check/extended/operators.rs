@@ -153,6 +153,30 @@ fn a_sale_beyond_the_ration_fails_without_its_grant() {
 }
 
 #[test]
+fn only_the_sixth_version_gives_a_grant_that_would_lapse() {
+    // The holder buys on odd dates. Wednesday's grant lasts until Thursday, but Sunday's ends with its week.
+    let (wednesday, sunday) = (NOON_MS + DAY_MS, NOON_MS + 5 * DAY_MS);
+    let granted = json!({"outcome": "GRANTED", "lines": [["rice", "3", "13"]]});
+    let refused = json!({"outcome": "NOT_YOUR_DAY"});
+    for (at_ms, decision, is_right) in [
+        (wednesday, &granted, [true, true]),
+        (wednesday, &refused, [false, false]),
+        (sunday, &granted, [false, true]),
+        (sunday, &refused, [true, true]),
+    ] {
+        let mut it = Story::new();
+        it.history.program.rules[0].rotation = from_value(json!({"turns": "odd_even"})).unwrap();
+        it.now_ms = at_ms;
+        it.grant(1, ["rice", "3"], decision);
+        let holder = json!({"holder": 7, "row": {"class": "small", "members": 1}, "id_digit": 5});
+        let seventh = with_fact(it.end(&json!([])), json!({"enrolled": holder}));
+        let sixth = with_fact(seventh.clone(), json!({"sixth_version": {}}));
+        let passes = [seventh, sixth].map(|it| !check(&it).failed(Check::Linearizable));
+        assert_eq!(passes, is_right, "{decision} at {at_ms}");
+    }
+}
+
+#[test]
 fn a_grant_that_is_given_twice_fails() {
     let mut history = grants();
     let given = first(&history, Outcome::Granted);

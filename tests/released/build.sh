@@ -33,8 +33,10 @@ build() {
   mkdir -p "$cache/released/$commit"
   work=$(mktemp -d "$cache/released/building.XXXXXX")
   trap 'rm -rf -- "$work"' EXIT
-  mkdir "$work/sources" "$work/target"
-  git archive "$commit" | tar -xf - -C "$work/sources"
+  mkdir "$work/target"
+  # Only in a clone does the program learn its commit.
+  git clone --quiet --shared --no-checkout . "$work/sources"
+  git -C "$work/sources" checkout --quiet --detach "$commit"
 
   # A copy of the target directory has the dependencies, and leaves the original as it is.
   if [ -d "$compiled" ]; then cp -a --reflink=auto "$compiled" "$work/target"; fi
@@ -45,6 +47,7 @@ build() {
   if [ -x "$work/sources/$script" ]; then
     cp "$script" "$work/sources/$script"
     "$work/sources/$script"
+    git -C "$work/sources" checkout --quiet -- "$script"
   fi
   cd "$work/sources"
   # Cargo compares only file times, and would take today's crates for those of the commit.

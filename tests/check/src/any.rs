@@ -153,10 +153,11 @@ impl AnyHistory {
         }
     }
 
-    /// Notes that the cluster was at version 6 for some of the run. Format 1 has no grants, which that version decides differently.
-    pub fn add_sixth_version(&mut self) {
+    /// Notes that the cluster was at version 6, at the latest until this Unix time. Format 1 has no grants, which that version decides
+    /// differently.
+    pub fn add_sixth_version(&mut self, until_ms: i64) {
         if let Self::Extended(history) = self {
-            history.facts.push(second::Fact::SixthVersion {});
+            history.facts.push(second::Fact::SixthVersion { until_ms });
         }
     }
 

@@ -93,12 +93,15 @@ async fn upgrade(trial: &mut Trial) -> anyhow::Result<Vec<Which>> {
     Ok(order)
 }
 
-pub(crate) async fn finish(trial: &Trial) -> anyhow::Result<()> {
+pub(crate) async fn finish(trial: &mut Trial) -> anyhow::Result<()> {
     trial.admin(New, &["verify"])?;
     let finished = trial.admin(New, &["upgrade", "finish"])?;
     let is_latest = finished["cluster_version"] == finished["nodes"][0]["last"];
     ensure!(is_latest, "the upgrade has not finished: {finished}");
     trial.admin(New, &["upgrade", "release"])?;
+    // Each leader learns of the version by itself, a moment later.
+    trial.sell().await?;
+    trial.upgraded_at_ms = Some(trial.cluster.env.unix_ms());
     trial.sell().await
 }
 

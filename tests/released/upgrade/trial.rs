@@ -66,6 +66,8 @@ pub(crate) struct Trial {
     pub(crate) builds: Builds,
     /// The cluster version with which the old build has founded the cluster.
     first_version: ClusterVersion,
+    /// When the upgrade was finished, Unix milliseconds.
+    pub(crate) upgraded_at_ms: Option<i64>,
     shelves: Shelves,
     workload: Workload,
     clerks: Clerks,
@@ -100,6 +102,7 @@ impl Trial {
             workload: Workload::under(&scheme, &cluster, load).await?,
             builds: builds.clone(),
             first_version,
+            upgraded_at_ms: None,
             cluster,
         })
     }
@@ -139,7 +142,7 @@ impl Trial {
             if self.first_version < ClusterVersion::SIXTH {
                 history.add_earlier_version();
             } else if self.first_version == ClusterVersion::SIXTH {
-                history.add_sixth_version();
+                history.add_sixth_version(self.upgraded_at_ms.unwrap_or(i64::MAX));
             }
             check_calls(&history)?;
             let of_clerks = self.clerks.finish(&cluster).await?;

@@ -336,7 +336,10 @@ pub enum Fact {
     /// The cluster was below version 6 for some of the run, so it has flagged sales by other rules than the model.
     EarlierVersion {},
     /// The cluster was at version 6 for some of the run, so it has also given grants that lapse before the holder's next day.
-    SixthVersion {},
+    SixthVersion {
+        /// Whatever was decided later has a later version. Unix milliseconds, by the cluster's clock.
+        until_ms: i64,
+    },
     /// What was true of a holder before their first call.
     Enrolled(Enrolled),
     /// The cluster knew this holder before the run, so the model cannot predict the answers.

@@ -32,7 +32,10 @@ pub fn check(history: &History) -> Report {
     let found = match Terms::new(&history.program) {
         Ok(mut terms) => {
             terms.believes_flags = history.facts.contains(&Fact::EarlierVersion {});
-            terms.gives_lapsing_grants = history.facts.contains(&Fact::SixthVersion {});
+            terms.sixth_until_ms = history.facts.iter().find_map(|fact| match fact {
+                Fact::SixthVersion { until_ms } => Some(*until_ms),
+                _ => None,
+            });
             check_all(history, &terms, &mut report)
         }
         Err(error) => vec![Violation {

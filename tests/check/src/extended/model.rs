@@ -157,7 +157,7 @@ impl Account {
             &self.usage(&[]),
             (now.at_ms, lines),
         );
-        possible.extend(now.terms.gives_lapsing_grants.then_some(false));
+        possible.extend(now.terms.gives_lapsing_grants(now.at_ms).then_some(false));
         let answered = now.is_answered(Outcome::NotYourDay);
         if possible.contains(&answered) {
             answered

@@ -21,8 +21,8 @@ pub(super) struct Terms<'p> {
     holder: Option<&'p Enrolled>,
     /// The cluster was below version 6, which flags sales by other rules. The model then believes the flags that are answered.
     pub(super) believes_flags: bool,
-    /// The cluster was at version 6, which does not refuse a grant that would lapse. A refusal must still have that reason.
-    pub(super) gives_lapsing_grants: bool,
+    /// Until when the cluster may have been at version 6, Unix milliseconds.
+    pub(super) sixth_until_ms: Option<i64>,
 }
 
 /// What counts of a sale or a grant: its time in Unix milliseconds, and its lines.
@@ -64,7 +64,7 @@ impl<'p> Terms<'p> {
             zone,
             holder: None,
             believes_flags: false,
-            gives_lapsing_grants: false,
+            sixth_until_ms: None,
         })
     }
 
@@ -75,8 +75,13 @@ impl<'p> Terms<'p> {
             zone: self.zone.clone(),
             holder,
             believes_flags: self.believes_flags,
-            gives_lapsing_grants: self.gives_lapsing_grants,
+            sixth_until_ms: self.sixth_until_ms,
         }
+    }
+
+    /// Version 6 does not refuse a grant that would lapse. A refusal must still have that reason.
+    pub(super) fn gives_lapsing_grants(&self, at_ms: i64) -> bool {
+        Some(at_ms) <= self.sixth_until_ms
     }
 
     /// The same with other rules.

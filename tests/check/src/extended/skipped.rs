@@ -30,7 +30,10 @@ pub(super) fn count(operations: &[Operation<'_>], terms: &Terms<'_>, skips: &mut
                 skips.note(Excuse::BELIEVED_REFUSAL, is_believed);
             }
             Call::Grant { .. } if outcome == Outcome::Granted => {
-                skips.note(Excuse::LAPSING_GRANT, terms.gives_lapsing_grants);
+                skips.note(
+                    Excuse::LAPSING_GRANT,
+                    terms.gives_lapsing_grants(operation.at_ms),
+                );
             }
             _ => {}
         }

@@ -170,9 +170,15 @@ fn only_the_sixth_version_gives_a_grant_that_would_lapse() {
         it.grant(1, ["rice", "3"], decision);
         let holder = json!({"holder": 7, "row": {"class": "small", "members": 1}, "id_digit": 5});
         let seventh = with_fact(it.end(&json!([])), json!({"enrolled": holder}));
-        let sixth = with_fact(seventh.clone(), json!({"sixth_version": {}}));
-        let passes = [seventh, sixth].map(|it| !check(&it).failed(Check::Linearizable));
-        assert_eq!(passes, is_right, "{decision} at {at_ms}");
+        let [upgraded, sixth] = [at_ms - 1, at_ms + DAY_MS]
+            .map(|it| with_fact(seventh.clone(), json!({"sixth_version": {"until_ms": it}})));
+        let passes = |it| !check(it).failed(Check::Linearizable);
+        assert_eq!(
+            [&seventh, &sixth].map(passes),
+            is_right,
+            "{decision} at {at_ms}"
+        );
+        assert_eq!(passes(&upgraded), passes(&seventh), "{decision} at {at_ms}");
     }
 }
 

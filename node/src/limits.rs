@@ -483,6 +483,9 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_millis(200);
 /// their replies, no read is confirmed and the leader gives up.
 pub(crate) const HEARTBEAT_TIMEOUT: Duration = ELECTION_MAX;
 
+/// How long a leader without a lease tries to renew it, and how long it is then quiet. Its followers must begin an election in that time.
+pub(crate) const QUORUM_PROBE_TIME: Duration = ELECTION_MAX.saturating_mul(2);
+
 /// How often a node checks how long the leaders of its replicas have been silent.
 pub(crate) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -23,6 +23,7 @@ use quorate_proto::ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::SnapshotFrame;
 use tokio::sync::{Notify, Semaphore, watch};
 
+use super::check_quorum::CheckQuorum;
 use super::codec::AppliedPoint;
 use super::log::{ForgedTerm, GroupLog};
 use super::network::GroupNetwork;
@@ -145,6 +146,7 @@ pub(crate) struct Group {
     version: Arc<KnownVersion>,
     pub(super) env: Env,
     closing: AtomicBool,
+    pub(super) check_quorum: CheckQuorum,
     pub(super) candidacy: Mutex<Candidacy>,
     /// How long the leader may be silent while this replica is asleep.
     pub(super) silence_max: Duration,
@@ -185,6 +187,7 @@ impl Group {
         }
         let active_snapshots = Arc::<ActiveSnapshots>::default();
         let too_far_behind = watch::Sender::default();
+        let check_quorum = CheckQuorum::default();
         let network = || GroupNetwork {
             group: shard,
             replica,
@@ -199,6 +202,7 @@ impl Group {
             peers: Arc::clone(&parts.peers),
             log: log.clone(),
             too_far_behind: too_far_behind.clone(),
+            check_quorum: check_quorum.clone(),
             env: env.clone(),
         };
         let start = || {
@@ -241,6 +245,7 @@ impl Group {
             too_far_behind,
             version: Arc::clone(&parts.version),
             closing: AtomicBool::new(false),
+            check_quorum,
             candidacy: Mutex::default(),
             silence_max: silence_max(env),
             opened_at: env.monotonic(),

@@ -6,6 +6,7 @@
 //! applied index; replica ids are unique within a group and never reused; if the outcome of a proposal is not known, it
 //! is reported as unknown and never as failed.
 
+mod check_quorum;
 mod checkpoints;
 mod codec;
 mod committed;

@@ -28,6 +28,7 @@ use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::{AppendReply, Envelope, TransferLeader, envelope};
 use tokio::sync::{Semaphore, mpsc, watch};
 
+use super::check_quorum::CheckQuorum;
 use super::codec::{
     append_result_from_proto, append_to_proto, log_id_to_proto, required_vote,
     vote_reply_from_proto, vote_request_to_proto, vote_to_proto,
@@ -49,6 +50,7 @@ pub(crate) struct GroupNetwork {
     pub(crate) log: GroupLog,
     /// Replicas whose append streams end whenever a new value is sent.
     pub(crate) too_far_behind: watch::Sender<BTreeSet<u64>>,
+    pub(crate) check_quorum: CheckQuorum,
     pub(crate) env: Env,
 }
 
@@ -76,6 +78,7 @@ impl RaftNetworkFactory<TypeConfig> for GroupNetwork {
             permit: None,
             log: self.log.clone(),
             too_far_behind: self.too_far_behind.clone(),
+            check_quorum: self.check_quorum.clone(),
             env: self.env.clone(),
         }
     }
@@ -93,6 +96,7 @@ pub(crate) struct ReplicaClient {
     /// Of this replica. The terms in replies are compared with its vote.
     log: GroupLog,
     too_far_behind: watch::Sender<BTreeSet<u64>>,
+    check_quorum: CheckQuorum,
     env: Env,
 }
 
@@ -117,6 +121,12 @@ impl ReplicaClient {
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let node = self.route.node;
+        if self.check_quorum.is_quiet() {
+            return Err(failed(
+                node,
+                "the leader is quiet, because no majority answers it",
+            ));
+        }
         let body = envelope::Body::Heartbeat(append_to_proto(request));
         match self.call(body, limits::HEARTBEAT_TIMEOUT).await? {
             envelope::Body::AppendReply(reply) => append_result(&self.log, self.route, &reply),
@@ -345,6 +355,7 @@ impl NetStreamAppend<TypeConfig> for ReplicaClient {
         }
         let (peers, route, env) = (Arc::clone(&self.peers), self.route, self.env.clone());
         let (log, too_far_behind) = (self.log.clone(), self.too_far_behind.clone());
+        let check_quorum = &self.check_quorum;
         let replies = stream::unfold(Appends::Idle(input), move |state| {
             let (peers, env) = (Arc::clone(&peers), env.clone());
             let (log, too_far_behind) = (log.clone(), too_far_behind.clone());
@@ -352,6 +363,7 @@ impl NetStreamAppend<TypeConfig> for ReplicaClient {
                 let mut appends = match state {
                     Appends::Idle(mut input) => {
                         let first = input.next().await?;
+                        check_quorum.until_sending(&env).await;
                         match peers.open(route, SessionUse::Appends) {
                             Ok(session) => {
                                 // Earlier values were meant for earlier streams.
@@ -473,7 +485,10 @@ impl NetSnapshot<TypeConfig> for ReplicaClient {
                 }
             }
         };
-        let send = self.snapshots.send(self.route, vote, permit);
+        let send = async {
+            self.check_quorum.until_sending(&self.env).await;
+            self.snapshots.send(self.route, vote, permit).await
+        };
         match select(cancel, Box::pin(send)).await {
             Either::Left((closed, _)) => Err(StreamingError::Closed(closed)),
             Either::Right((Ok(reply), _)) => {

@@ -27,7 +27,8 @@ pub(super) fn raft_config(cluster_id: &str, shard: ShardId, log_keep_entries: u6
         // Until the node has decided that the replica may lead.
         enable_elect: false,
         enable_pre_vote: Some(true),
-        quorum_loss_probe_interval: Some(2 * ms(limits::ELECTION_MAX)),
+        // `check_quorum` does this, and gives a busy leader more time.
+        quorum_loss_probe_interval: None,
         // A restarted leader must be elected again: its state may be older than what it acknowledged before.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),

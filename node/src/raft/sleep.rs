@@ -85,11 +85,14 @@ impl Group {
     /// Lets this replica sleep while its group has a leader, and wakes it when the leader is silent. Returns whether this
     /// replica leads and has to send heartbeats.
     pub(crate) fn check_leader(&self) -> bool {
-        let (leads, has_leader) = {
+        let (leads, has_leader, term) = {
             let leadership = self.leadership();
             let known = leadership.borrow();
-            (known.here, known.leader.is_some())
+            (known.here, known.leader.is_some(), known.term)
         };
+        let lacks_lease = leads && !self.is_confirmed_within(limits::ELECTION_MAX);
+        self.check_quorum
+            .update(lacks_lease.then_some(term), self.env.monotonic());
         let is_asleep = leads || (has_leader && self.was_led_within(self.silence_max));
         self.change_candidacy(|it| (it.is_asleep, it.leads) = (is_asleep, leads));
         leads

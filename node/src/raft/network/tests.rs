@@ -91,6 +91,7 @@ async fn setup() -> Setup {
     let peers = Arc::<Peers>::default();
     let throttle = SnapshotThrottle::new(1 << 10, 1 << 20);
     let network = GroupNetwork {
+        check_quorum: CheckQuorum::default(),
         group: GROUP,
         replica: ReplicaId::new(1),
         peers: Arc::clone(&peers) as _,

@@ -3,6 +3,7 @@
 mod clocks;
 mod disk_views;
 mod driver;
+mod elections;
 mod extended;
 mod outages;
 mod pepper;

@@ -69,7 +69,10 @@ fn fault(kind: FaultKind, choice: u64) -> PlannedFault {
 }
 
 /// Runs `test` on a healthy cluster, under all invariants. Returns what was counted.
-fn with_cluster<F>(plan: Plan, test: impl FnOnce(Arc<Driver>) -> F + Send + 'static) -> Counts
+pub(super) fn with_cluster<F>(
+    plan: Plan,
+    test: impl FnOnce(Arc<Driver>) -> F + Send + 'static,
+) -> Counts
 where
     F: Future<Output = ()> + Send + 'static,
 {

@@ -217,7 +217,7 @@ pub(crate) const PEER_MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// How often a leader reports to a follower which entries are committed, and how long it waits for the next entries before it
 /// does so in a separate message. Followers apply entries up to twice that much later, but many at once, and the nodes exchange up to
 /// half as many messages.
-pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(50);
+pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(100);
 
 /// Replies queued for one session.
 pub(crate) const SESSION_REPLIES: usize = APPENDS_IN_FLIGHT_MAX + 2;
@@ -632,6 +632,10 @@ const _: () = assert!(
 const _: () = assert!(
     DELIVERIES_PER_CALL * DELIVERED_ROWS_MAX * DELIVERED_ROW_BYTES <= PEER_MESSAGE_BYTES_MAX,
     "the deliveries of a call must fit in a message"
+);
+const _: () = assert!(
+    PACED_ENTRY_INTERVAL.as_millis() < COMMIT_NOTICE_DELAY.as_millis(),
+    "the next entry of a paced shard must carry the commit notice, or each entry needs twice the messages"
 );
 const _: () = assert!(BATCH_BYTES_MAX <= PEER_FRAME_BYTES);
 const _: () = assert!(SITE_FEED_PAUSE_MAX.as_millis() < SITE_FEED_HEARTBEAT.as_millis());

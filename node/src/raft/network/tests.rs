@@ -149,11 +149,12 @@ fn a_busy_follower_learns_of_commits_at_intervals_and_always_of_the_last() {
         notices.thin_out(&mut request, Duration::from_millis(at_ms));
         request.leader_commit.is_some()
     };
+    let delay_ms = limits::COMMIT_NOTICE_DELAY.as_millis() as u64;
     assert!(is_told(Some(1), 0, 0));
-    assert!(!is_told(Some(2), 1, 49));
-    assert!(is_told(Some(3), 2, 50));
-    assert!(is_told(Some(4), 4, 51), "no request may follow");
-    assert!(is_told(None, 4, 52), "no request may follow");
+    assert!(!is_told(Some(2), 1, delay_ms - 1));
+    assert!(is_told(Some(3), 2, delay_ms));
+    assert!(is_told(Some(4), 4, delay_ms + 1), "no request may follow");
+    assert!(is_told(None, 4, delay_ms + 2), "no request may follow");
 }
 
 /// The replica answers, so only the leader can end the stream.

@@ -42,6 +42,8 @@ pub(crate) const ACCESS_KEPT: Duration = Duration::from_secs(60);
 
 /// Time for the site's shard to answer if the call can be decided by what is known. Sales wait for it.
 pub(crate) const ACCESS_ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
+/// The same while the gateway is behind. Admission then lets the mean call take up to 840 ms.
+pub(crate) const BUSY_ACCESS_ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
 
 /// A shard that did not answer is not asked again for this long, so that most sales do not wait during an election.
 pub(crate) const ACCESS_QUESTION_PAUSE: Duration = Duration::from_secs(1);

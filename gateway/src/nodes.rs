@@ -98,6 +98,14 @@ impl Nodes {
         })
     }
 
+    /// Whether this gateway tells its nodes that its calls keep waiting.
+    pub(crate) fn is_behind(&self) -> bool {
+        self.context
+            .activity
+            .as_deref()
+            .is_some_and(Activity::is_behind)
+    }
+
     /// Maintains a link to every node of the newest view, and reads a view from `seeds` (`host:port`) while too few nodes can
     /// be reached. Never returns.
     pub(crate) async fn run(self: Arc<Nodes>, seeds: Vec<String>) {

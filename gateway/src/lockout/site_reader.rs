@@ -48,7 +48,7 @@ impl SiteReader {
         }
     }
 
-    /// The answer of the leader or else of a replica, each of which has [`limits::ACCESS_ANSWER_TIMEOUT`].
+    /// The answer of the leader within its [`leader_timeout`], or else that of a replica within [`limits::ACCESS_ANSWER_TIMEOUT`].
     pub(super) async fn read_quickly<T: TryFrom<Answer>>(
         &self,
         shards: &Dispatcher,
@@ -56,17 +56,18 @@ impl SiteReader {
         query: &Query,
         deadline: Duration,
     ) -> Option<Found<T>> {
-        let soon = || shards.env.monotonic() + limits::ACCESS_ANSWER_TIMEOUT;
         if !self.is_leaderless(shards, site) {
-            // A caller whose deadline leaves the leader no time to answer must not get around it.
-            let answer_by = Some(soon()).filter(|soon| *soon <= deadline)?;
+            let now = shards.env.monotonic();
+            let answer_by =
+                now + leader_timeout(deadline.saturating_sub(now), shards.nodes.is_behind())?;
             if let Ok(found) = from_leader(shards, site, query, answer_by).await {
                 return Some(found);
             }
             let shard = with_shard(shards, site, |_, info| info.shard)?;
             self.silent.lock().insert(shard, shards.env.monotonic());
         }
-        let answered = shards.read_any_replica(site, query, soon().min(deadline));
+        let soon = shards.env.monotonic() + limits::ACCESS_ANSWER_TIMEOUT;
+        let answered = shards.read_any_replica(site, query, soon.min(deadline));
         Some(Found {
             answer: answered.await.ok()?.answer,
             is_current: false,
@@ -98,6 +99,19 @@ pub(super) async fn from_leader<T: TryFrom<Answer>>(
     })
 }
 
+/// How long a leader may take before it counts as silent. `None`: the call has less time left, and must not get around the leader by that.
+///
+/// A busy leader gets longer. Asking its replicas too would turn one query into four, just when the nodes have no time for them.
+fn leader_timeout(time_left: Duration, is_behind: bool) -> Option<Duration> {
+    let usual = limits::ACCESS_ANSWER_TIMEOUT;
+    let longest = if is_behind {
+        limits::BUSY_ACCESS_ANSWER_TIMEOUT
+    } else {
+        usual
+    };
+    (usual <= time_left).then(|| (time_left / 2).clamp(usual, longest))
+}
+
 /// Reads from the site's shard in the cluster view; `None` if there is no view yet.
 fn with_shard<T>(
     shards: &Dispatcher,
@@ -109,4 +123,24 @@ fn with_shard<T>(
         map.view(),
         map.shard_at(SiteKey::of(&site).position())?,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_leader_gets_longer_but_leaves_time_for_its_replicas() {
+        for (left_ms, expected_ms) in [
+            (400, [None, None]),
+            (600, [Some(500), Some(500)]),
+            (2000, [Some(500), Some(1000)]),
+            (5000, [Some(500), Some(1500)]),
+        ] {
+            let timeouts = [false, true].map(|is_behind| {
+                leader_timeout(Duration::from_millis(left_ms), is_behind).map(|it| it.as_millis())
+            });
+            assert_eq!(timeouts, expected_ms, "{left_ms} ms left");
+        }
+    }
 }

@@ -20,7 +20,7 @@ mod today;
 pub(crate) mod v1;
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 use std::{
     future::{Future, ready},

@@ -404,3 +404,16 @@ test("the audit log has every look-up and correction with its operator and case,
   }
   assert.ok(![PERSON.slice(-7), HOUSEHOLD, plate, card].some((id) => lines.includes(id)));
 });
+
+test("a limit is shown in the unit that its products share, unless one has a weight", async () => {
+  const units = await page.evaluate(async () => {
+    const { unitOf } = await import("/programs.js");
+    const products = [
+      { id: "rice", unit: "kg" },
+      { id: "oil", unit: "L" },
+      { id: "sack", unit: "sack", weight: "5" },
+    ];
+    return [["rice"], ["sack"], ["rice", "oil"], []].map((ids) => unitOf({ unit: "points", products, languages: [] }, ids));
+  });
+  assert.deepEqual(units, ["kg", "points", "points", "points"]);
+});

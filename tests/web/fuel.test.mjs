@@ -254,3 +254,20 @@ test("the page is in the browser's language, with the operator's names", async (
   assert.equal((await (await fetch(`${address}/till.webmanifest`)).json()).name, "Fuel pass");
   assert.deepEqual(errors, []);
 });
+
+test("a limit is shown in the unit that its products share, unless one has a weight", async () => {
+  const texts = await page.evaluate(async () => {
+    const { inUnit } = await import("/view-ration.js");
+    const products = [
+      { id: "rice", unit: "kg" },
+      { id: "oil", unit: "L" },
+      { id: "sack", unit: "sack", weight: "5" },
+    ];
+    const limits = [["rice"], ["sack"], ["rice", "oil"], []];
+    return limits.map((ids) => inUnit(2n * 10n ** 12n, { products: ids }, { unit: "points", products }));
+  });
+  assert.deepEqual(
+    texts.map((text) => text.replace(/\s/, " ")),
+    ["2 kg", "2 points", "2 points", "2 points"],
+  );
+});

@@ -1,7 +1,7 @@
 //! Sites for the tests of both APIs, and tests of the snapshot.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-pub(super) mod abroad;
+pub(crate) mod abroad;
 mod many;
 
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 // A holder's balance in their language.
 
 /** @typedef {{ id: string, name: string | null, unit: string, remaining: string, isEntitled: boolean }} Product */
-/** @typedef {{ remaining: string, allowed: string, countsVisits: boolean, products: string[], start: number, end: number }} Limit */
+/** @typedef {{ remaining: string, allowed: string, unit: string, countsVisits: boolean, products: string[], start: number, end: number }} Limit */
 /** @typedef {"products" | "classes" | "units"} Kind */
 
 /**
@@ -11,7 +11,7 @@
  * @property {number} detail a `quorate.v1.DenialDetail`
  * @property {number | null} next when a sale can be granted
  * @property {string} class
- * @property {string} unit of the limits
+ * @property {string} unit of the program
  * @property {string} timeZone
  * @property {Product[]} products
  * @property {Limit[]} limits
@@ -90,7 +90,7 @@ export function describe(balance, { words, language, locale, plurals }) {
   const apart = rationed.filter(
     (it) =>
       !balance.limits.some(
-        (limit) => productsOf(limit).includes(it) && limit.remaining === it.remaining && it.unit === balance.unit,
+        (limit) => productsOf(limit).includes(it) && limit.remaining === it.remaining && it.unit === limit.unit,
       ),
   );
 
@@ -98,7 +98,7 @@ export function describe(balance, { words, language, locale, plurals }) {
   const limitRow = (limit) => {
     const { remaining, allowed, countsVisits, start, end } = limit;
     const goods = productsOf(limit).map(({ id }) => productName(id));
-    const [left, all] = [remaining, allowed].map((it) => (countsVisits ? words.ration.visits(it) : amount(it, balance.unit)));
+    const [left, all] = [remaining, allowed].map((it) => (countsVisits ? words.ration.visits(it) : amount(it, limit.unit)));
     return [[goods.join(" + "), days.formatRange(start, end - 1)].filter(Boolean).join(" · "), words.ration.standing(left, all)];
   };
   /** @type {(sale: Balance["sales"][number]) => [string, string]} */

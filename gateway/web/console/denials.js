@@ -49,7 +49,7 @@ export function limitText(program, standing) {
  * @param {Standing} standing
  */
 export function leftText(program, standing) {
-  const unit = countsVisits(standing) ? "" : unitOf(program);
+  const unit = countsVisits(standing) ? "" : unitOf(program, standing.limit?.products ?? []);
   return words.desk.left(quantity(standing.remaining, unit), quantity(standing.allowed, unit));
 }
 

@@ -95,8 +95,16 @@ export const className = (program, id) => nameOf(program, "classes", id, id === 
 /** @type {(program: Program) => [string, string][]} */
 export const classOptions = (program) => [...program.classes, "other"].map((id) => [id, className(program, id)]);
 
-/** @param {Program} program */
-export const unitOf = (program) => nameOf(program, "units", program.unit);
+/**
+ * The unit of a limit's amount: that of its products if they share one and have no weights, or else the program's.
+ * @param {Program} program
+ * @param {string[]} ids the limit's products; empty: all
+ */
+export function unitOf(program, ids) {
+  const covered = productsOf(program).filter(({ id }) => ids.length === 0 || ids.includes(id));
+  const isShared = covered.every(({ unit, weight }) => unit === covered[0].unit && Number(weight) === 1);
+  return (isShared && covered[0]?.unit) || nameOf(program, "units", program.unit);
+}
 
 /**
  * With its defaults, and its names in the operator's language.

@@ -14,7 +14,7 @@ import { words } from "./words.js";
 
 /** @import { Basket } from "./ration.js" */
 /** @import { Share } from "./shares.js" */
-/** @import { Customer, Limit, State } from "./types.js" */
+/** @import { Customer, Limit, Program, State } from "./types.js" */
 /** @import { Screen } from "./view-answer.js" */
 
 /** `DenialReason` and `DenialDetail` of the contract. */
@@ -84,12 +84,15 @@ function button(state, { lines, orLess, isDoubtful }, isPaper) {
 }
 
 /**
- * An amount of a limit, in its unit.
+ * An amount of a limit, in the unit of its products if they share one and have no weights, or else in the program's.
  * @param {bigint} counted
  * @param {Limit | undefined} limit
- * @param {string | undefined} unit
+ * @param {Program | undefined} program
  */
-export function inUnit(counted, limit, unit) {
+export function inUnit(counted, limit, program) {
+  const covered = program?.products.filter(({ id }) => !limit?.products.length || limit.products.includes(id)) ?? [];
+  const isShared = covered.every(({ unit, weight }) => unit === covered[0].unit && Number(weight || 1) === 1);
+  const unit = (isShared && covered[0]?.unit) || program?.unit;
   const text = textOf(counted / 10n ** BigInt(AMOUNT_DECIMALS - SHOWN_DECIMALS), SHOWN_DECIMALS);
   return limit?.sales ? words.ration.visits(text) : amount(text, unit);
 }
@@ -99,10 +102,10 @@ export function inUnit(counted, limit, unit) {
  * @param {Share[]} shares
  */
 export function standings({ books }, shares) {
-  const { unit } = onSale(books).program;
+  const { program } = onSale(books);
   const rows = shares.map(({ limit, allowed, left, fromMs }) => {
     const products = limit.products.map((id) => productName(productOf(books, id))).join(" + ");
-    const standing = words.ration.standing(inUnit(left, limit, unit), inUnit(allowed, limit, unit));
+    const standing = words.ration.standing(inUnit(left, limit, program), inUnit(allowed, limit, program));
     return html`<li>${[products, standing, fromMs && words.ration.since(day(fromMs))].filter(Boolean).join(" · ")}
       <progress aria-hidden="true" max="100" value=${allowed ? Number((left * 100n) / allowed) : 0} /></li>`;
   });

@@ -41,7 +41,7 @@ export function Receipt({ sale }) {
   const hasPeriods = new Set(shares.map(({ limit }) => JSON.stringify(limit?.per))).size > 1;
   const left = shares.map(({ limit, left, allowed, fromMs }) => {
     const products = limit?.products.map((id) => productName(productOf(books, id))).join(" + ");
-    const [rest, whole] = [left, allowed].map((it) => it !== null && inUnit(it, limit, goods?.program.unit));
+    const [rest, whole] = [left, allowed].map((it) => it !== null && inUnit(it, limit, goods?.program));
     const name = products ? `${words.receipt.left}: ${products}` : words.receipt.left;
     const period = hasPeriods && fromMs ? words.ration.since(day(fromMs)) : undefined;
     return row(name, whole ? `${rest} / ${whole}` : rest, period);

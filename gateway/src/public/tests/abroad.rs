@@ -46,7 +46,7 @@ pub(in crate::public) fn now_ms() -> i64 {
 }
 
 /// Rice and wheat for families, and anything for soup kitchens, in Spanish, Arabic, English and Chinese.
-pub(in crate::public) fn program() -> Program {
+pub(crate) fn program() -> Program {
     let [family, kitchen] = ["family", "kitchen"].map(|id| ClassId::parse(id).unwrap());
     let quarter = Period::Months {
         months: 3,

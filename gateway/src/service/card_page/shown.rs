@@ -26,11 +26,13 @@ pub(super) fn json(balance: &HolderBalance, sales: &[Sale], program: &Program) -
             "isEntitled": it.detail() == v1::DenialDetail::Unspecified,
         })
     });
+    let summary = v1::ProgramSummary::from(program);
     let limits = balance.standings.iter().map(|it| {
         let limit = it.limit.clone().unwrap_or_default();
         json!({
             "remaining": it.remaining,
             "allowed": it.allowed,
+            "unit": summary.amount_unit(&limit),
             "countsVisits": limit.sales > 0,
             "products": limit.products,
             "start": ms(it.window_start),
@@ -70,4 +72,24 @@ fn sale(sale: &Sale, program: &Program) -> Value {
 
 fn ms(time: Option<Timestamp>) -> Option<i64> {
     time.as_ref().and_then(unix_ms)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::public::tests::abroad;
+
+    #[test]
+    fn a_limit_has_the_unit_that_only_its_products_name() {
+        let mut draft = abroad::program().to_draft();
+        draft.products.truncate(2);
+        draft.languages.clear();
+        let unit = draft.unit.take();
+        for grain in &mut draft.products {
+            grain.unit.clone_from(&unit);
+        }
+        let (program, mut balance) = (Program::new(draft).unwrap(), HolderBalance::default());
+        balance.standings.push(v1::Standing::default());
+        assert_eq!(json(&balance, &[], &program)["limits"][0]["unit"], "kg");
+    }
 }

@@ -88,7 +88,10 @@ mod tests {
         for grain in &mut draft.products {
             grain.unit.clone_from(&unit);
         }
-        let (program, mut balance) = (Program::new(draft).unwrap(), HolderBalance::default());
+        let (program, mut balance) = (
+            Program::new(draft).expect("a valid program"),
+            HolderBalance::default(),
+        );
         balance.standings.push(v1::Standing::default());
         assert_eq!(json(&balance, &[], &program)["limits"][0]["unit"], "kg");
     }

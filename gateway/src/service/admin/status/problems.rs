@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
 use quorate_proto::{
+    activity::LATENCY_BOUNDS_US,
     admin::{
         GatewayState, GatewayStatus, GetStatusResponse, Health, Problem, ProblemKind as Kind,
         Selling, ShardStatus,
@@ -266,9 +267,12 @@ impl Found {
         if Duration::from_micros(calls.latency_p99_us) > limits::SLOW_CALL
             && calls.answered >= limits::PROBLEM_CALLS_MIN
         {
+            // The percentile is interpolated, so only the lower end of its bucket is certain.
+            let bounds = LATENCY_BOUNDS_US.into_iter();
+            let exceeded_us = bounds.filter(|it| *it < calls.latency_p99_us).max();
             let detail = format!(
-                "one call in a hundred takes {} ms or longer",
-                calls.latency_p99_us / 1000
+                "one call in a hundred takes more than {} ms",
+                exceeded_us.unwrap_or(0) / 1000
             );
             self.add(Kind::CallsSlow, "QuorateSalesSlow", detail);
         }

@@ -1,6 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use quorate_proto::{
+    activity::latency_bucket,
     admin::{ArchiveReport, ArchiveStatus, SiteTypeAdmission},
     internal::CallTally,
     program::{Rule, sample},
@@ -204,6 +205,20 @@ fn calls_that_fail_beside_a_lost_shard_do_not_mean_that_nobody_can_buy() {
         it.gateways.failures_in_a_row = 3;
     });
     assert_eq!(selling(&problems), Selling::Partly);
+}
+
+#[test]
+fn slow_calls_are_not_reported_as_slower_than_they_are() {
+    let problems = problems_after(|it| {
+        it.calls([100, 100, 0, 0, 0]);
+        let latencies = &mut it.gateways.recent.latencies;
+        *latencies = vec![0; LATENCY_BOUNDS_US.len()];
+        latencies[latency_bucket(Duration::from_millis(1100))] = 100;
+    });
+    assert_eq!(
+        problems[0].detail,
+        "one call in a hundred takes more than 1000 ms"
+    );
 }
 
 #[test]

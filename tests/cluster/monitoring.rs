@@ -97,6 +97,30 @@ fn a_lost_majority_shows_in_metrics_and_probes_and_is_one_line_of_the_log() {
 }
 
 #[test]
+fn a_node_logs_each_election_that_it_wins() {
+    with_cluster(options(), async |cluster| {
+        let env = cluster.env.clone();
+        await_ready(cluster).await?;
+        let addresses = cluster.node_metrics_addresses().to_vec();
+        let are_logged = || {
+            let mut all = 0;
+            for (node, address) in (1..).zip(&addresses) {
+                let log = cluster.node(node).log_since(0);
+                let lines = log.matches("became the leader shard=").count();
+                let won = metric(address, "quorate_node_elections_won_total");
+                if won.ok().flatten() != Some(lines as f64) {
+                    return false;
+                }
+                all += lines;
+            }
+            // Two shards, and the system shard.
+            all >= 3
+        };
+        until(&env, "every election was logged", are_logged).await
+    });
+}
+
+#[test]
 fn a_restarted_gateway_knows_when_the_last_backup_was_completed() {
     const COMPLETED: &str = "quorate_gateway_last_backup_timestamp_seconds";
     with_cluster(options(), async |cluster| {

@@ -454,6 +454,7 @@ async fn watch_leadership(group: Arc<Group>, leaders: watch::Sender<Leaders>, sy
                 leaders.send_if_modified(|all| all.insert(group.shard(), leader) != Some(leader));
             if is_new && node == system.this {
                 system.metrics.elections_won.inc();
+                tracing::info!(shard = %group.shard(), term = now.term, "became the leader");
             }
         }
         if leadership.changed().await.is_err() {

@@ -116,6 +116,19 @@ impl admin::ShardStatus {
     pub fn leader(&self) -> Option<u64> {
         (self.leader_node != 0).then_some(self.leader_node)
     }
+
+    /// The replicas that cannot vote now, if the others are too few to elect a leader. Otherwise it is empty.
+    #[must_use]
+    pub fn missing_for_majority(&self) -> Vec<&admin::ReplicaStatus> {
+        let replicas = self.replicas.iter();
+        let lost = replicas.filter(|it| it.health() != admin::Health::Ok || !it.voter);
+        let lost: Vec<_> = lost.collect();
+        if 2 * lost.len() >= self.replicas.len() {
+            lost
+        } else {
+            Vec::new()
+        }
+    }
 }
 
 #[cfg(test)]

@@ -50,9 +50,8 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
         shard.leader_node == 0 || status.shards_without_leader.contains(&shard.shard)
     };
     for shard in status.shards.iter().filter(is_stopped) {
-        let replicas = shard.replicas.iter();
-        let lost = replicas.filter(|replica| replica.health() != Health::Ok || !replica.voter);
-        if 2 * lost.clone().count() >= shard.replicas.len() {
+        let lost = shard.missing_for_majority();
+        if !lost.is_empty() {
             shards.push(shard.shard);
             for replica in lost {
                 let is_silent = replica.health() == Health::Unknown;

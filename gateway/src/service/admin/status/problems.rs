@@ -388,16 +388,20 @@ impl Found {
         let silent: Vec<_> = silent
             .filter(|node| !node.drained || node.replicas > 0)
             .collect();
+        // A shard also has no leader during an ordinary election.
+        let lacks_majority = status.shards.iter().any(|it| {
+            status.shards_without_leader.contains(&it.shard)
+                && !it.missing_for_majority().is_empty()
+        });
         let remedy = match silent[..] {
             [] => return,
             // A new disk cannot join a shard without a majority.
-            _ if !status.shards_without_leader.is_empty() => {
+            _ if lacks_majority => {
                 "start each with its own disk; if the disks are lost, run `quorate admin shard repair`".to_owned()
             }
-            [node] => format!(
-                "start it, and stop no other node; if its machine is lost, run `quorate admin node replace {}`",
-                node.node_id
-            ),
+            [_] => {
+                "start it, and stop no other node; if its machine is lost, deploy its bundle to a new one, or use `quorate admin node replace`".to_owned()
+            }
             _ => "start them, and stop no other node".to_owned(),
         };
         let names = silent
@@ -533,8 +537,8 @@ fn is_open(program: &Program, now_ms: i64) -> bool {
 
 /// What brings these shards without a leader back.
 fn remedy_for(shards: &[&ShardStatus]) -> String {
-    let replicas = shards.iter().flat_map(|shard| &shard.replicas);
-    let lost = replicas.filter(|replica| replica.health() != Health::Ok);
+    let missing = shards.iter().flat_map(|it| it.missing_for_majority());
+    let lost = missing.filter(|replica| replica.health() != Health::Ok);
     let mut nodes: Vec<u64> = lost.map(|replica| replica.node_id).collect();
     nodes.sort_unstable();
     nodes.dedup();

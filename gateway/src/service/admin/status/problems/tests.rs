@@ -232,6 +232,25 @@ fn a_node_is_to_be_replaced_only_while_its_shards_have_a_majority() {
 }
 
 #[test]
+fn a_repair_is_advised_for_a_lost_majority_but_not_during_an_election() {
+    let remedies = |problems: Vec<Problem>| {
+        let each: Vec<_> = problems.into_iter().map(|it| it.remedy).collect();
+        each.join("; ")
+    };
+    // Node 1 leads all shards.
+    let election = remedies(problems_after(|it| it.kill(1)));
+    assert!(
+        election.contains("for an election") && !election.contains("repair"),
+        "{election}"
+    );
+    let loss = remedies(problems_after(|it| (1..=2).for_each(|node| it.kill(node))));
+    assert!(
+        loss.contains("bring back node 1, node 2") && loss.contains("shard repair"),
+        "{loss}"
+    );
+}
+
+#[test]
 fn refused_connections_are_a_problem_while_they_are_recent() {
     fn refuse(case: &mut Case, recently: u64) {
         let admission = case.gateways.list[0].admission.get_or_insert_default();

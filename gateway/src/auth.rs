@@ -263,12 +263,12 @@ impl Auth {
                 "a citizen is required",
             ));
         };
-        let program = ProgramId::parse(program);
-        let (id, card_serial) = self.read_id("citizen", &scheme, number, program.ok())?;
-        let program = program.map_err(|error| {
+        // First, because only its program can read a card or an ID of a scheme that is not built in.
+        let program = ProgramId::parse(program).map_err(|error| {
             let message = format!("a program's id {error}");
             errors::wrong_field(ErrorReason::UnknownProgram, "program", message)
         })?;
+        let (id, card_serial) = self.read_id("citizen", &scheme, number, Some(program))?;
         let warnings = match id.checksum_matches {
             true => Vec::new(),
             false => vec![v1::Warning::IdChecksumMismatch],

@@ -126,7 +126,7 @@ async fn invalid_input_is_reported_with_reason_and_field() {
     let mut terminal = cluster.ration().await;
     type Change = fn(&mut RecordRequest);
     use ErrorReason as R;
-    let cases: [(Change, R, &str); 13] = [
+    let cases: [(Change, R, &str); 14] = [
         (|r| r.citizen = None, R::InvalidCitizenId, "citizen"),
         (
             |r| r.citizen = citizen("90010112"),
@@ -166,6 +166,14 @@ async fn invalid_input_is_reported_with_reason_and_field() {
             "request_id",
         ),
         (|r| r.program.clear(), R::UnknownProgram, "program"),
+        (
+            |r| {
+                r.program.clear();
+                r.citizen.as_mut().unwrap().scheme = "LK-PLATE".into();
+            },
+            R::UnknownProgram,
+            "program",
+        ),
         (|r| r.program = "Mask".into(), R::UnknownProgram, "program"),
         (|r| r.program = "m".repeat(33), R::UnknownProgram, "program"),
     ];

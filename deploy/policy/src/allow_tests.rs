@@ -216,6 +216,11 @@ fn each_doubt_is_named_with_its_line() {
             "nobody can get the amount of 5 kg",
         ),
         (
+            with("  - {sales: 1, per: month}").replace("amount: 2,", "amount: 21,"),
+            14,
+            "nobody can get the amount of 21 bottle",
+        ),
+        (
             changed("sale: 20", "sale: 100"),
             14,
             "far above every amount",

@@ -69,9 +69,9 @@ fn largest_sale(program: &Program, rule: &Rule) -> Option<String> {
                 && (it.classes.is_empty() || it.classes == amount.classes)
         })
     };
-    let mut single = amounts().filter(is_for_one_visit).map(|it| it.allowed(1));
-    if let Some(amount) = single.find(|amount| *amount > Amount::whole(largest)) {
-        let amount = with_unit(amount, program.unit());
+    let mut single = amounts().filter(is_for_one_visit);
+    if let Some(limit) = single.find(|it| it.allowed(1) > Amount::whole(largest)) {
+        let amount = with_unit(limit.allowed(1), program.amount_unit(limit));
         return Some(format!(
             "with `sales: 1` and `largest_sale: {largest}`, nobody can get the amount of {amount}"
         ));

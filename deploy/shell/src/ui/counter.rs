@@ -161,10 +161,15 @@ impl Counter<'_> {
 
     fn with_details(self, headline: String, mut details: Facts, verdict: &Verdict) -> String {
         if verdict.next_eligible_time.is_some() {
-            details.push((
-                "next sale",
-                time::day_and_time(verdict.next_eligible_time, self.zone),
-            ));
+            let mut next = time::day_and_time(verdict.next_eligible_time, self.zone);
+            // After a grant, the time is that of the first line. Other products may still be sold.
+            if let Some(line) = verdict.lines.first()
+                && verdict.is_granted()
+                && self.program.products.len() > 1
+            {
+                next = format!("{next}, for {}", line.product);
+            }
+            details.push(("next sale", next));
         }
         if !self.program.classes.is_empty() && !verdict.holder_class.is_empty() {
             details.push(match verdict.members {
@@ -312,6 +317,32 @@ mod tests {
                 text.starts_with(&format!("0.5 left of 4 {unit} ")),
                 "{text}"
             );
+        }
+    }
+
+    #[test]
+    fn the_next_sale_after_a_grant_names_its_product() {
+        let verdict = Verdict {
+            decision: Decision::Granted.into(),
+            next_eligible_time: Some(quorate_proto::time::timestamp(0)),
+            lines: vec![LineBalance {
+                product: "flour".to_owned(),
+                ..LineBalance::default()
+            }],
+            ..Verdict::default()
+        };
+        for (products, is_named) in [(1, false), (2, true)] {
+            let program = ProgramSummary {
+                products: vec![ProductSummary::default(); products],
+                ..ProgramSummary::default()
+            };
+            let counter = Counter {
+                program: &program,
+                zone: &TimeZone::UTC,
+                painter: Output::new(Format::Table, true).painter(),
+            };
+            let text = counter.check(&verdict, Vec::new());
+            assert_eq!(text.contains(", for flour\n"), is_named, "{text}");
         }
     }
 

@@ -240,7 +240,7 @@ fn limit(program: &Program, rule: &Rule, ration: &Ration<'_>, judged: &Judgement
         return format!("{name}: {taken} of {allowed} visits made{during}{lifted}");
     }
     let unit = program
-        .unit()
+        .amount_unit(limit)
         .map(|unit| format!(" {unit}"))
         .unwrap_or_default();
     let asked = ration::counted_by(limit, lines).to_amount();

@@ -17,7 +17,11 @@ struct Options {
 
 /// The text with single spaces, after the warnings, and the verdict.
 fn explain(id: &str, options: &str) -> Result<(String, Verdict), String> {
-    let program = &quorate_policy::parse(Path::new(id), shipped::text(id).unwrap()).unwrap();
+    explain_file(shipped::text(id).unwrap(), options)
+}
+
+fn explain_file(yaml: &str, options: &str) -> Result<(String, Verdict), String> {
+    let program = &quorate_policy::parse(Path::new("program.yaml"), yaml).unwrap();
     let words = std::iter::once("explain").chain(options.split(' '));
     let sale = Options::try_parse_from(words)
         .map_err(|it| it.to_string())?
@@ -112,6 +116,15 @@ fn the_deciding_limit_is_named() {
             );
         }
     }
+}
+
+#[test]
+fn the_deciding_limit_has_the_unit_of_its_products() {
+    let file = shipped::text("in-ration-card").unwrap();
+    let file = file.replace("name: Sugar,", "name: Sugar, unit: bag,");
+    let options = "--at 2025-02-03T10:00 --class aay --product sugar";
+    let (text, _) = explain_file(&file, options).unwrap();
+    assert!(text.contains("0 of 1 bag taken"), "{text}");
 }
 
 #[test]

@@ -84,7 +84,7 @@ pub(crate) fn require_version(
     let version = map.view().cluster_version;
     if version < needed {
         let why = format!(
-            "this needs cluster version {needed}, and the cluster is at {version}: an operator must finish the upgrade"
+            "this needs cluster version {needed}, and the cluster is at {version}: an operator must finish the upgrade, unless the cluster was founded seconds ago"
         );
         return Err(errors::invalid(field, why));
     }

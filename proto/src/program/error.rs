@@ -56,7 +56,7 @@ pub enum ProgramError {
     RuleCount,
     /// Rules do not ascend.
     #[error(
-        "rule {rule} does not come into force after the one before it, or lies outside the calendar"
+        "rule {rule} does not come into force after the one before it, or lies outside the calendar; list the rules in the order of their beginning, withdrawn ones too"
     )]
     Order {
         /// The later rule.

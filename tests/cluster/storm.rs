@@ -112,7 +112,7 @@ fn rejections(seen: &Seen) -> usize {
 }
 
 async fn tills(cluster: &Cluster, name: &str, site_type: SiteType) -> anyhow::Result<Vec<Till>> {
-    let devices = add_sites(cluster, site_type, name, SITES).await?;
+    let devices = add_sites(cluster, site_type, name, SITES, SITES).await?;
     let connections = (0..12).map(|number| cluster.connection(number));
     let connections: Vec<_> = connections.collect::<anyhow::Result<_>>()?;
     Till::open(&devices, &connections, TILLS, &cluster.env).await

@@ -182,7 +182,8 @@ impl Stage {
         tills: usize,
     ) -> anyhow::Result<Vec<Till>> {
         let started = self.env.monotonic();
-        let devices = add_sites(&self.cluster, site_type, name, sites).await?;
+        // A gateway remembers a delay for each device. Terminals that shared one would seem to ignore each other's delays.
+        let devices = add_sites(&self.cluster, site_type, name, sites, tills).await?;
         let connections = (0..CONNECTIONS).map(|number| self.cluster.connection(number));
         let connections: Vec<_> = connections.collect::<anyhow::Result<_>>()?;
         let tills = Till::open(&devices, &connections, tills, &self.env).await?;

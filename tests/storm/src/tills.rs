@@ -17,7 +17,7 @@ use quorate_harness::{
 use quorate_link::Env;
 use quorate_proto::{
     admin,
-    ids::{SiteCode, SiteType},
+    ids::{DeviceId, SiteCode, SiteType},
     v1::{CheckRequest, CheckResponse},
 };
 use tonic::{
@@ -61,7 +61,7 @@ impl BareSession {
     }
 }
 
-/// Adds sites of this type, each with one enrolled device, and returns the devices.
+/// Adds `count` sites of this type, enrols so many `devices` at them in turn, and returns those.
 ///
 /// # Errors
 /// A call was not answered.
@@ -70,6 +70,7 @@ pub async fn add_sites(
     site_type: SiteType,
     name: &str,
     count: usize,
+    devices: usize,
 ) -> anyhow::Result<Vec<TerminalIdentity>> {
     let operator = cluster.operator()?;
     let code = |number: usize| format!("{name}-{number}");
@@ -87,9 +88,10 @@ pub async fn add_sites(
         .import_sites(&sites, CALL_TIME_MAX, |_| {})
         .await
         .context("cannot import sites")?;
-    let devices = (0..count).map(|number| {
+    let devices = (0..devices).map(|number| {
         Ok(TerminalIdentity {
-            site: SiteCode::parse(&code(number))?,
+            site: SiteCode::parse(&code(number % count))?,
+            device: DeviceId::parse(&format!("till-{}", 1 + number / count))?,
             ..cluster.identity(0)
         })
     });

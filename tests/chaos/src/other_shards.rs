@@ -46,10 +46,7 @@ pub(crate) fn kept_percent(
     interval: Duration,
     fault: &LeaderFault,
 ) -> Option<u64> {
-    let shards: BTreeMap<u64, u32> = records
-        .iter()
-        .filter_map(|record| Some((record.holder, record.position?.shard)))
-        .collect();
+    let shards = first_shards(records);
     let others: Vec<_> = records
         .iter()
         .filter(|record| {
@@ -81,6 +78,20 @@ pub(crate) fn kept_percent(
     Some((100.0 * worst / usual).floor() as u64)
 }
 
+/// The shard of each holder's first answer. A new pepper moves holders, and only faults before it are measured.
+fn first_shards(records: &[Summary<'_>]) -> BTreeMap<u64, u32> {
+    let mut answers: Vec<_> = records
+        .iter()
+        .filter_map(|record| Some((record.end_us, record.holder, record.position?.shard)))
+        .collect();
+    answers.sort_unstable();
+    let mut shards = BTreeMap::new();
+    for (_, holder, shard) in answers {
+        shards.entry(holder).or_insert(shard);
+    }
+    shards
+}
+
 fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
@@ -101,6 +112,14 @@ mod tests {
 
     /// Shard 1 has no leader from 3 s to 6 s. There are forty calls a second on each shard.
     fn played(on_others: impl Fn(u64) -> (u64, bool)) -> Option<u64> {
+        played_before(Vec::new(), on_others)
+    }
+
+    /// The same, in a history that also has these later calls.
+    fn played_before(
+        later: Vec<Summary<'_>>,
+        on_others: impl Fn(u64) -> (u64, bool),
+    ) -> Option<u64> {
         let mut records = Vec::new();
         for call in 0..6 * 40 {
             let start_us = call * SECOND_US / 40;
@@ -123,6 +142,7 @@ mod tests {
                 });
             }
         }
+        records.extend(later);
         let fault = LeaderFault {
             step: 0,
             led: BTreeSet::from([1]),
@@ -135,6 +155,21 @@ mod tests {
     #[test]
     fn a_silent_shard_does_not_lower_the_rate_of_others() {
         assert_eq!(played(|_| (USUAL_US, true)), Some(100));
+    }
+
+    #[test]
+    fn a_holder_whom_a_later_pepper_moves_counts_for_the_earlier_shard() {
+        let moved = Summary {
+            holder: 1,
+            start_us: 20 * SECOND_US,
+            end_us: 20 * SECOND_US + USUAL_US,
+            position: Some(Position {
+                shard: 2,
+                ..Position::default()
+            }),
+            ..Summary::default()
+        };
+        assert_eq!(played_before(vec![moved], |_| (USUAL_US, true)), Some(100));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Nodes that join, change their address, or return with an empty disk.
 
 use quorate_proto::{
-    cluster::{ClusterView, NodeInfo, SystemCommand},
+    cluster::{ClusterView, NodeInfo, ShardInfo, SystemCommand},
     ids::{ClusterVersion, NodeId, ShardId},
 };
 
@@ -22,9 +22,9 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
         return None;
     };
     let known = view.nodes.iter().find(|other| other.id == node.id)?;
-    if view.removed.contains(&(node.id, node.incarnation)) {
-        let is_needed = view.may_need_disk(node.id, node.incarnation);
-        return (is_needed && !disks::is_back(view, node)).then(|| {
+    let is_removed = view.removed.contains(&(node.id, node.incarnation));
+    if is_removed && !disks::is_back(view, node) {
+        return view.may_need_disk(node.id, node.incarnation).then(|| {
             format!(
                 "this data directory of node {} was replaced by one at {}, which is still receiving its copies; if that one is \
                  lost, keep this one, and start the node with another data_dir",
@@ -32,14 +32,23 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
             )
         });
     }
-    if view.cluster_version >= ClusterVersion::SECOND {
-        return None;
-    }
     let hosted = view
         .shards
         .iter()
         .filter(|info| info.replica_on(node.id).is_some());
     let mut lost = hosted.filter(|info| has_lost(info.shard, known, node, *has_system_replica));
+    // The group may or may not exist, and forming it again could create a second group for the same range.
+    let forms = |info: &&ShardInfo| info.forming == info.replica_on(node.id);
+    if let Some(info) = lost.clone().find(forms).filter(|_| known != node) {
+        return Some(format!(
+            "node {} lost its disk while it was forming shard {}: it joins once the shard is known to be formed; if that never \
+             happens, create the cluster again",
+            node.id, info.shard
+        ));
+    }
+    if is_removed || view.cluster_version >= ClusterVersion::SECOND {
+        return None;
+    }
     if let Some(info) = lost.clone().find(|info| info.splitting.is_some()) {
         return Some(format!(
             "node {} has a new disk, and joins when the other replicas of shard {} have finished its split",
@@ -112,7 +121,6 @@ pub(super) fn register(
         Some(at) => {
             let known = std::mem::replace(&mut view.nodes[at], node.clone());
             let is_lost = |shard| has_lost(shard, &known, node, has_system_replica);
-            check_not_forming(&view, node.id, is_lost)?;
             let has_other_disk = ![0, node.incarnation].contains(&known.incarnation);
             if has_other_disk {
                 operations::bar_disk(&mut view, (known.id, known.incarnation));
@@ -124,24 +132,6 @@ pub(super) fn register(
             }
             Ok(Some(view))
         }
-    }
-}
-
-/// If the lost disk had the replica that forms a shard, the group may or may not exist, and forming it again could
-/// create a second group for the same range. The node then has to wait until the shard is reported as formed.
-fn check_not_forming(
-    view: &ClusterView,
-    node: NodeId,
-    is_lost: impl Fn(ShardId) -> bool,
-) -> Result<(), String> {
-    let mut lost = view.shards.iter().filter(|info| is_lost(info.shard));
-    match lost.find(|info| info.forming.is_some() && info.forming == info.replica_on(node)) {
-        Some(info) => Err(format!(
-            "node {node} lost its disk while it was forming shard {}: it can join once the shard is known to be formed; if \
-             that never happens, create the cluster again",
-            info.shard
-        )),
-        None => Ok(()),
     }
 }
 

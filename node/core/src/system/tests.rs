@@ -394,6 +394,9 @@ fn a_node_that_lost_its_disk_while_forming_a_shard_must_wait() {
     let lost = node(forming.unwrap().get(), 2);
     let refused = cluster.apply(register(lost.clone())).unwrap_err();
     assert!(refused.contains("forming shard 2"), "{refused}");
+    let mut overlay = Overlay::new(&cluster.rows);
+    let outcome = apply(&mut overlay, ClusterVersion::FIRST, &register(lost.clone()));
+    assert!(outcome.unwrap().refused_for_now, "the node would stop");
     cluster.apply(formed(2, 1)).unwrap();
     cluster.apply(register(lost)).unwrap();
 }

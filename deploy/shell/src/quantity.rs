@@ -3,7 +3,13 @@
 use std::time::Duration;
 
 use quorate_client::Terminal;
-use quorate_proto::{ids::ProgramId, quantity::Amount, status::ErrorReason, time::unix_ms};
+use quorate_proto::{
+    ids::ProgramId,
+    quantity::Amount,
+    status::ErrorReason,
+    time::unix_ms,
+    v1::{Limit, ProductSummary, ProgramSummary},
+};
 
 use crate::{
     exit::Failure,
@@ -72,14 +78,43 @@ pub async fn with_largest_sale(
     let Some(largest) = in_force.map(|it| it.largest_sale).filter(|it| *it > 0) else {
         return failure;
     };
-    let unit = terminal.known_program(program).unwrap_or_default().unit;
-    let largest = with_unit(&thousands(largest.into()), &unit);
+    let summary = terminal.known_program(program).unwrap_or_default();
+    let largest = with_unit(&thousands(largest.into()), unit_of_sums(&summary));
     failure.next(format!("one sale may have at most {largest}"))
+}
+
+/// The unit in which the lines of a sale add up. Empty if a product counts in another one.
+fn unit_of_sums(program: &ProgramSummary) -> &str {
+    let unit = program.amount_unit(&Limit::default());
+    let differs =
+        |it: &ProductSummary| it.unit != unit && it.weight.parse().ok() == Some(Amount::ONE);
+    if program.products.iter().any(differs) {
+        ""
+    } else {
+        unit
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn kilograms_and_litres_add_up_to_no_unit() {
+        let product = |unit: &str, weight: &str| ProductSummary {
+            unit: unit.to_owned(),
+            weight: weight.to_owned(),
+            ..ProductSummary::default()
+        };
+        let mut program = ProgramSummary {
+            unit: "L".to_owned(),
+            products: vec![product("L", "1"), product("bottle", "0.5")],
+            ..ProgramSummary::default()
+        };
+        assert_eq!(unit_of_sums(&program), "L");
+        program.products.push(product("kg", "1"));
+        assert_eq!(unit_of_sums(&program), "");
+    }
 
     #[test]
     fn quantities_are_read_exactly() {

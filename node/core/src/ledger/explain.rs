@@ -125,7 +125,8 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
     let at_ms = situation.at_ms;
     let judged = judge::judge(&known, &asked, &holder, at_ms)?;
     let next_eligible_ms = match judged.denied {
-        None => None,
+        // A sale that is too large gets an error and no verdict, and waiting does not help.
+        None | Some(DenialReason::QuantityTooLarge) => None,
         Some(_) => eligible::after_denial(&known, &asked, &holder, &judged, at_ms)?,
     };
     let date = known.calendar.day(at_ms)?.date;

@@ -128,6 +128,14 @@ fn the_deciding_limit_has_the_unit_of_its_products() {
 }
 
 #[test]
+fn a_sale_that_is_too_large_has_no_next_time() {
+    let options = "--at 2025-02-03T10:00 --class aay --quantity 501";
+    let (text, verdict) = explain("in-ration-card", options).unwrap();
+    assert!(text.contains("largest sale"), "{text}");
+    assert_eq!(verdict.next_eligible_time, None);
+}
+
+#[test]
 fn a_verdict_has_whole_units_and_exact_lines() {
     let options = "--at 2025-02-03T10:00 --class priority --members 2 --bought 2025-02-01T10:00=0.5 --line wheat=1.25 --line sugar=1";
     let (_, verdict) = explain("in-ration-card", options).unwrap();

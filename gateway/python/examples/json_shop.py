@@ -6,7 +6,8 @@ Run it in a directory with `shop.json`, one command at a time:
     json_shop.py sell ID QUANTITY             sells online, or on a slip if no gateway answers
     json_shop.py overrun ID QUANTITY SALE     records that a pump has given more than a sale with `or_less` had granted
 
-The ID must be valid and normalised. This shop does not apply the stored rule: in an outage, the clerk decides.
+The ID must be valid and normalised. With the scheme CARD, it is the text of a card. This shop neither applies the stored rule nor
+checks a card's signature: in an outage, the clerk decides.
 """
 
 import json
@@ -17,7 +18,7 @@ import ssl
 import struct
 import sys
 import time
-from base64 import b64decode, b64encode
+from base64 import b32decode, b64decode, b64encode
 from datetime import UTC, datetime
 from decimal import Decimal
 from http.client import HTTPConnection, HTTPException
@@ -191,8 +192,12 @@ class Shop:
 
 
 def seal(scheme: str, number: str, sale: UUID, public_key: bytes) -> str:
-    """Encrypts an ID so that only a gateway can read it."""
-    text = b"".join(bytes([len(it)]) + it for it in (scheme.encode(), number.encode())).ljust(96, b"\0")
+    """Encrypts an ID or a card so that only a gateway can read it."""
+    holder, size = number.encode(), 96
+    if scheme == "CARD":
+        encoded = number.removeprefix("QRT1")
+        holder, size = b32decode(encoded + "=" * (-len(encoded) % 8)), 224
+    text = b"".join(bytes([len(it)]) + it for it in (scheme.encode(), holder)).ljust(size, b"\0")
     suite = hpke.Suite(hpke.KEM.X25519, hpke.KDF.HKDF_SHA256, hpke.AEAD.CHACHA20_POLY1305)
     sealed = suite.encrypt(text, X25519PublicKey.from_public_bytes(public_key), info=b"quorate-slip-citizen-v1" + sale.bytes)
     return b64encode(sealed).decode()

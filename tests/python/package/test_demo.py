@@ -227,3 +227,9 @@ def test_a_shop_with_only_json_records_an_outage_and_an_overrun(demo, tmp_path):
         assert shop("sell", plate, "0.5") == "refused DENIAL_REASON_OVER_LIMIT\n"
         assert [it.lines[0].quantity for it in terminal.history(plate, program="fuel").purchases] == ["15.02"]
         assert units(terminal, citizen) == 2
+
+        settings |= {"id_scheme": "CARD"}
+        card = demo.admin("card", "issue", "ZZD0002", "--program", "fuel")["text"]
+        assert shop("sell", card, "2.5", port=down).startswith("sold on paper")
+        assert shop("hand-in").endswith("SLIP_OUTCOME_ACCEPTED\nwaiting: 0\n")
+        assert [it.lines[0].quantity for it in terminal.history("ZZD0002", program="fuel").purchases] == ["2.5"]

@@ -122,6 +122,17 @@ def check_internal_service() -> None:
     passed("only the internal Service includes unready gateways, and it stays inside Kubernetes")
 
 
+def check_budgets() -> None:
+    def budgets(template: str, *words: str) -> list[str]:
+        manifests = render(*words, "--show-only", f"templates/{template}.yaml")
+        return re.findall(r"^  ((?:maxUnavailable|minAvailable): .*)$", manifests, re.MULTILINE)
+
+    assert budgets("nodes") == ["minAvailable: 2"]
+    assert budgets("nodes", "--set-json", machines(*"abcab", names=range(1, 6))) == ["minAvailable: 4"]
+    assert budgets("gateways") == ["maxUnavailable: 1"] * 2
+    passed("the budget of the nodes names how many must stay, so it also counts a node without a pod")
+
+
 def check_inventory(quorate: Path, scratch: Path) -> None:
     sample = ROOT / "deploy/helm/inventory.toml"
     advice = attempt(quorate, "init", sample, "--dir", scratch / "sample")
@@ -153,6 +164,7 @@ def main():
         check_console()
         check_tolerations()
         check_internal_service()
+        check_budgets()
         check_inventory(quorate, Path(scratch))
 
 

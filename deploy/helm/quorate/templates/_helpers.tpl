@@ -128,7 +128,11 @@ until the old one is known to have ended. A toleration in the values that covers
 {{- toYaml $all }}
 {{- end }}
 
-{{/* Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`. */}}
+{{/*
+Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`, and `pods` if the component has several
+controllers. Kubernetes subtracts `maxUnavailable` from the replicas of only those controllers that have a pod, so it would not count a
+node whose pod is missing.
+*/}}
 {{- define "quorate.disruptionBudget" -}}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -136,7 +140,11 @@ metadata:
   name: {{ quote .name }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
 spec:
+  {{- if .pods }}
+  minAvailable: {{ sub .pods 1 }}
+  {{- else }}
   maxUnavailable: 1
+  {{- end }}
   selector:
     matchLabels: {{- include "quorate.selector" . | nindent 6 }}
 {{- end }}

@@ -81,4 +81,4 @@ spec:
             storage: {{ quote $.Values.node.storage.size }}
 {{- end }}
 ---
-{{ include "quorate.disruptionBudget" (dict "root" . "component" "node" "name" (printf "%s-nodes" .Release.Name)) }}
+{{ include "quorate.disruptionBudget" (dict "root" . "component" "node" "name" (printf "%s-nodes" .Release.Name) "pods" (len .Values.node.machines)) }}

@@ -38,6 +38,15 @@ def evict_a_node(sales: Sales) -> None:
     assert successor["nodeName"] == "worker-1" and volume_of(FIRST) == volume
     assert successor["containers"][0]["resources"]["limits"]["memory"] == "7Gi"
     desk.wait_until_healthy()
+
+    # A node that has no pod at all counts as unavailable too.
+    kubectl("scale", "statefulset/quorate-node-1", "--replicas=0")
+    wait_until("its pod is gone", lambda: FIRST not in objects("pods"))
+    wait_until("the budget has seen that", lambda: objects("pdb")["quorate-nodes"]["status"]["expectedPods"] == 2)
+    assert "disruption budget" in (evict(SECOND, dry_run=True) or "")
+    kubectl("scale", "statefulset/quorate-node-1", "--replicas=1")
+    wait_for_pod(FIRST)
+    desk.wait_until_healthy()
     sales.verify()
     wait_until("the next node may be evicted", lambda: evict(SECOND, dry_run=True) is None)
     passed("one node is evicted at a time; sales go on, and it returns with its volume and the new settings")

@@ -365,6 +365,10 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// An idle HTTP/1.1 connection of a terminal or till is closed after this time. A counter has a customer about every minute.
 pub(crate) const TERMINAL_IDLE_MAX: Duration = Duration::from_secs(300);
 
+/// An idle HTTP/1.1 connection of a listed reverse proxy is closed after this time, at every listener. The proxy must close it first,
+/// or a request that it sends at that moment fails. Google's load balancers wait for a fixed 600 s.
+pub(crate) const PROXY_IDLE_MAX: Duration = Duration::from_secs(620);
+
 /// A gateway that cannot sell for this long asks its clients to reconnect, and repeats that at this interval. It is longer than an
 /// election, and about as long as a load balancer needs to notice.
 pub(crate) const UNREADY_TIME_MAX: Duration = Duration::from_secs(10);

@@ -59,7 +59,8 @@ pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halv
 #[derive(Clone)]
 pub(crate) struct Options {
     pub(crate) connections: Arc<Shares>,
-    /// Time to send the head of a request. It includes the time for which a connection is idle.
+    /// Time to send the head of a request. It includes the time for which a connection is idle. A listed reverse proxy has
+    /// [`limits::PROXY_IDLE_MAX`] instead.
     pub(crate) idle_max: Duration,
     /// `None`: without TLS.
     pub(crate) handshake: Option<Handshake>,
@@ -179,6 +180,12 @@ where
     peer.proxies
         .warn_of_header(&socket, peer.address, &env)
         .await;
+    // A proxy that only sends PROXY headers has a connection for each client, so that client decides how long it is idle.
+    let idle_max = if peer.proxies.is_reverse_proxy(peer.address) {
+        limits::PROXY_IDLE_MAX
+    } else {
+        options.idle_max
+    };
     let inlet = options.intake.as_ref().map(Intake::inlet);
     let (reader, writer): Halves = match options.handshake {
         Some(handshake) => {
@@ -201,7 +208,7 @@ where
     };
     let stopped = stopping.changed().map(drop);
     let reader = EscapedTargets::new(reader);
-    serve_requests(reader, writer, answer, options.idle_max, env, stopped).await
+    serve_requests(reader, writer, answer, idle_max, env, stopped).await
 }
 
 /// Answers the requests of one connection until `stopped`, and then finishes the one in progress. The terminals' listener uses it too.
@@ -260,4 +267,58 @@ pub(crate) enum ConnectionError {
     Socket(#[from] io::Error),
     #[error("{0}")]
     Http(#[from] hyper::Error),
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use std::future::pending;
+
+    use quorate_link::proxies::{Proxies, TrustedProxies};
+    use tokio::{
+        io::{AsyncReadExt as _, AsyncWriteExt as _},
+        net::{TcpListener, TcpSocket},
+    };
+
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_listed_reverse_proxy_may_be_idle_for_longer() {
+        let (env, mut trusted) = (Env::system(), TrustedProxies::default());
+        trusted.forwarded_for = vec!["127.0.0.2".parse().unwrap()];
+        trusted.proxy_protocol = vec!["127.0.0.3".parse().unwrap()];
+        let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = socket.local_addr().unwrap();
+        let listener = Listener::new(socket, Proxies::new(trusted, "proxies"), env.clone());
+        let handler: Handler<String> = Arc::new(|_, _| ready(Response::default()).boxed());
+        let options = Options {
+            idle_max: Duration::from_millis(100),
+            ..Options::new(16, None)
+        };
+        let served = serve_with(handler, listener, options, env.clone(), pending());
+        drop(env.spawn("listener", served));
+        let request = "GET / HTTP/1.1\r\nHost: test\r\n\r\n";
+        let send = async |host: u8, start: &str| {
+            let socket = TcpSocket::new_v4().unwrap();
+            socket.bind(([127, 0, 0, host], 0).into()).unwrap();
+            let mut socket = socket.connect(address).await.unwrap();
+            let bytes = format!("{start}{request}");
+            socket.write_all(bytes.as_bytes()).await.unwrap();
+            socket
+        };
+
+        let mut proxy = send(2, "").await;
+        proxy.read_u8().await.unwrap();
+        for (host, start) in [(1, ""), (3, "PROXY TCP4 192.0.2.7 127.0.0.1 4711 80\r\n")] {
+            let (mut client, mut answer) = (send(host, start).await, Vec::new());
+            let closed = env.timeout(Duration::from_secs(60), client.read_to_end(&mut answer));
+            assert!(closed.await.is_ok(), "127.0.0.{host} stays connected");
+        }
+        let last = request.replace("Host:", "Connection: close\r\nHost:");
+        proxy.write_all(last.as_bytes()).await.unwrap();
+        let mut answers = String::new();
+        proxy.read_to_string(&mut answers).await.unwrap();
+        assert_eq!(answers.matches("200 OK").count(), 2, "{answers}");
+    }
 }

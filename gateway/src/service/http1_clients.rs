@@ -2,9 +2,9 @@
 //!
 //! tonic could serve them, but would keep 400 KiB of unfinished headers for each.
 
-use std::{convert::Infallible, pin::pin, sync::Arc};
+use std::{convert::Infallible, sync::Arc};
 
-use futures_util::{FutureExt as _, future::select};
+use futures_util::FutureExt as _;
 use http::{Request, Response};
 use quorate_link::{Env, TlsStream};
 use tokio::sync::watch;
@@ -48,9 +48,17 @@ where
     pub(super) fn serve(&self, connection: TlsStream) {
         let (service, peer) = (self.service.clone(), connection.connect_info());
         let (address, readiness) = (peer.address(), self.readiness.clone());
+        let idle_max = if peer.is_reverse_proxy() {
+            limits::PROXY_IDLE_MAX
+        } else {
+            limits::TERMINAL_IDLE_MAX
+        };
+        let (clock, mean) = (self.env.clone(), limits::CONNECTION_AGE_MEAN);
+        let old_at = clock.monotonic() + mean * 5 / 6 + clock.random_up_to(mean / 3);
         let answer = move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());
-            let closes = readiness.stays_unready();
+            // An answer announces the end. Closing an old connection while it is idle could fail a request that is on its way.
+            let closes = readiness.stays_unready() || clock.monotonic() >= old_at;
             let answered = service.clone().call(request.map(Body::new));
             answered
                 .map(|it| it.unwrap_or_else(|never| match never {}))
@@ -58,14 +66,10 @@ where
                 .boxed()
         };
         let (mut stopping, env) = (self.stop.subscribe(), self.env.clone());
-        let mean = limits::CONNECTION_AGE_MEAN;
-        let aged = env.sleep(mean * 5 / 6 + env.random_up_to(mean / 3));
         drop(self.env.spawn("http1-connection", async move {
-            let stopped = pin!(stopping.wait_for(|stop| *stop).map(drop));
-            let ended = select(stopped, aged).map(drop);
+            let stopped = stopping.wait_for(|stop| *stop).map(drop);
             let (reader, writer) = tokio::io::split(connection);
-            let idle_max = limits::TERMINAL_IDLE_MAX;
-            let served = http1::serve_requests(reader, writer, answer, idle_max, env, ended);
+            let served = http1::serve_requests(reader, writer, answer, idle_max, env, stopped);
             if let Err(error) = served.await {
                 tracing::debug!(?address, %error, "connection ended");
             }

@@ -158,3 +158,41 @@ async fn proxies_are_asked_not_to_buffer_the_stream_of_changes() {
     let head = request(cluster.public, "HEAD", "/v1/deltas", "").await;
     assert_eq!(head.header("x-accel-buffering"), Some("no"));
 }
+
+#[tokio::test]
+async fn probes_and_metrics_are_answered_with_and_without_a_proxy_header() {
+    let cluster = start(|_| {}).await;
+    let ask = async |start: &[u8], line: &str| {
+        let mut socket = TcpStream::connect(cluster.metrics).await.unwrap();
+        let request = format!("{line} HTTP/1.1\r\nHost: test\r\n\r\n");
+        let bytes = [start, request.as_bytes()].concat();
+        socket.write_all(&bytes).await.unwrap();
+        let mut status = [0; "HTTP/1.1 200".len()];
+        socket.read_exact(&mut status).await.ok()?;
+        Some(String::from_utf8_lossy(&status[9..]).into_owned())
+    };
+    let v2 = |rest: &[u8]| [b"\r\n\r\n\0\r\nQUIT\n", rest].concat();
+    for start in [
+        Vec::new(),
+        // HTTP allows an empty line before a request, and version 2 begins with one.
+        b"\r\n".to_vec(),
+        b"PROXY TCP4 192.0.2.7 127.0.0.1 4711 7490\r\n".to_vec(),
+        b"PROXY UNKNOWN\r\n".to_vec(),
+        v2(&[0x20, 0, 0, 0]),
+        // With addresses, and an extension that pads the header.
+        v2(&[
+            0x21, 0x11, 0, 16, 192, 0, 2, 7, 127, 0, 0, 1, 18, 103, 29, 66, 4, 0, 1, 0,
+        ]),
+    ] {
+        for (line, statuses) in [
+            ("GET /live", &["200"][..]),
+            ("GET /metrics", &["200"]),
+            ("GET /ready", &["200", "503"]),
+            ("PROPFIND /ready", &["405"]),
+        ] {
+            let status = ask(&start, line).await.unwrap_or_default();
+            assert!(statuses.contains(&&*status), "{start:?} {line}: {status}");
+        }
+    }
+    assert_eq!(ask(b"PROXY TCP4 nowhere\r\n", "GET /live").await, None);
+}

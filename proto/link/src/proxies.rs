@@ -67,9 +67,14 @@ impl Proxies {
         })
     }
 
+    /// Whether `peer` is a listed reverse proxy, which sends the requests of many clients over each connection.
+    pub fn is_reverse_proxy(&self, peer: IpAddr) -> bool {
+        range::any_contains(&self.trusted.forwarded_for, peer)
+    }
+
     /// The client for which `peer` has forwarded a request; `None` if the peer is not listed for that, or names none.
     pub fn forwarded_client(&self, peer: IpAddr, headers: &HeaderMap) -> Option<IpAddr> {
-        let is_trusted = |address| range::any_contains(&self.trusted.forwarded_for, address);
+        let is_trusted = |address| self.is_reverse_proxy(address);
         if !is_trusted(peer) {
             if headers.contains_key(&forwarded_for::NAME) {
                 self.log_once(Mistake::UnlistedForwardedFor, peer);

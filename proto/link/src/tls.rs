@@ -446,6 +446,12 @@ impl PeerInfo {
         self.proxies.forwarded_client(self.address?.ip(), headers)
     }
 
+    /// Whether the peer is a listed proxy that ends TLS.
+    pub fn is_reverse_proxy(&self) -> bool {
+        self.address
+            .is_some_and(|it| self.proxies.is_reverse_proxy(it.ip()))
+    }
+
     /// Whether the peer has a certificate of a trusted authority.
     pub fn has_certificate(&self) -> bool {
         self.identity.is_some()

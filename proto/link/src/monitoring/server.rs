@@ -2,6 +2,9 @@
 //!
 //! There is no TLS and no authentication: the listener is off by default, and meant for the local machine or an operator's
 //! network. Requests change nothing. The server has its own thread, so it answers while a hung disk blocks all others.
+//!
+//! Some load balancers begin their probes with a header of the PROXY protocol. No answer depends on the client's address, so such a
+//! header is skipped, whoever sends it.
 
 use std::{
     collections::VecDeque,
@@ -21,6 +24,7 @@ use http::{
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use tokio::{
+    io::AsyncReadExt as _,
     net::{TcpListener, TcpStream},
     runtime::Builder,
     sync::oneshot,
@@ -30,6 +34,7 @@ use super::{Page, workers::WorkerWatch};
 use crate::{
     env::{BoxFuture, Env, TaskHandle},
     limits,
+    proxies::header,
 };
 
 const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
@@ -151,7 +156,13 @@ async fn accept(listener: &TcpListener, env: &Env) -> TcpStream {
     }
 }
 
-async fn serve_connection(socket: TcpStream, process: &dyn Monitored) {
+async fn serve_connection(mut socket: TcpStream, process: &dyn Monitored) {
+    let (mut reader, writer) = socket.split();
+    let start = match header::skip(&mut reader).await {
+        Ok(start) => start,
+        Err(error) => return tracing::debug!(%error, "a metrics connection failed"),
+    };
+    let socket = tokio::io::join(start.as_slice().chain(reader), writer);
     let service = service_fn(|request| ready(Ok::<_, Infallible>(respond(&request, process))));
     let connection = http1::Builder::new()
         .keep_alive(false)

@@ -44,6 +44,20 @@ pub(crate) async fn read(
     }
 }
 
+/// Reads a header if the connection begins with one. Otherwise returns the few bytes that it has read to find out.
+pub(crate) async fn skip(socket: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, HeaderError> {
+    let starts = [V1_START, v2::PROTOCOL_PREFIX];
+    let mut seen = Vec::new();
+    while !starts.contains(&&seen[..]) {
+        seen.push(socket.read_u8().await?);
+        if !starts.iter().any(|start| start.starts_with(&seen)) {
+            return Ok(seen);
+        }
+    }
+    read(&mut seen.as_slice().chain(socket)).await?;
+    Ok(Vec::new())
+}
+
 /// Whether a header begins with these bytes.
 pub(super) fn is_start(bytes: &[u8; START_BYTES]) -> bool {
     bytes.starts_with(V1_START) || bytes == v2::PROTOCOL_PREFIX

@@ -116,7 +116,7 @@ export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
 test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install and upgrade pages, the alerts and the proxies
 	@tests/deploy/all.sh $(or $(PROGRAM),$(QUORATE))
 
-test-package test-container test-helm test-install: test-%: $(if $(PROGRAM),,build)
+test-package test-container test-helm test-install test-mounts: test-%: $(if $(PROGRAM),,build)
 	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
 
 .PHONY: test-recovery

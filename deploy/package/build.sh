@@ -37,7 +37,7 @@ put() { install -D -m 644 /dev/stdin "$1"; }
 stage() {
   local dir=$1 prefix=$2 unit
   install -D --strip "$program" "$dir/bin/quorate"
-  for unit in "${units[@]}"; do
+  for unit in "${units[@]}" quorate-state@.service; do
     sed "s|=/usr/local/bin/|=$prefix/bin/|" "deploy/config/$unit" | put "$dir/lib/systemd/system/$unit"
   done
   put "$dir/lib/sysusers.d/quorate.conf" <deploy/package/sysusers.conf

@@ -111,6 +111,7 @@ def check_files(machine, prefix):
     assert machine.run("""zsh -c 'autoload compinit; compinit -D; echo $_comps[quorate]'""") == "_quorate"
     units = f"{UNITS} quorate-archiver quorate-console"
     assert machine.run(f"systemd-analyze verify {units.replace(' ', '.service ')}.service 2>&1") == ""
+    assert machine.run("systemd-analyze verify quorate-state@quorate.service 2>&1") == ""
     assert machine.run(f"systemctl is-enabled {units}", code=1).split() == ["disabled"] * len(units.split())
 
 

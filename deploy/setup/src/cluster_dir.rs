@@ -107,16 +107,28 @@ impl ClusterDir {
         .concat())
     }
 
-    /// Replaces an original and its copies. The original is last, so that an interrupted command can be repeated.
+    /// Replaces an original and its copies.
     pub(crate) fn replace_everywhere(
         &self,
         original: &Path,
         content: &[u8],
     ) -> Result<(), Failure> {
-        let name = files::name_of(original);
-        let copies = self.holders()?.into_iter().map(|dir| dir.join(&name));
-        for copy in copies.filter(|copy| copy.exists()) {
-            files::replace(&copy, content)?;
+        self.replace_with_copies(original, content, |_| content)
+    }
+
+    /// As [`Self::replace_everywhere`], with a content for each holder. The original is last, so that an interrupted command can be
+    /// repeated.
+    fn replace_with_copies<C: AsRef<[u8]>>(
+        &self,
+        original: &Path,
+        content: &[u8],
+        copy_for: impl Fn(&Path) -> C,
+    ) -> Result<(), Failure> {
+        for holder in self.holders()? {
+            let copy = holder.join(files::name_of(original));
+            if copy.exists() {
+                files::replace(&copy, copy_for(&holder).as_ref())?;
+            }
         }
         files::replace(original, content)
     }

@@ -49,7 +49,7 @@ enum PkiCommand {
     Revoke(revoke::RevokeArgs),
     /// Bring an older copy of the directory up to date from what is installed on the machines
     CatchUp(catch_up::CatchUpArgs),
-    /// The single steps of `rotate authority`
+    /// The single steps of `rotate authority`, and the file of authorities for terminals
     #[command(subcommand)]
     Authority(authority::AuthorityCommand),
     /// The single steps of `rotate` for keys, and a way back after the last

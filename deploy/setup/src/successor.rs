@@ -176,8 +176,9 @@ impl<'d> Heritage<'d> {
             return Ok(());
         }
         self.copy_directory(home, tree)?;
+        let (old, trusted) = (self.old, self.authority.cert_pem());
         for (name, content) in [
-            (TRUST_COPY, self.authority.cert_pem().to_owned()),
+            (TRUST_COPY, old.trust_copy_for(&old.path(home), trusted)),
             (SEALING_PUBLIC_FILE, self.secrets.sealing_public()),
         ] {
             if has(tree, &home.join(name)) {

@@ -148,8 +148,8 @@ def replace_all_secrets(operator: Operator, first: int) -> None:
     with day(first):
         quorate("admin register show -", typed="ZZZ0001")
         assert len(operator.rotate("--all")) == len(before)
-        for holder in "station", "audit":
-            shutil.copy(DIR / "ca/ca.pem", holder)
+        Path("station/ca.pem").write_text(quorate("pki authority export").stdout)
+        shutil.copy(DIR / "ca/ca.pem", "audit")
         operator.rotate("--confirm copies,ca-file")
         shutil.copy(DIR / "operators/audit/operator.pem", "audit")
     with day(first + 1):

@@ -20,11 +20,12 @@ use quorate_shell::{
     keys,
 };
 
-use super::{CONTEXT_FILE, ClusterDir, OPERATORS, subject::Subject};
+use super::{CONTEXT_FILE, ClusterDir, INTEGRATIONS, OPERATORS, TERMINAL, subject::Subject};
 use crate::config::{self, tls::TlsFiles};
 
-/// The trusted authorities and their revocation lists, in a bundle or beside a context.
+/// In a bundle or beside a context: a copy of [`TRUST_FILE`], or its [`certificates_only`].
 pub(crate) const TRUST_COPY: &str = "ca.pem";
+/// The trusted authorities, their revocation lists, and the history.
 pub(crate) const TRUST_FILE: &str = "ca/ca.pem";
 /// Signs new certificates.
 pub(crate) const KEY_FILE: &str = "ca/ca.key";
@@ -73,6 +74,13 @@ pub fn with_key(
     let key = keys::read_secret(key_file)?;
     CertificateAuthority::from_pem(cluster_id, trusted, &String::from_utf8_lossy(&key))
         .map_err(|error| Failure::usage(format!("{}: {error}", key_file.display())))
+}
+
+/// The authorities of a `ca` file, for programs that others write. Java fails on a revocation list, and older Android finds no
+/// certificate after a comment. They lose nothing, because only the certificates of clients can be revoked.
+pub fn certificates_only(trusted: &str) -> String {
+    let authorities = Certificate::all_in(trusted.as_bytes()).unwrap_or_default();
+    authorities.iter().map(Certificate::pem).collect()
 }
 
 pub(crate) fn archiver_role() -> Role {
@@ -205,6 +213,22 @@ impl ClusterDir {
         let path = self.path(TRUST_FILE);
         Trust::from_pem(&keys::read(&path)?)
             .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+    }
+
+    /// The [`TRUST_COPY`] for one of its [holders](Self::holders), if `trusted` is the whole file.
+    pub(crate) fn trust_copy_for(&self, holder: &Path, trusted: &str) -> String {
+        let subject = || {
+            self.subject_of(&read(&holder.join("integration.pem")).ok()?)
+                .ok()
+        };
+        let is_foreign = holder == self.path(TERMINAL)
+            || holder.starts_with(self.path(INTEGRATIONS))
+                && !subject().is_some_and(|it| it.reads_revocations());
+        if is_foreign {
+            certificates_only(trusted)
+        } else {
+            trusted.to_owned()
+        }
     }
 
     /// `None`: the directory was made by hand for the secrets alone, so it has no history.

@@ -107,12 +107,14 @@ pub(crate) fn describe(change: &Change) -> String {
 }
 
 impl ClusterDir {
-    /// Ends a change whose other files are written: stores `trust` with one more line of history, also in all bundles and contexts.
+    /// Ends a change whose other files are written: stores `trust` with one more line of history, also in bundles and contexts.
     pub(crate) fn commit(&self, mut trust: Trust, what: &str, env: &Env) -> Result<(), Failure> {
         trust.record(new_change(what, env));
-        self.replace_everywhere(
+        let trusted = trust.pem();
+        self.replace_with_copies(
             &self.path(super::authority::TRUST_FILE),
-            trust.pem().as_bytes(),
+            trusted.as_bytes(),
+            |holder| self.trust_copy_for(holder, &trusted),
         )?;
         self.update_rehearsal_copies()
     }

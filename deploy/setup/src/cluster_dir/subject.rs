@@ -4,7 +4,7 @@ use std::{fmt, path::Path};
 
 use quorate_client::context::{ContextFile, OperatorEntry};
 use quorate_link::{
-    Integration, Role,
+    Integration, IntegrationRole, Role,
     certs::{Certificate, CertificateAuthority, CertificateError, Issued, Validity},
     identity::IdentityError,
 };
@@ -36,6 +36,15 @@ impl Subject {
             Self::Role(Role::Operator(operator)) => Some((OPERATORS, &operator.name)),
             Self::Integration(system) => Some((INTEGRATIONS, &system.name)),
             Self::Role(_) => None,
+        }
+    }
+
+    /// Whether its `ca` file needs the revocation lists and the history. Servers enforce them, the doctor checks a console with them,
+    /// and operators pass them on into backups and join tokens.
+    pub(crate) fn reads_revocations(&self) -> bool {
+        match self {
+            Self::Role(_) => true,
+            Self::Integration(system) => system.role == IntegrationRole::Console,
         }
     }
 
@@ -72,7 +81,12 @@ impl Subject {
         files: &mut Tree,
     ) -> Result<Certificate, Failure> {
         let (issued, names) = (self.issue(authority, validity)?, self.entry());
-        files.add(TRUST_COPY, authority.cert_pem());
+        let trusted = authority.cert_pem();
+        if self.reads_revocations() {
+            files.add(TRUST_COPY, trusted);
+        } else {
+            files.add(TRUST_COPY, authority::certificates_only(trusted));
+        }
         files.add(names.cert, &issued.cert_pem);
         files.add(names.key, &issued.key_pem);
         Ok(authority::parse_new(&issued.cert_pem))

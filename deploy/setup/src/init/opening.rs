@@ -131,7 +131,10 @@ impl Opening {
         if context.terminal.is_some() {
             let mut terminal = Tree::default();
             terminal.add(CONTEXT_FILE, authority::context_text(&context));
-            terminal.add(TRUST_COPY, authority.cert_pem());
+            terminal.add(
+                TRUST_COPY,
+                authority::certificates_only(authority.cert_pem()),
+            );
             terminal.add(
                 DEVICE_KEY_FILE,
                 secrets::text_of(&[DeviceKey::generate(env).seed()]),

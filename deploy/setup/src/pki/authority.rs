@@ -1,4 +1,5 @@
-//! `quorate pki authority`: replaces the certificate authority in two steps, between which both are trusted.
+//! `quorate pki authority`: replaces the certificate authority in two steps, between which both are trusted, and prints the
+//! trusted ones.
 
 use std::fs;
 
@@ -40,6 +41,8 @@ pub(super) enum AuthorityCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Print the certificates of the trusted authorities and nothing else, as the ca.pem of terminals and connected systems
+    Export,
 }
 
 pub(super) fn run(
@@ -53,8 +56,9 @@ pub(super) fn run(
         AuthorityCommand::Add { days } => {
             add(*days, dir, env)?;
             let renew = dir.command("pki renew");
+            let export = dir.command("pki authority export");
             let next = format!(
-                "{deploy}, and give the new ca.pem to every operator and terminal; only then run `{renew}`"
+                "{deploy}, give the new {TRUST_FILE} to every operator, and the output of `{export}` to every terminal and connected system; only then run `{renew}`"
             );
             ("the old and a new authority are trusted", next)
         }
@@ -64,6 +68,10 @@ pub(super) fn run(
             }
             retire(dir, env)?;
             ("only the newest authority is trusted", deploy)
+        }
+        AuthorityCommand::Export => {
+            let pem = authority::certificates_only(&dir.trust()?.pem());
+            return output.print(&json!({ "pem": pem }), |_| pem.clone());
         }
     };
     let trust = dir.trust()?;

@@ -31,6 +31,7 @@ cluster_id = "c0"
 population = 1000
 program = "mask"
 certificate_days = 900
+first_site = { code = "11000001", name = "Shop", address = "1 Example Road", type = "01" }
 operators = [{ names = ["day", "night"], roles = ["support"] }]
 machine = [
     { address = "a.example.org", zone = "a", roles = ["node", "gateway"] },
@@ -450,4 +451,37 @@ async fn the_lifetime_of_the_inventory_holds_through_a_recovery_and_a_renewal() 
         (gateway.expires_ms() - gateway.valid_from_ms()) / 86_400_000,
         901
     );
+}
+
+#[tokio::test]
+async fn terminals_and_connected_systems_get_only_the_certificates_of_the_authorities() {
+    let mut world = World::new().await;
+    let check = |world: &World, step: &str| {
+        let file = |home: &str| fs::read_to_string(world.copies[0].0.join(home).join("ca.pem"));
+        let whole = file("ca").unwrap();
+        assert!(whole.starts_with("# quorate change"), "{step}: {whole}");
+        let trust = Trust::from_pem(whole.as_bytes()).unwrap();
+        let bare = String::from_iter(trust.authorities().iter().map(Certificate::pem));
+        for home in ["terminal", "integrations/app"] {
+            assert_eq!(file(home).unwrap(), bare, "{step}: {home}");
+        }
+        for home in ["machines/a", "operators/day", "integrations/desk"] {
+            assert_eq!(file(home).unwrap(), whole, "{step}: {home}");
+        }
+    };
+    for words in [
+        "revoke night",
+        "issue integration app --role feed",
+        "issue integration desk --role console",
+    ] {
+        world.pki(0, words).await.unwrap();
+    }
+    check(&world, "issue");
+    for words in ["authority add", "renew", "authority retire --yes"] {
+        world.pki(0, words).await.unwrap();
+        check(&world, words);
+    }
+    world.install(0).await.unwrap();
+    assert!(world.recover(0, 1).await);
+    check(&world, "recover");
 }

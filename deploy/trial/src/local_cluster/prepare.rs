@@ -31,7 +31,6 @@ use quorate_workload::examples;
 
 use super::{
     checklist::Checklist,
-    directory::cannot_write,
     example,
     invented::sites,
     layout::{CLUSTER_ID, Layout, ProcessId},
@@ -171,7 +170,8 @@ pub(crate) fn terminal_context(layout: &Layout, gateways: Vec<String>) -> Result
         layout.path("terminal/context.toml"),
         layout.path("terminal/ca.pem"),
     );
-    fs::copy(layout.path("ca/ca.pem"), &ca).map_err(|error| cannot_write(&ca, &error))?;
+    let trusted = quorate_shell::config_file::read_text(&layout.path("ca/ca.pem"))?;
+    write(&ca, &authority::certificates_only(&trusted))?;
     let file = ContextFile {
         gateways,
         public: Vec::new(),

@@ -1,7 +1,7 @@
 //! The changes that `quorate pki` has made in a cluster's directory, in order.
 //!
-//! They are comment lines in the `ca` file, which every reader of PEM skips. So they travel with the revocation lists: to every server,
-//! into the archive, and through a recovery. Terminals get that file too, so it has only hashes of operators' names.
+//! They are comment lines in the `ca` file, which rustls and OpenSSL skip. So they travel with the revocation lists: to every server,
+//! into the archive, and through a recovery. Every operator gets that file too, so it has only hashes of names.
 //!
 //! Invariant: a history that has a change also has all that came before it, unless an operator has abandoned those.
 

@@ -134,7 +134,7 @@ impl Task {
         let work = match self {
             Self::Copies => "renew the offline copies of this directory",
             Self::CaFile => {
-                "give ca/ca.pem to every terminal, operator and connected system, and to nodes that joined with a token, and restart the terminals"
+                "give ca/ca.pem to every operator and to nodes that joined with a token, give the output of `quorate pki authority export` to every terminal and connected system as its ca.pem, and restart the terminals"
             }
             Self::Certificates => {
                 "give operators and connected systems their new files, and renew the certificates that are kept elsewhere"
@@ -157,7 +157,7 @@ impl Step {
                 "the certificates in the directory are renewed; operators and connected systems need their new files"
             }
             Self::RetireAuthority => {
-                "only the new authority is trusted; give ca/ca.pem to everybody once more"
+                "only the new authority is trusted; give everybody their ca.pem once more"
             }
             Self::AddKey(_) => "a new key is accepted",
             Self::PromoteKey(_) => "the new key is used",

@@ -16,6 +16,7 @@ mod guard;
 mod holder_reads;
 mod lag;
 mod lists;
+mod majority;
 mod message;
 mod metadata;
 mod open_calls;

@@ -185,6 +185,16 @@ pub(crate) fn pepper_missing(needed: PepperName, env: &Env) -> Status {
 /// Clients try another gateway.
 pub(crate) fn not_ready(why: NotReady, env: &Env) -> Status {
     let message = format!("this gateway cannot sell, because {why}; nothing was done");
+    try_another_gateway(message, env)
+}
+
+/// The caller has asked for a gateway that reaches a majority.
+pub(crate) fn no_majority(env: &Env) -> Status {
+    let message = "this gateway reaches no majority of the nodes; nothing was done";
+    try_another_gateway(message.to_owned(), env)
+}
+
+fn try_another_gateway(message: String, env: &Env) -> Status {
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
     let metadata = [(METADATA_GATEWAY_NOT_READY, "true")];
     to_status(

@@ -609,6 +609,19 @@ pub(crate) const KEEPALIVE_FRAME_INTERVAL: Duration = Duration::from_millis(500)
 /// How often a gateway checks whether it reaches a quorum of nodes, and whether it can sell.
 pub(crate) const REACH_INTERVAL: Duration = Duration::from_millis(500);
 
+/// A node is silent after so many of those checks without a reply, which is 5 s. That leaves time for a probe that is lost twice on a
+/// slow line, or for a new connection.
+pub(crate) const SILENT_CHECKS_MAX: u32 = 10;
+
+/// The size of a large probe, bytes: more than a jumbo frame, so that it fills a packet on every path.
+pub(crate) const LARGE_PROBE_BYTES: usize = 10 << 10;
+/// How often a connection gets one after its first. That takes 16 kbit/s in each direction.
+pub(crate) const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// The deadline of a probe. It is long, because a late answer counts too.
+pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
+/// So many large probes in a row must be lost for a warning. A node that stops loses one.
+pub(crate) const LOST_PROBES_LOGGED: u32 = 2;
+
 /// How long a gateway sells after it was last connected to a quorum of nodes. A connection may have been dead for the time of a
 /// keepalive and of a stall. All three together are less than the 30 s by which a change of a program precedes its rules.
 pub(crate) const VIEW_AGE_MAX: Duration = Duration::from_secs(20);

@@ -11,6 +11,7 @@ mod events;
 mod founding;
 mod grpc;
 pub(crate) mod pipeline;
+mod probe;
 mod propose;
 mod reach;
 pub(crate) mod repair;
@@ -35,12 +36,13 @@ use quorate_proto::{
 pub(crate) use calls::ReplicaSummary;
 pub(crate) use dial::{NodeCallError, SystemError};
 pub(crate) use grpc::GrpcDial;
-pub(crate) use reach::Reach;
+pub(crate) use reach::{Reach, Reached};
 
 use crate::{activity::Activity, directory::Directory, limits, sites::Snapshot};
 use connection::{Connected, Contact};
 use dial::{Dial, NodeConnection};
 use pipeline::Pipeline;
+use probe::Prober;
 
 /// What every connection needs.
 pub(crate) struct Context {
@@ -63,6 +65,7 @@ struct Link {
     pipeline: Arc<Pipeline>,
     /// For single calls.
     connected: Arc<Connected>,
+    prober: Arc<Prober>,
     silence: Option<Silence>,
     task: TaskHandle,
 }
@@ -130,6 +133,29 @@ impl Nodes {
             .read()
             .get(&node)
             .is_some_and(|link| link.pipeline.is_open())
+    }
+
+    /// Whether the node has answered within the last few seconds (see [`probe`]). Always false in a public gateway.
+    pub(crate) fn answers(&self, node: NodeId) -> bool {
+        let links = self.links.read();
+        links.get(&node).is_some_and(|it| it.prober.is_answered())
+    }
+
+    /// Whether most nodes of the system shard answer. If not, this gateway cannot tell an outage from being cut off.
+    pub(crate) fn reaches_majority(&self) -> bool {
+        let map = self.context.directory.view();
+        map.is_some_and(|map| reach::is_system_majority(&map, |node| self.answers(node)))
+    }
+
+    /// How many nodes answer.
+    pub(crate) fn reached(&self) -> Reached {
+        let (is_majority, map) = (self.reaches_majority(), self.context.directory.view());
+        let answers = |node| self.answers(node);
+        map.map_or_else(Reached::default, |map| Reached {
+            nodes: map.nodes().filter(|info| answers(info.id)).count(),
+            is_quorum: reach::is_quorum(&map, answers),
+            is_majority,
+        })
     }
 
     /// Drops every link. Commands in progress are lost.
@@ -254,12 +280,21 @@ impl Nodes {
             pipeline.clone(),
             connected.clone(),
         );
+        let prober = Arc::new(Prober::new());
+        let task = {
+            let (context, pipeline, prober) =
+                (self.context.clone(), pipeline.clone(), prober.clone());
+            async move {
+                join(maintain, prober.run(&context, node, &pipeline)).await;
+            }
+        };
         Link {
             address: address.to_owned(),
             pipeline,
             connected,
+            prober,
             silence: None,
-            task: self.context.env.spawn("node-link", maintain),
+            task: self.context.env.spawn("node-link", task),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Whether this gateway can sell: the one state behind `GET /ready`, gRPC's health service and the refusal of calls.
 //!
+//! Only nodes that answer count, not open connections. The gateway probes them itself, so the state does not depend on its traffic.
+//!
 //! One shard that sells is enough, and the system shard is not needed: no other gateway could serve a lost shard either. A gateway
 //! for the public stays ready once it has found the cluster, because it shows the last known stock during an outage.
 //!
@@ -14,7 +16,9 @@ use quorate_link::Env;
 use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
 
-use crate::{auth::Auth, directory::Directory, dispatch::Dispatcher, limits, sites::Snapshot};
+use crate::{
+    auth::Auth, directory::Directory, dispatch::Dispatcher, limits, nodes::Reached, sites::Snapshot,
+};
 
 /// Why a gateway cannot sell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,6 +69,8 @@ pub(crate) struct Readiness {
     started_at: Duration,
     /// Since when it cannot sell, by the same clock.
     unready_since: Mutex<Option<Duration>>,
+    /// As of the last assessment.
+    reached: Mutex<Reached>,
     env: Env,
 }
 
@@ -74,12 +80,17 @@ impl Readiness {
             state: watch::Sender::new(state),
             started_at: env.monotonic(),
             unready_since: Mutex::default(),
+            reached: Mutex::default(),
             env,
         })
     }
 
     pub(crate) fn state(&self) -> State {
         *self.state.borrow()
+    }
+
+    pub(crate) fn reached(&self) -> Reached {
+        *self.reached.lock()
     }
 
     pub(crate) fn subscribe(&self) -> watch::Receiver<State> {
@@ -171,7 +182,8 @@ impl Readiness {
         auth: Option<&Auth>,
         led_at: &mut Option<Duration>,
     ) -> State {
-        let nodes = &shards.nodes;
+        let (nodes, reached) = (&shards.nodes, shards.nodes.reached());
+        *self.reached.lock() = reached;
         let map = shards.directory.view().ok_or(NotReady::NoView)?;
         let Some(auth) = auth else {
             return Ok(());
@@ -179,19 +191,19 @@ impl Readiness {
         if let Some(pepper) = auth.missing_pepper() {
             return Err(NotReady::Pepper(pepper));
         }
-        let is_led = |info: &ShardInfo| shards.reaches_leader(info.shard);
-        if map.shards().iter().any(is_led) {
+        if map.shards().iter().any(|info| is_led(shards, info)) {
             *led_at = Some(self.now());
         }
         let has_leader = led_at.is_some_and(|at| self.now() < at + limits::LOSS_PATIENCE);
-        let is_current = nodes.has_current_view();
+        let is_current = reached.is_quorum && nodes.has_current_view();
+        let reaches_any = reached.nodes > 0 && nodes.any_open();
         if has_leader && is_current {
             Ok(())
-        } else if is_current && nodes.any_open() {
+        } else if is_current && reaches_any {
             Err(NotReady::NoLeader)
         } else if nodes.any_foreign() {
             Err(NotReady::OtherFounding)
-        } else if nodes.any_open() {
+        } else if reaches_any {
             Err(NotReady::FewNodes)
         } else {
             Err(NotReady::NoNodes)
@@ -218,6 +230,18 @@ impl Readiness {
     fn now(&self) -> Duration {
         self.env.monotonic()
     }
+}
+
+/// Whether a shard's leader answers, and most of its replicas do. On the smaller side of a partition, the last known leader leads no more.
+fn is_led(shards: &Dispatcher, info: &ShardInfo) -> bool {
+    let (nodes, leader) = (&shards.nodes, shards.directory.leader(info.shard));
+    let answering = info
+        .replicas
+        .iter()
+        .filter(|(_, node)| nodes.answers(*node));
+    shards.reaches_leader(info.shard)
+        && leader.is_some_and(|leader| nodes.answers(leader.node))
+        && 2 * answering.count() > info.replicas.len()
 }
 
 /// How far a gateway has come since its start.

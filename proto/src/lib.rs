@@ -53,6 +53,8 @@ pub mod pepper;
 pub mod program;
 pub mod quantity;
 pub mod query;
+#[doc(hidden)]
+pub mod reach;
 mod redact;
 pub mod register;
 pub mod repair;

@@ -23,7 +23,7 @@ use tonic::{Code, Status, body::Body};
 use tower::Service;
 
 use super::{
-    Admission, Caller, Kind, Permit, deadline,
+    Admission, Caller, Kind, Permit, deadline, majority,
     message::{self, Limit, Timed},
     metadata,
     open_calls::{OpenCall, OpenCalls, Owner, network_of},
@@ -41,6 +41,8 @@ use crate::{
 const SESSIONS: &str = "/quorate.v1.Sessions/";
 
 const CHECK: &str = "/quorate.v1.Ration/Check";
+
+const HEALTH: &str = "/grpc.health.v1.Health/Check";
 
 const HOLDERS: &str = "/quorate.v1.Holders/";
 
@@ -109,6 +111,8 @@ where
         );
         let expects_sale = inlet.filter(|_| request.uri().path() == CHECK);
         let is_sale = kind_of(request.uri().path()) == Some(Kind::Sale);
+        let asks_for_reach =
+            request.uri().path() == HEALTH && majority::is_needed(request.headers());
         let peer = own_connection(&mut request);
         let (owner, session) = gate.identify(&request);
         let span = gate.trace(&request, owner);
@@ -133,6 +137,9 @@ where
             };
             let response = service.call(request).await.map(response_with_reason)?;
             let mut response = gate.with_upload_pause(gate.with_readiness(response), is_sale);
+            if asks_for_reach {
+                majority::describe(gate.readiness.reached(), response.headers_mut());
+            }
             // An error has its status in the headers.
             if (permit.is_some() || matches!(owner, Owner::HolderApp(_)))
                 && !response.headers().contains_key(Status::GRPC_STATUS)
@@ -232,6 +239,9 @@ impl Gate {
         if path.starts_with("/quorate.") && path != FOUND_CLUSTER {
             let admitted = self.readiness.admit(is_terminal, time_left()).await;
             admitted.map_err(|why| errors::not_ready(why, &self.env))?;
+            if majority::is_needed(headers) {
+                majority::check(self.readiness.reached(), &self.env)?;
+            }
             self.auth.check_peppers()?;
         }
         if is_terminal {

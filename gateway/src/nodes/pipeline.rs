@@ -129,6 +129,13 @@ impl Pipeline {
         self.state.lock().open
     }
 
+    /// The open stream, and when it began or last had replies, by the monotonic clock.
+    pub(crate) fn last_reply(&self) -> Option<(Generation, Duration)> {
+        let state = self.state.lock();
+        let last = (Generation(state.generation), state.last_reply);
+        state.open.then_some(last)
+    }
+
     /// Queues a command.
     pub(crate) fn submit(&self, command: Outgoing) -> Result<Waiting, SubmitError> {
         let (caller, answer) = oneshot::channel();

@@ -14,6 +14,16 @@ use quorate_proto::{ids::NodeId, shard_map::ShardMap};
 
 use crate::limits;
 
+/// The nodes that answer this gateway.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Reached {
+    pub(crate) nodes: usize,
+    /// See [`is_quorum`].
+    pub(crate) is_quorum: bool,
+    /// Whether they have most replicas of the system shard. Unlike a quorum, only one side of a partition can.
+    pub(crate) is_majority: bool,
+}
+
 /// When this gateway last reached a quorum.
 #[derive(Default)]
 pub(crate) struct Reach {

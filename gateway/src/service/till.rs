@@ -12,11 +12,14 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, header::CONTENT_TYPE};
 use quorate_link::{Shares, proxies::Listener};
-use quorate_proto::v1::{
-    ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
-    stock_server::StockServer,
+use quorate_proto::{
+    status::ErrorReason,
+    v1::{
+        ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
+        stock_server::StockServer,
+    },
 };
-use tonic::{body::Body, service::Routes};
+use tonic::{Status, body::Body, service::Routes};
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
@@ -24,12 +27,14 @@ use self::files::Files;
 use super::{Services, Shared, connect};
 use crate::{
     admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
+    errors,
     http::{
         http1::{self, Handler, Incoming, TimeShare},
         unbuffered, web,
     },
     languages::Languages,
     limits,
+    readiness::NotReady,
 };
 
 /// Serves until `shutdown`, then finishes the requests in progress.
@@ -91,10 +96,15 @@ pub(crate) async fn serve(
         async move { share.run(client, respond).await }.boxed()
     };
     let handler: Handler<Body> = Arc::new(move |client, request| {
-        let closes = gate.readiness.stays_unready();
+        // A till has one address. Only a new connection lets its load balancer choose another gateway.
+        let cannot_sell = gate
+            .readiness
+            .state()
+            .or_else(NotReady::unless_it_sells)
+            .is_err();
         let answered = route(client, request);
         answered
-            .map(move |it| http1::closing_if(closes, it))
+            .map(move |it| http1::closing_if(cannot_sell || found_no_shard(it.headers()), it))
             .boxed()
     });
     let of_terminals = gate.admission.connections.clone();
@@ -105,6 +115,15 @@ pub(crate) async fn serve(
         intake: Some(gate.admission.intake.clone()),
     };
     http1::serve_with(handler, listener, options, env, shutdown).await;
+}
+
+/// Whether this is the answer to a call that the shard has not answered. The fault may be this gateway's.
+fn found_no_shard(headers: &HeaderMap) -> bool {
+    let reason = Status::from_header_map(headers).and_then(|it| errors::own_reason(&it));
+    matches!(
+        reason,
+        Some(ErrorReason::ShardUnavailable | ErrorReason::OutcomeUnknown)
+    )
 }
 
 /// Pages of other sites cannot send this type without asking first, and they are never allowed to.

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
+use prost::Message as _;
 use quorate_gateway::TillsConfig;
 use quorate_proto::{
     admin::GetStatusRequest,
+    internal::refusal::Kind,
+    reach::{HAS_MAJORITY_HEADER, NEEDS_MAJORITY_HEADER, NODES_REACHED_HEADER},
     status::{ErrorReason, METADATA_GATEWAY_NOT_READY, metadata_of, reason_of},
     v1::ration_client::RationClient,
 };
@@ -13,13 +16,18 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::mpsc,
 };
+use tonic::Request;
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
 
 use crate::{
     http_client::{get, request},
-    support::{REQUEST_ID, TestCluster, keys, record},
+    support::{
+        REQUEST_ID, TestCluster, keys,
+        node::{Reply, in_turn, refuse},
+        record,
+    },
 };
 
 /// Waits until both probes have this result, and `/ready` says `words`.
@@ -66,6 +74,97 @@ async fn a_gateway_is_not_ready_while_it_reaches_no_node() {
 }
 
 #[tokio::test]
+async fn a_gateway_whose_large_frames_are_lost_is_not_ready_until_they_pass_again() {
+    let cluster = TestCluster::start().await;
+    await_ready(&cluster).await;
+    cluster.nodes.iter().for_each(|it| it.limit_commands(1400));
+    await_probes(&cluster, 503, ServingStatus::NotServing, "reaches no node").await;
+    let stalls = cluster.node(1).stalls();
+    let has_reconnected = async || {
+        assert_eq!(get(cluster.metrics, "/ready").await.status, 503);
+        cluster.node(1).stalls() >= stalls + 2
+    };
+    cluster.until("new connections", has_reconnected).await;
+    cluster
+        .nodes
+        .iter()
+        .for_each(|it| it.limit_commands(usize::MAX));
+    await_ready(&cluster).await;
+}
+
+#[tokio::test]
+async fn a_gateway_stays_ready_while_its_shards_are_slow_or_busy() {
+    let cluster = TestCluster::start().await;
+    let mut terminal = cluster.ration().await;
+    let replies = in_turn([Reply::Silence], |_| refuse(Kind::Busy));
+    cluster.script(1, replies);
+    await_ready(&cluster).await;
+    for _ in 0..2 {
+        // Longer than a node may be silent.
+        let sale = terminal.request_within(Duration::from_secs(7), record(REQUEST_ID));
+        terminal.client.record(sale).await.unwrap_err();
+        assert_eq!(get(cluster.metrics, "/ready").await.status, 200);
+    }
+}
+
+#[tokio::test]
+async fn a_gateway_with_a_minority_is_not_ready_and_rejects_only_operators_who_ask_for_more() {
+    let cluster = TestCluster::start().await;
+    let token = cluster.token().await;
+    let operator = cluster.operator().await;
+    let status = async || {
+        operator
+            .clone()
+            .get_status(needing_majority(GetStatusRequest {}))
+            .await
+    };
+    let reach = async || {
+        let mut health = HealthClient::new(cluster.channel().await);
+        let answer = health
+            .check(needing_majority(HealthCheckRequest::default()))
+            .await
+            .unwrap();
+        [HAS_MAJORITY_HEADER, NODES_REACHED_HEADER].map(|name| {
+            answer
+                .metadata()
+                .get(name)
+                .unwrap()
+                .to_str()
+                .unwrap()
+                .to_owned()
+        })
+    };
+    cluster
+        .until("all nodes", async || reach().await == ["true", "3"])
+        .await;
+    status().await.unwrap();
+
+    cluster.nodes[1..].iter().for_each(|it| it.set_down(true));
+    cluster
+        .until("one node", async || reach().await == ["false", "1"])
+        .await;
+    await_not_ready(&cluster, &token, "too few nodes").await;
+    let rejection = status().await.unwrap_err();
+    assert_eq!(
+        rejection.metadata().get(HAS_MAJORITY_HEADER).unwrap(),
+        "false"
+    );
+    operator
+        .clone()
+        .get_status(GetStatusRequest {})
+        .await
+        .unwrap();
+}
+
+fn needing_majority<T>(message: T) -> Request<T> {
+    let mut request = Request::new(message);
+    request
+        .metadata_mut()
+        .insert(NEEDS_MAJORITY_HEADER, "true".parse().unwrap());
+    request
+}
+
+#[tokio::test]
 async fn a_gateway_that_stays_unready_ends_its_connections_and_still_takes_new_ones() {
     let mut cluster = TestCluster::start().await;
     await_ready(&cluster).await;
@@ -95,7 +194,7 @@ async fn a_gateway_that_stays_unready_ends_its_connections_and_still_takes_new_o
 }
 
 #[tokio::test]
-async fn a_gateway_that_stays_unready_closes_a_tills_connection_after_its_answer() {
+async fn a_gateway_closes_a_tills_connection_after_a_failed_sale_and_while_it_is_not_ready() {
     let tills = TillsConfig {
         listen: ([127, 0, 0, 1], 0).into(),
         behind_tls_proxy: false,
@@ -104,19 +203,31 @@ async fn a_gateway_that_stays_unready_closes_a_tills_connection_after_its_answer
         TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().tills = Some(tills)).await;
     cluster.elect(1, 1);
     await_ready(&cluster).await;
-    let closes = async || {
+    let closes_after = async |request: &[u8]| {
         let mut socket = TcpStream::connect(cluster.tills.unwrap()).await.unwrap();
-        socket
-            .write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")
-            .await
-            .unwrap();
+        socket.write_all(request).await.unwrap();
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             head.push(socket.read_u8().await.unwrap().into());
         }
         head.contains("connection: close")
     };
+    let closes = async || closes_after(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
     assert!(!closes().await);
+
+    let (token, message) = (cluster.token().await, record(REQUEST_ID).encode_to_vec());
+    let head = format!(
+        "POST /quorate.v1.Ration/Record HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/grpc-web+proto\r\n\
+         Authorization: Bearer {token}\r\ngrpc-timeout: 2S\r\nContent-Length: {}\r\n\r\n",
+        message.len() + 5
+    );
+    let length = u32::try_from(message.len()).unwrap().to_be_bytes();
+    let sale = [head.as_bytes(), &[0], &length, &message].concat();
+    for (refusal, is_closed) in [(Kind::Busy, false), (Kind::OutcomeUnknown, true)] {
+        cluster.script(1, in_turn([], move |_| refuse(refusal)));
+        assert_eq!(closes_after(&sale).await, is_closed, "{refusal:?}");
+    }
+
     cluster.nodes.iter().for_each(|node| node.set_down(true));
     let dismissal = async {
         while !closes().await {

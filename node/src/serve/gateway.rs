@@ -15,6 +15,8 @@ use quorate_proto::command::{Command, GatewayCommand};
 use quorate_proto::encoding::{self, DecodeError};
 use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::internal::{CommandFrame, ReplyFrame, ShardCommand, refusal, shard_command};
+use quorate_proto::internal::{QueryReply, shard_reply};
+use quorate_proto::reach::PROBE_SHARD;
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -115,7 +117,16 @@ fn dispatch(
     is_behind: bool,
 ) {
     let Some(requests) = replicas.requests(ShardId::new(command.shard)) else {
-        reply.refuse(refusal::Kind::WrongShard, None);
+        match command.body {
+            // The echo shows the gateway that large frames also pass in this direction.
+            Some(shard_command::Body::Query(answer)) if command.shard == PROBE_SHARD.get() => {
+                reply.answer(shard_reply::Body::Query(QueryReply {
+                    answer,
+                    ..QueryReply::default()
+                }));
+            }
+            _ => reply.refuse(refusal::Kind::WrongShard, None),
+        }
         return;
     };
     if is_behind {

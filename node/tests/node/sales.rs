@@ -8,6 +8,7 @@ use quorate_proto::id_scheme::IdScheme;
 use quorate_proto::ids::{CitizenKey, ProgramId, RequestId, ShardId, SiteCode, SiteType};
 use quorate_proto::internal::{ShardCommand, refusal, shard_command, shard_reply};
 use quorate_proto::outcome::Outcome;
+use quorate_proto::reach::PROBE_SHARD;
 use quorate_proto::sale::{Claims, Goods, SaleRequest, SaleSite};
 use quorate_proto::site::Region;
 
@@ -74,6 +75,14 @@ async fn the_leader_records_each_sale_once_up_to_the_limit_and_followers_refuse(
     assert_eq!(decided.collect::<Vec<_>>(), expected);
 
     let follower = &cluster.nodes[(leader + 1) % 3];
+    let padding = vec![7; 10_000];
+    let probe = shard_command::Body::Query(padding.clone().into());
+    let replies = exchange(follower, vec![shard_command(9, PROBE_SHARD, probe)]).await;
+    assert!(
+        matches!(&replies[0].body, Some(shard_reply::Body::Query(echo)) if echo.answer == padding),
+        "any node sends a probe back"
+    );
+
     // The follower knows the leader after its next heartbeat.
     let named_leader = cluster.retry("naming the leader", async || {
         let replies = exchange(follower, vec![one_unit(5, 4)]).await;

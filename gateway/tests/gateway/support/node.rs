@@ -8,6 +8,7 @@ use std::{
 };
 
 use futures_util::{Stream, StreamExt as _, stream};
+use prost::Message as _;
 use quorate_link::{ClientAuth, Env, Role, TlsServer, certs::CertificateAuthority};
 use quorate_proto::{
     audit::OperatorAction,
@@ -31,6 +32,7 @@ use quorate_proto::{
         SessionOutcome, SlipOutcome, SlipResult, StockOutcome, VoidOutcome,
     },
     query::{Answer, DeviceAnswer, DevicesAnswer, Page, Query, StockAnswer},
+    reach::PROBE_SHARD,
     sale::{Verdict, Window},
     site::{Region, SiteProfile},
     stock::StockRecord,
@@ -367,6 +369,10 @@ struct State {
     site_feed: Arc<Mutex<SiteFeed>>,
     script: Arc<Mutex<Script>>,
     reply_delay: Arc<Mutex<Duration>>,
+    /// A stream stalls at a command with more bytes.
+    command_bytes_max: Arc<Mutex<usize>>,
+    /// Streams that have stalled so.
+    stalls: watch::Sender<usize>,
     received: Arc<Mutex<Vec<Received>>>,
     published: watch::Sender<Published>,
     /// Streams of commands that were ever opened.
@@ -409,6 +415,8 @@ impl ScriptedNode {
             site_feed: Arc::default(),
             script: Arc::new(Mutex::new(Arc::new(succeed))),
             reply_delay: Arc::default(),
+            command_bytes_max: Arc::new(Mutex::new(usize::MAX)),
+            stalls: watch::Sender::default(),
             received: Arc::default(),
             published: watch::Sender::default(),
             streams: watch::Sender::default(),
@@ -449,6 +457,16 @@ impl ScriptedNode {
     /// While a node is down, it ends every connection of a gateway.
     pub(crate) fn set_down(&self, is_down: bool) {
         self.state.published.send_modify(|it| it.is_down = is_down);
+    }
+
+    /// As behind a path that drops larger packets: a stream stalls at its first such command, and ends a second later.
+    pub(crate) fn limit_commands(&self, bytes_max: usize) {
+        *self.state.command_bytes_max.lock().unwrap() = bytes_max;
+    }
+
+    /// Streams that have stalled at a large command.
+    pub(crate) fn stalls(&self) -> usize {
+        *self.state.stalls.borrow()
     }
 
     /// From now on, the node answers no proposal.
@@ -616,12 +634,16 @@ impl shard_server::Shard for State {
                     state.keepalives.send_modify(|count| *count += 1);
                 }
                 for command in frame.commands {
+                    if command.encoded_len() > *state.command_bytes_max.lock().unwrap() {
+                        state.stalls.send_modify(|count| *count += 1);
+                        return state.env.sleep(Duration::from_secs(1)).await;
+                    }
                     let reply = state.reply_to(&command);
                     if matches!(reply, Reply::HangUp) {
                         return;
                     }
                     let delay = *state.reply_delay.lock().unwrap();
-                    if !delay.is_zero() {
+                    if !delay.is_zero() && command.shard != PROBE_SHARD.get() {
                         state.env.sleep(delay).await;
                     }
                     if let Some(body) = reply.body() {
@@ -641,6 +663,10 @@ impl shard_server::Shard for State {
 
 impl State {
     fn reply_to(&self, command: &ShardCommand) -> Reply {
+        // As a node of an earlier release.
+        if command.shard == PROBE_SHARD.get() {
+            return refuse(Kind::WrongShard);
+        }
         let received = Received::read(command);
         if let Some(CommandBody::RecordAction(action)) = received.command() {
             self.audited.lock().unwrap().push(action.clone());

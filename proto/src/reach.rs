@@ -1,0 +1,16 @@
+//! How a gateway finds out which nodes it reaches, and how an operator's client learns that.
+
+use crate::ids::ShardId;
+
+/// No cluster has this shard. A query for it is a probe, which the node sends back as the answer. Nodes of 1.1.0 refuse it.
+pub const PROBE_SHARD: ShardId = ShardId(u32::MAX);
+
+/// A header of a request. A gateway that reaches no majority of the system shard's nodes rejects the call before it does anything. It
+/// answers a health check with the next two headers. Gateways of 1.1.0 ignore it.
+pub const NEEDS_MAJORITY_HEADER: &str = "quorate-needs-majority";
+
+/// `true` or `false`: whether the gateway reaches that majority. That rejection has it too.
+pub const HAS_MAJORITY_HEADER: &str = "quorate-has-majority";
+
+/// How many nodes answer the gateway.
+pub const NODES_REACHED_HEADER: &str = "quorate-nodes-reached";

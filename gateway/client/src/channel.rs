@@ -2,22 +2,20 @@
 //!
 //! Operators have long streams, so their channels are tested by pings. Those of terminals have a [`Liveness`].
 
-use std::{future::poll_fn, ops::Range, time::Duration};
+use std::{ops::Range, time::Duration};
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
-use http::{Request, header::CONTENT_TYPE};
-use http_body_util::Full;
 use quorate_link::{
     ChannelOptions, Env, TlsClient,
     certs::GATEWAY_SERVER_NAME,
     client::{ConnectError, Connectivity, cause_of},
     deferral::Deferral,
 };
-use tonic::{Status, body::Body, codegen::Service as _, transport::Channel};
+use tonic::{Status, transport::Channel};
 
 use crate::{
     error::Failed,
+    health,
     liveness::{Liveness, Probe, Replace},
 };
 
@@ -26,6 +24,8 @@ const DEFERRED_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 pub(crate) struct Link {
     pub(crate) channel: Channel,
+    /// The time for a connection that the channel makes by itself.
+    pub(crate) connect_timeout: Duration,
     /// `None` for an operator, whose channel connects again by itself.
     connectivity: Option<Connectivity>,
     /// `None` if the channel has pings, or the options ask for no test at all.
@@ -40,6 +40,7 @@ impl Link {
         let channel = tls.connect_lazy(address, GATEWAY_SERVER_NAME, options);
         Self {
             channel: channel.expect("the name of gateways is a host name"),
+            connect_timeout: options.connect_timeout,
             connectivity: None,
             liveness: None,
             overdue: Range::default(),
@@ -76,11 +77,12 @@ impl Link {
         let probe = interval.map(|interval| Probe {
             after: interval.saturating_add(options.keepalive_timeout / 2),
             head_start: options.keepalive_timeout / 4,
-            send: Box::new(move || check_health(probed.clone()).map(drop).boxed()),
+            send: Box::new(move || health::check(probed.clone()).map(drop).boxed()),
             replace,
         });
         Ok(Self {
             channel,
+            connect_timeout: options.connect_timeout,
             connectivity: Some(connectivity),
             liveness: probe.map(|probe| Liveness::new(probe, deferral, &env)),
             overdue: due_at..env.monotonic(),
@@ -102,7 +104,7 @@ impl Link {
 
     /// Whether the gateway answers a health check, whatever it says.
     pub(crate) async fn answers(&self) -> bool {
-        check_health(self.channel.clone()).await.is_ok()
+        health::check(self.channel.clone()).await.is_some()
     }
 
     /// Fails if the gateway has deferred the connection, and does not read it again soon. The other gateways are probably as busy.
@@ -143,15 +145,4 @@ impl Link {
 /// The status of a call that was never sent, for lack of a connection.
 pub(crate) fn not_connected(cause: String) -> Status {
     Status::from_error(Box::new(tonic::ConnectError(cause.into())))
-}
-
-/// The cheapest call: it needs no session, permit or node.
-async fn check_health(mut channel: Channel) -> Result<(), tonic::transport::Error> {
-    let empty_message = Bytes::from_static(&[0; 5]);
-    let request = Request::post("/grpc.health.v1.Health/Check")
-        .header(CONTENT_TYPE, "application/grpc")
-        .body(Body::new(Full::new(empty_message)))
-        .expect("the request is valid");
-    poll_fn(|context| channel.poll_ready(context)).await?;
-    channel.call(request).await.map(drop)
 }

@@ -11,22 +11,26 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use futures_util::FutureExt as _;
 use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
-use quorate_proto::status::ErrorReason;
+use quorate_proto::{reach::NEEDS_MAJORITY_HEADER, status::ErrorReason};
 use thiserror::Error;
-use tonic::{Status, transport::Channel};
+use tonic::{Request, Status, metadata::MetadataValue, transport::Channel};
 
 use crate::{
+    channel::Link,
     deadline::{ATTEMPT_TIME_MIN, Deadline},
     error::Failed,
     gateways::{Gateways, Role, Route},
+    majority::Choice,
     outcome::Attempt,
     retry::{Budget, RetryPolicy},
+    second_attempt,
 };
 
 /// How a connection behaves.
@@ -74,6 +78,7 @@ pub struct Connection {
 
 struct Shared {
     gateways: Arc<Gateways>,
+    choice: Choice,
     retry: RetryPolicy,
     budget: Budget,
     connect_timeout: Duration,
@@ -83,7 +88,8 @@ struct Shared {
 
 impl Connection {
     /// Prepares connections to `addresses` (`host:port`), the first of which is used until it fails. A terminal returns to it
-    /// if it was down, and the gateway that has taken over is overloaded.
+    /// if it was down, and the gateway that has taken over is overloaded. An operator also leaves a gateway that reaches no majority
+    /// of the nodes, unless no other reaches more.
     /// Must run inside the runtime that will drive the calls.
     ///
     /// # Errors
@@ -102,6 +108,7 @@ impl Connection {
             role: Role::Operator,
             shared: Arc::new(Shared {
                 gateways,
+                choice: Choice::default(),
                 retry: options.retry,
                 budget: Budget::new(),
                 connect_timeout: options.channel.connect_timeout,
@@ -144,6 +151,36 @@ impl Connection {
         )
     }
 
+    /// A request of an operator. See [`majority`](crate::majority).
+    pub(crate) fn preferring_majority<T>(&self, mut request: Request<T>) -> Request<T> {
+        let Shared {
+            gateways,
+            choice,
+            env,
+            ..
+        } = &*self.shared;
+        if choice.needs_majority(gateways, env) {
+            let yes = MetadataValue::from_static("true");
+            request.metadata_mut().insert(NEEDS_MAJORITY_HEADER, yes);
+        }
+        request
+    }
+
+    /// Chooses the gateway for the next attempt at an operator's stream, which has failed at gateway `index`.
+    pub(crate) async fn after_stream(&self, index: usize, judged: &Attempt) {
+        let Shared {
+            gateways,
+            choice,
+            env,
+            ..
+        } = &*self.shared;
+        if judged.lacks_majority {
+            choice.make(gateways, index, Duration::MAX, env).await;
+        } else if judged.unreachable {
+            self.leave(index);
+        }
+    }
+
     pub(crate) fn address(&self, index: usize) -> &str {
         self.shared.gateways.address(index)
     }
@@ -154,6 +191,13 @@ impl Connection {
         gateways
             .terminal_link(gateways.current().0)?
             .last_deferral()
+    }
+
+    /// Whether a terminal's gateway is known to be overloaded, or is being replaced.
+    pub(crate) fn is_busy(&self) -> bool {
+        let gateways = &self.shared.gateways;
+        let link = gateways.terminal_link(gateways.current().0);
+        link.is_some_and(|it| it.is_busy())
     }
 
     pub(crate) fn round_trip(&self) -> Option<Duration> {
@@ -191,7 +235,13 @@ impl Connection {
         F: FnMut(Channel, Duration) -> Answer + Send,
         Answer: Future<Output = Result<T, Status>> + Send,
     {
-        let Shared { budget, env, .. } = &*self.shared;
+        let Shared {
+            gateways,
+            choice,
+            budget,
+            env,
+            ..
+        } = &*self.shared;
         budget.deposit();
         let mut attempts = 0;
         let mut maybe_done = false;
@@ -209,10 +259,22 @@ impl Connection {
             }
             attempts += 1;
             let is_busy = || link.as_ref().is_ok_and(|it| it.is_busy());
+            let is_repeated = AtomicBool::new(false);
             let answer = match &link {
                 Ok(link) => {
-                    let answer = pin!(attempt(link.channel.clone(), left));
-                    env.timeout(left, link.run(answer, left)).await
+                    let first = pin!(attempt(link.channel.clone(), left));
+                    let second = async {
+                        // Boxed after the wait, because few calls get so far.
+                        env.sleep(second_attempt::SILENCE_USUAL).await;
+                        let at = (index, &**link);
+                        self.repeat_elsewhere(at, deadline, &mut attempt, &is_repeated)
+                            .boxed()
+                            .await
+                    };
+                    let is_sent = || is_repeated.load(Ordering::Relaxed);
+                    let answer =
+                        second_attempt::first_success(link.run(first, left), second, is_sent);
+                    env.timeout(left, answer).await
                 }
                 Err(status) => Ok(Err(status.clone())),
             };
@@ -237,7 +299,12 @@ impl Connection {
                 }
             };
             let judged = Attempt::judge(&status);
-            maybe_done |= judged.maybe_done;
+            maybe_done |= judged.maybe_done || is_repeated.load(Ordering::Relaxed);
+            if judged.lacks_majority {
+                let chosen = choice.make(gateways, index, deadline.left(env), env);
+                chosen.boxed().await;
+                continue;
+            }
             let time = env.monotonic() - began_at;
             if judged.reason == Some(ErrorReason::Overloaded) {
                 self.note_overload();
@@ -252,6 +319,19 @@ impl Connection {
             let is_only_late = deadline.left(env) < ATTEMPT_TIME_MIN && is_busy();
             if judged.unreachable && !is_only_late {
                 self.leave(index);
+            }
+            // Where `leave` has another address to go to, it has done so.
+            let is_still_in_use = gateways.current().0 == index;
+            if judged.found_no_shard(time) && is_still_in_use && !is_busy() {
+                drop(gateways.search(self.role, index));
+            }
+            // While another gateway is untried, a short limit finds that one sooner.
+            if let (Role::Operator, Ok(link)) = (self.role, &link)
+                && judged.never_sent()
+                && time >= link.connect_timeout
+                && !self.has_untried(attempts)
+            {
+                gateways.connect_for_longer(index, link);
             }
             let pause_max = if maybe_done {
                 // Only another attempt can find out whether the request was carried out.
@@ -280,6 +360,49 @@ impl Connection {
                 }
             }
         }
+    }
+
+    /// Makes the [`second_attempt`] of a call that gateway `index` has left unanswered for the usual time, if one is due and another
+    /// gateway is ready. Sets `is_sent` before.
+    async fn repeat_elsewhere<T, Answer: Future<Output = Result<T, Status>>>(
+        &self,
+        (index, link): (usize, &Link),
+        deadline: Deadline,
+        attempt: &mut impl FnMut(Channel, Duration) -> Answer,
+        is_sent: &AtomicBool,
+    ) -> Option<T> {
+        let Shared {
+            gateways,
+            budget,
+            env,
+            ..
+        } = &*self.shared;
+        if self.role == Role::Operator || gateways.count() == 1 {
+            return None;
+        }
+        let round_trip = self.round_trip().unwrap_or_default();
+        if !second_attempt::is_due(link, round_trip, env).await {
+            return None;
+        }
+        if gateways.current().0 == index {
+            gateways.search(self.role, index).await;
+        }
+        let (other, left) = (gateways.current().0, deadline.left(env));
+        let other = gateways.terminal_link(other).filter(|_| other != index)?;
+        if left < ATTEMPT_TIME_MIN || other.is_busy() || !budget.withdraw() {
+            return None;
+        }
+        self.shared.retries.fetch_add(1, Ordering::Relaxed);
+        is_sent.store(true, Ordering::Relaxed);
+        let answer = pin!(attempt(other.channel.clone(), left));
+        let answer = other.run(answer, left).await;
+        if answer
+            .as_ref()
+            .is_err_and(|it| Attempt::judge(it).reason == Some(ErrorReason::Overloaded))
+        {
+            self.note_overload();
+        }
+        answer.ok()
     }
 
     /// How long to wait before the next attempt; `None`: do not retry.

@@ -165,6 +165,7 @@ impl Failed {
                 maybe_done,
                 retryable: true,
                 unreachable: false,
+                lacks_majority: false,
                 retry_after: None,
             },
             message: "no answer before the deadline".to_owned(),
@@ -183,6 +184,7 @@ impl Failed {
             maybe_done: false,
             retryable: true,
             unreachable: false,
+            lacks_majority: false,
             retry_after: Some(wait),
         };
         Self {

@@ -1,6 +1,9 @@
 //! The links to the gateways, and which gateway is in use.
 //!
 //! A terminal [dials](crate::dial) in a task of its own. So a connection that is too late for one customer is there for the next.
+//!
+//! A gateway that answers, but fails calls, is left only for one that has said that it is ready. The fault may be the cluster's, and a
+//! terminal that moved to a dead gateway could not serve the holders of the other shards either.
 
 use std::{
     future::ready,
@@ -11,7 +14,11 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{FutureExt as _, TryFutureExt as _, future::BoxFuture};
+use futures_util::{
+    FutureExt as _, StreamExt as _, TryFutureExt as _,
+    future::{BoxFuture, Shared},
+    stream::FuturesUnordered,
+};
 use parking_lot::Mutex;
 use quorate_link::{ChannelOptions, Env, TlsClient};
 use tokio::{runtime::Handle, sync::watch};
@@ -20,9 +27,22 @@ use tonic::Status;
 use crate::{
     channel::{Link, not_connected},
     deadline::ATTEMPT_TIME_MIN,
-    dial,
+    dial, health,
     round_trip::RoundTrip,
 };
+
+/// A search for a better gateway takes at most this long, and the next one begins no sooner.
+const SEARCH_TIME: Duration = Duration::from_secs(5);
+/// Each gateway has this head start on the next, beyond the round trips for asking it. So most searches cost one handshake.
+const SEARCH_HEAD_START: Duration = Duration::from_millis(500);
+/// The time without a search after one that has moved. If calls still fail, the fault is probably the cluster's, and all terminals see it.
+const SEARCH_PAUSE: Duration = Duration::from_secs(60);
+
+/// An operator's time to connect doubles up to this. It is enough for round trips of 2 s.
+const CONNECT_TIMEOUT_MAX: Duration = Duration::from_secs(8);
+
+/// Completes when a search for a better gateway has ended.
+pub(crate) type Search = Shared<BoxFuture<'static, ()>>;
 
 /// The index of a gateway, and a link to it or the reason why there is none.
 pub(crate) type Route = (usize, Result<Arc<Link>, Status>);
@@ -44,6 +64,8 @@ pub(crate) struct Gateways {
     links: Mutex<Vec<[Option<Arc<Link>>; 2]>>,
     /// While a terminal dials: where the outcome will be. Dropping the last receiver ends the dialling.
     dialling: Mutex<Option<watch::Receiver<Option<Route>>>>,
+    /// The last search, and the monotonic time before which no other begins.
+    search: Mutex<Option<(Search, Duration)>>,
     pub(crate) round_trip: Arc<RoundTrip>,
     tls: TlsClient,
     options: ChannelOptions,
@@ -65,6 +87,7 @@ impl Gateways {
             was_first_down: AtomicBool::new(false),
             links: Mutex::new(vec![[None, None]; addresses.len()]),
             dialling: Mutex::default(),
+            search: Mutex::default(),
             round_trip: Arc::default(),
             tls: tls.clone(),
             options,
@@ -88,17 +111,31 @@ impl Gateways {
     }
 
     pub(crate) fn operator_link(&self, index: usize) -> Arc<Link> {
-        let open = || {
-            let _runtime = self.runtime.enter();
-            Arc::new(Link::for_operator(
-                self.address(index),
-                &self.tls,
-                self.options,
-            ))
-        };
         self.links.lock()[index][Role::Operator as usize]
-            .get_or_insert_with(open)
+            .get_or_insert_with(|| self.new_operator_link(index, self.options.connect_timeout))
             .clone()
+    }
+
+    /// Gives an operator's next connection to this gateway twice the time that `link` had.
+    pub(crate) fn connect_for_longer(&self, index: usize, link: &Link) {
+        if link.connect_timeout < CONNECT_TIMEOUT_MAX {
+            let time = CONNECT_TIMEOUT_MAX.min(2 * link.connect_timeout);
+            self.links.lock()[index][Role::Operator as usize] =
+                Some(self.new_operator_link(index, time));
+        }
+    }
+
+    fn new_operator_link(&self, index: usize, connect_timeout: Duration) -> Arc<Link> {
+        let _runtime = self.runtime.enter();
+        let options = ChannelOptions {
+            connect_timeout,
+            keepalive_timeout: self
+                .options
+                .keepalive_timeout
+                .saturating_add(connect_timeout - self.options.connect_timeout),
+            ..self.options
+        };
+        Arc::new(Link::for_operator(self.address(index), &self.tls, options))
     }
 
     /// `None`: there is no connection to this gateway.
@@ -150,6 +187,74 @@ impl Gateways {
                 to = self.addresses[next],
                 "switching to another gateway"
             );
+        }
+    }
+
+    /// Moves from gateway `index` to the first other one that says that it is ready, in a task of its own. A terminal with one address
+    /// makes a new connection, for which a load balancer chooses again. Returns the last search instead if that is recent.
+    pub(crate) fn search(self: &Arc<Self>, role: Role, index: usize) -> Search {
+        let (mut last, now) = (self.search.lock(), self.env.monotonic());
+        if let Some((search, _)) = last.as_ref().filter(|(_, next_at)| now < *next_at) {
+            return search.clone();
+        }
+        let others = match role {
+            Role::Terminal if self.count() == 1 => 1,
+            _ => self.count() - 1,
+        };
+        let ask = |steps| self.ask_if_ready(role, index, steps);
+        let answers: FuturesUnordered<_> = (1..=others).map(ask).collect();
+        let (gateways, env) = (Arc::downgrade(self), self.env.clone());
+        let search = async move {
+            let mut ready_ones = answers.filter_map(ready);
+            let found = env.timeout(SEARCH_TIME, ready_ones.next()).await;
+            if let (Ok(Some((steps, link))), Some(gateways)) = (found, gateways.upgrade()) {
+                gateways.end_search(role, index, steps, link);
+            }
+        };
+        let search = search.boxed().shared();
+        *last = Some((search.clone(), now + SEARCH_TIME));
+        let _runtime = self.runtime.enter();
+        drop(self.env.spawn("search", search.clone()));
+        search
+    }
+
+    /// The link to the gateway so many `steps` after `index`, if that is ready.
+    fn ask_if_ready(
+        self: &Arc<Self>,
+        role: Role,
+        index: usize,
+        steps: usize,
+    ) -> BoxFuture<'static, Option<(usize, Arc<Link>)>> {
+        // TCP, TLS and the health check take a round trip each.
+        let head_start = SEARCH_HEAD_START + 3 * self.round_trip.get().unwrap_or_default();
+        let turn = self.env.sleep(head_start * (steps as u32 - 1));
+        let (weak, other) = (Arc::downgrade(self), (index + steps) % self.count());
+        Box::pin(async move {
+            turn.await;
+            let link = match role {
+                Role::Operator => ready(Ok(weak.upgrade()?.operator_link(other))).boxed(),
+                Role::Terminal if other == index => weak.upgrade()?.connect(other),
+                Role::Terminal => Self::reach(&weak, other),
+            };
+            let link = link.await.ok()?;
+            let health = health::check(link.channel.clone()).await?;
+            health.is_ready.then_some((steps, link))
+        })
+    }
+
+    fn end_search(&self, role: Role, index: usize, steps: usize, link: Arc<Link>) {
+        if self.current().0 != index {
+            return;
+        }
+        if let Some((_, next_at)) = &mut *self.search.lock() {
+            *next_at = self.env.monotonic() + SEARCH_PAUSE;
+        }
+        if role == Role::Operator {
+            return self.leave(index, steps);
+        }
+        if self.adopt(index, steps, link) != index {
+            // It closes when its calls have ended. Gateways have no room for a second connection of every terminal.
+            self.links.lock()[index][Role::Terminal as usize] = None;
         }
     }
 

@@ -59,7 +59,9 @@ impl Operator {
                 })
                 .collect();
             let streamed = async {
-                let request = Request::new(tokio_stream::iter(batches));
+                let request = self
+                    .connection()
+                    .preferring_majority(Request::new(tokio_stream::iter(batches)));
                 let mut client = AdminClient::over(channel);
                 let mut answers = self
                     .in_time(batch_time_limit, client.import_sites(request))
@@ -82,9 +84,7 @@ impl Operator {
             };
             failures = if done > done_before { 1 } else { failures + 1 };
             let judged = Attempt::judge(&status);
-            if judged.unreachable {
-                self.connection().leave(gateway);
-            }
+            self.connection().after_stream(gateway, &judged).await;
             match self.connection().pause_before_next(&judged, failures) {
                 Some(pause) if failures < FAILED_STREAMS_MAX => {
                     self.connection().env().sleep(pause).await;

@@ -2,6 +2,8 @@
 //!
 //! Every call of `quorate.admin.v1.Admin` can be repeated without harm, so all are retried. They differ in what a lost
 //! answer means: [`Operator::call`] reads, [`Operator::change`] changes, and [`Operator::write`] has a request id.
+//!
+//! All calls prefer a gateway that reaches a [majority](crate::majority) of the nodes.
 
 use std::time::Duration;
 
@@ -139,7 +141,7 @@ impl Operator {
     }
 
     fn request<Message>(&self, message: Message, left: Duration) -> Request<Message> {
-        let mut request = timed(message, left);
+        let mut request = self.connection.preferring_majority(timed(message, left));
         if let Some(staff) = &self.staff {
             staff.state_in(&mut request);
         }

@@ -5,8 +5,13 @@
 
 use std::{error::Error as _, time::Duration};
 
-use quorate_proto::status::{self, ErrorReason};
+use quorate_proto::{
+    reach::HAS_MAJORITY_HEADER,
+    status::{self, ErrorReason},
+};
 use tonic::{Code, ConnectError, Status};
+
+use crate::second_attempt::SILENCE_USUAL;
 
 /// One failed attempt.
 #[derive(Debug)]
@@ -19,6 +24,8 @@ pub(crate) struct Attempt {
     pub(crate) retryable: bool,
     /// Whether to try another gateway: this one could not be reached or cannot sell, or the connection was lost.
     pub(crate) unreachable: bool,
+    /// Whether the gateway has rejected the call because it reaches no majority of the nodes.
+    pub(crate) lacks_majority: bool,
     /// The pause that the service asked for.
     pub(crate) retry_after: Option<Duration>,
 }
@@ -32,6 +39,10 @@ impl Attempt {
                 retryable: reason.retryable(),
                 unreachable: status::metadata_of(status, status::METADATA_GATEWAY_NOT_READY)
                     .is_some(),
+                lacks_majority: status
+                    .metadata()
+                    .get(HAS_MAJORITY_HEADER)
+                    .is_some_and(|it| it == "false"),
                 retry_after: status::retry_after_of(status),
             };
         }
@@ -41,6 +52,7 @@ impl Attempt {
             maybe_done: !never_sent && !refused_by_code(status.code()),
             retryable: never_sent || broke_off(status),
             unreachable: never_sent || broke_off(status),
+            lacks_majority: false,
             retry_after: None,
         }
     }
@@ -48,6 +60,15 @@ impl Attempt {
     /// Whether the request did not leave this machine, or only reached a gateway that cannot sell.
     pub(crate) fn never_sent(&self) -> bool {
         self.unreachable && !self.maybe_done
+    }
+
+    /// Whether the gateway has got no answer from the shard, in an attempt that took this `time`. Another gateway might.
+    pub(crate) fn found_no_shard(&self, time: Duration) -> bool {
+        match self.reason {
+            Some(ErrorReason::OutcomeUnknown | ErrorReason::ShardUnavailable) => true,
+            Some(ErrorReason::DeadlinePassed) => time >= SILENCE_USUAL,
+            _ => false,
+        }
     }
 
     /// Whether the session has ended; the request itself may be fine.

@@ -138,9 +138,7 @@ impl Operator {
                 failures + 1
             };
             let judged = Attempt::judge(&status);
-            if judged.unreachable {
-                connection.leave(gateway);
-            }
+            connection.after_stream(gateway, &judged).await;
             match connection.pause_before_next(&judged, failures) {
                 Some(pause) if failures < FAILED_STREAMS_MAX => connection.env().sleep(pause).await,
                 _ => {
@@ -160,7 +158,11 @@ impl<C: Call, Answered: FnMut(C::Answer)> Import<C, Answered> {
         // There is room for every request without an answer. If the stream has ended, its answers say why.
         let send = |request| drop(requests.try_send(request));
         send(self.start.clone());
-        let opened = C::open(&mut client, Request::new(ReceiverStream::new(queue)));
+        let request = Request::new(ReceiverStream::new(queue));
+        let opened = C::open(
+            &mut client,
+            operator.connection().preferring_majority(request),
+        );
         let mut answers = operator.in_time(silence_max, opened).await?.into_inner();
         next_answer::<C>(operator, &mut answers, silence_max).await?;
         for (index, rows) in (self.batches_done..).zip(&self.unanswered) {

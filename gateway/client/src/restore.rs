@@ -1,6 +1,6 @@
 //! Restores a backup over one stream: steps are sent ahead of their answers.
 //!
-//! The stream is not repeated when it breaks. Every step can be, so the caller starts again from the beginning.
+//! Once it is open, the stream is not repeated when it breaks. Every step can be, so the caller starts again from the beginning.
 
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status, Streaming};
 
 use crate::{
+    deadline::Deadline,
     error::{AdminError, Failed},
     operator::Operator,
     outcome::Attempt,
@@ -39,14 +40,18 @@ impl Operator {
         start: RestoreBackupRequest,
         step_time_limit: Duration,
     ) -> Result<Restore, AdminError> {
-        let env = self.connection().env().clone();
-        let (_, _, channel) = self.connection().channel();
-        let (steps, queue) = mpsc::channel(UNANSWERED_MAX);
-        // There is room for it, and the receiver is here.
-        let _queued = steps.try_send(start);
-        let mut client = AdminClient::over(channel);
-        let opened = client.restore_backup(Request::new(ReceiverStream::new(queue)));
-        let answers = in_time(&env, step_time_limit, opened).await?.into_inner();
+        let (connection, env) = (self.connection(), self.connection().env().clone());
+        let opened = connection.call(Deadline::after(&env, step_time_limit), |channel, _| {
+            let (steps, queue) = mpsc::channel(UNANSWERED_MAX);
+            // There is room for it, and the receiver is here.
+            let _queued = steps.try_send(start.clone());
+            let request = connection.preferring_majority(Request::new(ReceiverStream::new(queue)));
+            async move {
+                let answers = AdminClient::over(channel).restore_backup(request).await?;
+                Ok((steps, answers.into_inner()))
+            }
+        });
+        let (steps, answers) = opened.await.map_err(Failed::into_admin)?;
         let mut restore = Restore {
             steps,
             answers,

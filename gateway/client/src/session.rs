@@ -13,15 +13,16 @@ use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     admin,
     ids::{DeviceId, HistoryId, SiteCode},
+    status::ErrorReason,
     time::unix_ms,
     v1,
 };
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 use tonic::{Request, metadata::MetadataValue};
 
 use crate::{
     connection::Connection,
-    deadline::Deadline,
+    deadline::{ATTEMPT_TIME_MIN, Deadline},
     device_key::DeviceKey,
     error::{Failed, MalformedAnswer, SessionError},
     history::KnownHistory,
@@ -159,7 +160,7 @@ impl SessionKeeper {
 
     /// Asks for the history, and renews the session if it has changed.
     pub(crate) async fn watch_history(
-        &self,
+        self: &Arc<Self>,
         connection: &Connection,
         deadline: Deadline,
     ) -> Result<(), SessionError> {
@@ -210,7 +211,7 @@ impl SessionKeeper {
 
     /// The session to use now; logs in if there is none or it is about to end.
     pub(crate) async fn session(
-        &self,
+        self: &Arc<Self>,
         connection: &Connection,
         deadline: Deadline,
     ) -> Result<Arc<Session>, SessionError> {
@@ -219,7 +220,7 @@ impl SessionKeeper {
 
     /// As [`SessionKeeper::session`], to upload slips. That is possible at a suspended site, too.
     pub(crate) async fn session_for_slips(
-        &self,
+        self: &Arc<Self>,
         connection: &Connection,
         deadline: Deadline,
     ) -> Result<Arc<Session>, SessionError> {
@@ -227,7 +228,7 @@ impl SessionKeeper {
     }
 
     async fn session_for(
-        &self,
+        self: &Arc<Self>,
         for_slips: bool,
         connection: &Connection,
         deadline: Deadline,
@@ -237,11 +238,13 @@ impl SessionKeeper {
             return Ok(session);
         }
         let valid = self.used_until(|session| session.ends_at, env);
-        let _one_login_at_a_time = match (self.login.try_lock(), &valid) {
+        let one_login_at_a_time = match (self.login.clone().try_lock_owned(), &valid) {
             (Ok(login), _) => login,
             (Err(_), Some(session)) => return Ok(session.clone()),
             (Err(_), None) => {
-                let login = env.timeout(deadline.left(env), self.login.lock()).await;
+                let login = env
+                    .timeout(deadline.left(env), self.login.clone().lock_owned())
+                    .await;
                 login.map_err(|_| Failed::late(0, false).into_session())?
             }
         };
@@ -253,28 +256,39 @@ impl SessionKeeper {
             Some(_) => deadline.within(renewal_time(connection), env),
             None => deadline,
         };
-        self.keep(
-            self.log_in(for_slips, connection, deadline).await,
-            valid,
-            env,
-        )
+        let login = self.log_in(for_slips, connection, deadline).await;
+        let is_too_slow =
+            deadline.left(env) < ATTEMPT_TIME_MIN && needs_more_time(&login, valid.is_some());
+        let session = self.keep(login, valid, env);
+        // The next call would give it no more time, and so fail in the same way.
+        if is_too_slow && !connection.is_busy() {
+            self.log_in_apart(for_slips, connection, one_login_at_a_time);
+        }
+        session
     }
 
     /// Starts a login that outlasts its caller, unless none is due or one is under way.
     pub(crate) fn log_in_later(self: &Arc<Self>, connection: &Connection) {
-        let env = connection.env();
-        if self.is_fresh(env) {
-            return;
+        if !self.is_fresh(connection.env())
+            && let Ok(one_login_at_a_time) = self.login.clone().try_lock_owned()
+        {
+            self.log_in_apart(false, connection, one_login_at_a_time);
         }
-        let Ok(one_login_at_a_time) = self.login.clone().try_lock_owned() else {
-            return;
-        };
+    }
+
+    fn log_in_apart(
+        self: &Arc<Self>,
+        for_slips: bool,
+        connection: &Connection,
+        one_login_at_a_time: OwnedMutexGuard<()>,
+    ) {
+        let env = connection.env();
         let (keeper, connection) = (self.clone(), connection.clone());
         drop(env.spawn("login", async move {
             let env = connection.env();
             let login = keeper
                 .log_in(
-                    false,
+                    for_slips,
                     &connection,
                     Deadline::after(env, BACKGROUND_LOGIN_TIME),
                 )
@@ -429,6 +443,21 @@ pub(crate) fn sealing_key(key: Option<&v1::SealingKey>) -> Option<SealingKey> {
     Some(SealingKey::from_public(public))
 }
 
+/// Whether a login that has used up its time might succeed with more. Silence is expected within the short time of a renewal. Otherwise
+/// the caller decides, because the gateways may be overloaded.
+fn needs_more_time(login: &Result<Session, SessionError>, is_renewal: bool) -> bool {
+    let Err(SessionError::Unavailable(outage)) = login else {
+        return false;
+    };
+    let is_late = |reason| {
+        matches!(
+            reason,
+            ErrorReason::OutcomeUnknown | ErrorReason::DeadlinePassed
+        )
+    };
+    outage.reason.map_or(is_renewal, is_late)
+}
+
 fn renewal_time(connection: &Connection) -> Duration {
     RENEWAL_TIME_MAX + 2 * connection.round_trip().unwrap_or_default()
 }
@@ -465,7 +494,7 @@ mod tests {
     }
 
     /// A terminal whose gateway does not answer, and whose session is to be renewed now and ends at this time.
-    fn without_gateway(ends_at: Duration, env: &Env) -> (SessionKeeper, Connection) {
+    fn without_gateway(ends_at: Duration, env: &Env) -> (Arc<SessionKeeper>, Connection) {
         let keeper = SessionKeeper::new(TerminalIdentity {
             site: SiteCode::parse("11000001").unwrap(),
             device: DeviceId::parse("till-1").unwrap(),
@@ -481,7 +510,7 @@ mod tests {
         let gateways = ["127.0.0.1:1".to_owned()];
         let options = ConnectionOptions::default();
         let connection = Connection::open(&gateways, &tls, options, env.clone()).unwrap();
-        (keeper, connection)
+        (Arc::new(keeper), connection)
     }
 
     #[tokio::test]

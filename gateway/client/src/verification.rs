@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate_proto::admin::{
     RunVerificationRequest, RunVerificationResponse, run_verification_response::Event,
 };
-use tonic::{Status, Streaming};
+use tonic::{Request, Status, Streaming};
 
 use crate::{
     connection::Connection,
@@ -43,7 +43,8 @@ impl Operator {
         let connection = self.connection().clone();
         let deadline = Deadline::after(connection.env(), time_limit);
         let opened = connection.call(deadline, |channel, _| {
-            let saved = tokio_stream::iter(saved.to_vec());
+            let saved =
+                connection.preferring_majority(Request::new(tokio_stream::iter(saved.to_vec())));
             async move { AdminClient::over(channel).run_verification(saved).await }
         });
         let events = opened.await.map_err(Failed::into_admin)?.into_inner();

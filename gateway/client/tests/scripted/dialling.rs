@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join;
-use quorate_client::{ConnectionOptions, WriteError};
-use quorate_proto::status::ErrorReason;
+use quorate_client::{AdminClient, ConnectionOptions, WriteError};
+use quorate_proto::{admin::SuspendSiteRequest, status::ErrorReason};
 use tokio::{
     io::{AsyncReadExt as _, copy_bidirectional},
     net::{TcpListener, TcpStream},
@@ -154,4 +154,25 @@ async fn a_login_that_is_too_late_for_one_customer_goes_on_without_a_call() {
     record(&testbed, &terminal, MINUTE).await.1.unwrap();
     assert_eq!(gateway.logins(), 1);
     assert!(terminal.round_trip().is_some());
+}
+
+#[tokio::test]
+async fn an_operator_gives_each_handshake_more_time_than_the_last() {
+    let testbed = Testbed::new();
+    let (_, gateway) = testbed.gateway(vec![], Act::Grant).await;
+    let (listener, address) = silent().await;
+    let connect_timeout = ConnectionOptions::default().channel.connect_timeout;
+    let slow_line = async {
+        loop {
+            let (waiting, _) = listener.accept().await.unwrap();
+            testbed.env.sleep(connect_timeout + SHORT).await;
+            relay(&testbed, waiting, &gateway).await;
+        }
+    };
+    let operator = testbed.operator(&[address]);
+    let (request, method) = (SuspendSiteRequest::default(), AdminClient::suspend_site);
+    tokio::select! {
+        answer = operator.change(request, method, MINUTE) => assert!(answer.is_ok(), "{answer:?}"),
+        () = slow_line => {}
+    }
 }

@@ -27,12 +27,17 @@ use quorate_proto::{
     },
 };
 use tonic::{Request, Response, Status, transport::Server};
+use tonic_health::pb::health_server::HealthServer;
+
+use crate::front::Front;
 
 /// What a gateway does with the next request.
 #[derive(Clone, Debug)]
 pub(crate) enum Act {
     /// Grants it.
     Grant,
+    /// Grants it when the next request has arrived.
+    GrantAfterNext,
     /// Answers with an error of the table.
     Refuse(ErrorReason),
     /// The same, and asks to be called again after this long.
@@ -60,6 +65,8 @@ struct Shared {
     history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
+    /// A login takes this long. One with less time fails shortly before its deadline.
+    login_time: Mutex<Duration>,
     /// The answer to each sale has this header, which asks for this pause.
     pause: Mutex<Option<(&'static str, Duration)>>,
     device_key: [u8; 32],
@@ -93,6 +100,7 @@ impl Testbed {
                 logins: AtomicU32::new(0),
                 history_id: Mutex::default(),
                 logins_delayed: Mutex::default(),
+                login_time: Mutex::default(),
                 pause: Mutex::default(),
                 device_key: self.key.public(),
                 env: self.env.clone(),
@@ -110,6 +118,16 @@ impl Testbed {
 
     /// The same, with the certificate of another role.
     pub(crate) async fn serve_as(&self, gateway: &Gateway, role: &Role) -> String {
+        self.listen(gateway, role, Front::default()).await
+    }
+
+    /// Serves a gateway at another address, where it reports its own health.
+    pub(crate) async fn serve_behind(&self, gateway: &Gateway, front: &Front) -> String {
+        let role = Role::Gateway("scripted".to_owned());
+        self.listen(gateway, &role, front.clone()).await
+    }
+
+    async fn listen(&self, gateway: &Gateway, role: &Role, front: Front) -> String {
         let names = ["localhost", "127.0.0.1"];
         let issued = self.authority.issue(role, &names).expect("a certificate");
         let material = self.authority.material(&issued);
@@ -122,7 +140,11 @@ impl Testbed {
             .add_service(RationServer::new(gateway.clone()))
             .add_service(SessionsServer::new(gateway.clone()))
             .add_service(StockServer::new(gateway.clone()))
-            .add_service(AdminServer::new(gateway.clone()))
+            .add_service(AdminServer::with_interceptor(
+                gateway.clone(),
+                front.clone(),
+            ))
+            .add_service(HealthServer::new(front))
             .serve_with_incoming(tls.incoming(listener));
         drop(self.env.spawn("scripted-gateway", async move {
             server.await.expect("the gateway serves");
@@ -175,6 +197,10 @@ impl Gateway {
         *self.shared.logins_delayed.lock().expect("not poisoned") = Some(wait);
     }
 
+    pub(crate) fn slow_down_logins(&self, time: Duration) {
+        *self.shared.login_time.lock().expect("not poisoned") = time;
+    }
+
     pub(crate) fn ask_for_pauses(&self, pause: Duration) {
         *self.shared.pause.lock().expect("not poisoned") = Some(("quorate-pause-ms", pause));
     }
@@ -222,6 +248,13 @@ impl Gateway {
         }
         match act.unwrap_or_else(|| self.shared.afterwards.clone()) {
             Act::Grant => Ok(()),
+            Act::GrantAfterNext => {
+                let seen = self.seen().len();
+                while self.seen().len() == seen {
+                    self.shared.env.sleep(Duration::from_millis(5)).await;
+                }
+                Ok(())
+            }
             Act::Refuse(reason) => Err(to_status(reason, reason.name(), &[], None)),
             Act::RefuseFor(reason, delay) => {
                 Err(to_status(reason, reason.name(), &[], Some(delay)))
@@ -254,6 +287,13 @@ pub(crate) fn until_error<T: Send>(
 pub(crate) fn bearer<T>(request: &Request<T>) -> Option<&str> {
     let sent = request.metadata().get("authorization");
     Some(sent.and_then(|sent| sent.to_str().ok()).unwrap_or_default())
+}
+
+/// `None` if it is longer than 100 s, and so not in microseconds.
+fn time_limit<T>(request: &Request<T>) -> Option<Duration> {
+    let header = request.metadata().get("grpc-timeout")?.to_str().ok()?;
+    let micros = header.strip_suffix('u')?.parse().ok()?;
+    Some(Duration::from_micros(micros))
 }
 
 /// Repeats the lines of a request.
@@ -402,6 +442,11 @@ impl Sessions for Gateway {
         );
         key.verify_strict(&message, &signature)
             .map_err(|_| refused())?;
+        let needed = *self.shared.login_time.lock().expect("not poisoned");
+        if let Some(time) = time_limit(&request).filter(|time| *time < needed) {
+            self.shared.env.sleep(time * 4 / 5).await;
+            return Err(to_status(ErrorReason::OutcomeUnknown, "", &[], None));
+        }
         let number = self.shared.logins.fetch_add(1, Ordering::SeqCst) + 1;
         let delayed = *self.shared.logins_delayed.lock().expect("not poisoned");
         if let Some(wait) = delayed {

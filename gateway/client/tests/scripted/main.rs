@@ -4,6 +4,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod dialling;
+mod failover;
+mod front;
 mod gateway;
 mod history;
 mod operators;

@@ -103,9 +103,11 @@ export function customer(number) {
 }
 
 /** A gateway's error with this gRPC code, for `route.fulfill`. */
-export function rejection(code, reason, delayMs) {
+export function rejection(code, reason, delayMs, metadataKey) {
   const field = (number, bytes) => Buffer.concat([Buffer.from([number * 8 + 2, bytes.length]), Buffer.from(bytes)]);
-  const info = Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, field(1, reason))]);
+  const metadata = metadataKey ? [field(3, Buffer.concat([field(1, metadataKey), field(2, "true")]))] : [];
+  const value = Buffer.concat([field(1, reason), ...metadata]);
+  const info = Buffer.concat([field(1, "type.googleapis.com/google.rpc.ErrorInfo"), field(2, value)]);
   const headers = {
     "content-type": "application/grpc-web+proto",
     "grpc-status": String(code),

@@ -245,6 +245,19 @@ test("a check is repeated after a rejection, a lost call and an expired session"
   await page.context().close();
 });
 
+test("a till closes its other connections to a gateway that cannot sell, and repeats the call", async () => {
+  const page = await open({ serviceWorkers: "block" });
+  await enrol(page, site);
+  const notReady = rejection(14, "SHARD_UNAVAILABLE", 1, "gateway_not_ready");
+  await page.route("**/Check", (route) => route.fulfill(notReady), { times: 1 });
+  const calls = await callsOf(page);
+  await show(page, customer(144));
+  await page.locator(".answer.good .sell").waitFor();
+  const names = (await calls.jsonValue()).map((url) => url.split("/").at(-1));
+  assert.match(names.filter((name) => ["Check", "icon.svg"].includes(name)).join(" "), /^Check( icon.svg){5} Check/);
+  await page.context().close();
+});
+
 const withHeader = (name, value) => async (route) => {
   const response = await route.fetch();
   await route.fulfill({ response, headers: { ...response.headers(), [name]: value } });

@@ -10,7 +10,7 @@ import {
   fromBinary,
 } from "./libraries.js";
 import * as journal from "./journal.js";
-import { limitMs, send } from "./line.js";
+import { closeIdleConnections, limitMs, send } from "./line.js";
 import { loginBytes, sign } from "./slip.js";
 
 /** Reasons for which a call is repeated, and a sale goes on a slip: the gateway is there, but the ledger has not answered. */
@@ -20,6 +20,10 @@ const PERHAPS_RECORDED = ["OUTCOME_UNKNOWN", "INTERNAL"];
 /** The time for a call on a line without delay, and for one whose answer has whole programs or rules. */
 const CALL_MS = 5000;
 export const LONG_CALL_MS = 10_000;
+/** The time for opening a session doubles after an attempt that ran out of it, up to the longest that a gateway honours. */
+const LOGIN_CALL_MAX_MS = 30_000;
+/** The till closes its connections at most once in this time. A load balancer needs about as long to notice a gateway's state. */
+const LEAVING_PAUSE_MS = 5000;
 /** For this time after an overload, a slow answer is no sign of a dead connection. */
 const RECOVERY_MS = 300_000;
 
@@ -61,6 +65,22 @@ export function refusal(error) {
 }
 
 export const isOverload = (error) => reasonOf(error) === "OVERLOADED";
+
+/** Whether the gateway has said that it cannot sell at all. That is a key of the metadata in its reason. */
+function isNotReady(error) {
+  const info = ConnectError.from(error).details.find((detail) => detail.type === "google.rpc.ErrorInfo");
+  return new TextDecoder().decode(info?.value).includes("gateway_not_ready");
+}
+
+/** By `performance.now()`. */
+let leftAt = -Infinity;
+
+/** The gateway has closed the connection of its answer. Without the others, the load balancer chooses again for the next attempt. */
+async function leaveGateway() {
+  if (performance.now() < leftAt + LEAVING_PAUSE_MS) return;
+  leftAt = performance.now();
+  await closeIdleConnections();
+}
 
 /** Whether some attempt of a failed call may have been recorded, whatever the last one says. */
 export const mayBeRecorded = (error) => error.mayBeRecorded === true;
@@ -127,13 +147,29 @@ export async function watchHistory() {
 /** All calls that need a session share one login. They repeat it, so it makes one attempt. */
 const logIn = () => (loggingIn ??= openSession().finally(() => (loggingIn = null)));
 
+/** Attempts at opening a session that have run out of time since the last login. */
+let lateLogins = 0;
+
+/** This call may wait for the disks of the cluster. With a fixed time, every attempt would fail while they are slow. */
+async function answerChallenge(request) {
+  const [startedAt, timeoutMs] = [performance.now(), Math.min(limitMs(LONG_CALL_MS) * 2 ** lateLogins, LOGIN_CALL_MAX_MS)];
+  try {
+    const opened = await call("Sessions", "openSession", request, { ...ONCE, timeoutMs });
+    lateLogins = 0;
+    return opened;
+  } catch (error) {
+    if (performance.now() - startedAt > timeoutMs - ATTEMPT_MIN_MS) lateLogins += 1;
+    throw error;
+  }
+}
+
 async function openSession() {
   const [device, keys] = await Promise.all([journal.fact("device"), ownKeys()]);
   const { challenge } = await call("Sessions", "getChallenge", device, ONCE);
   const signature = await sign(keys.privateKey, loginBytes(challenge));
   // A suspended site can still hand in slips. Its other calls are refused.
   const request = { ...device, challenge, signature, forSlips: true };
-  const opened = await call("Sessions", "openSession", request, { ...ONCE, timeoutMs: limitMs(LONG_CALL_MS) });
+  const opened = await answerChallenge(request);
   const { sealingKey, cardKeys, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
   const all = programs.map((program) => {
@@ -264,6 +300,7 @@ export async function call(name, method, request, options = {}) {
       if (used && !NOT_RECORDED.includes(reasonOf(error))) isUnknown = true;
       retryAt = performance.now() + pauseMs(error, attempts++);
       if (isOverload(error)) strainedAt = performance.now();
+      if (isNotReady(error)) await leaveGateway();
       // A login has noted its own delay.
       const isOwn = used || !needsSession;
       if (isOwn && isOverload(error) && retryAt > overload.until) overload = { error, until: retryAt };

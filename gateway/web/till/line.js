@@ -78,8 +78,8 @@ async function timed(url, request) {
   return response;
 }
 
-/** A page cannot close connections, but the browser closes one of HTTP/1.1 whose request is cancelled. */
-function closeIdleConnections() {
+/** A page cannot close connections. But the browser closes one of HTTP/1.1 whose request is cancelled, and so does a gateway that cannot sell. */
+export function closeIdleConnections() {
   const cancelled = () => fetch("/icon.svg", { method: "HEAD", cache: "no-store", signal: AbortSignal.timeout(CLOSING_MS) });
   return Promise.allSettled(Array.from({ length: IDLE_CONNECTIONS_MAX }, cancelled));
 }

@@ -96,8 +96,8 @@ def test_a_refusal_is_not_repeated(terminal, gateway):
         ([error("OUTCOME_UNKNOWN", 0), error("REQUEST_ID_CONFLICT")], quorate.RefusedError),
     ],
 )
-def test_an_unknown_outcome_is_not_a_failure(terminal, gateway, script, expected):
-    gateway.script["Record"] = list(script)
+def test_an_unknown_outcome_is_not_a_failure(terminal, gateways, gateway, script, expected):
+    gateways[1].script["Record"] = gateway.script["Record"] = list(script)
     with pytest.raises(expected) as raised:
         terminal.sell(CITIZEN)
     if expected is quorate.OutcomeUnknownError:
@@ -158,13 +158,13 @@ def test_the_latest_sale_or_rejection_says_how_long_uploads_pause(terminal, gate
     terminal.upload([], print)
 
 
-def test_retries_are_limited_by_a_budget(terminal, gateway, monkeypatch):
+def test_retries_are_limited_by_a_budget(terminal, gateways, monkeypatch):
     monkeypatch.setattr(limits, "BACKOFF_SECONDS_MAX", 0)
-    gateway.script["Check"] = [error("SHARD_UNAVAILABLE", 0)] * 100
+    gateways[0].script["Check"] = gateways[1].script["Check"] = [error("SHARD_UNAVAILABLE", 0)] * 100
     for _ in range(5):
         with pytest.raises(quorate.UnavailableError):
             terminal.check(CITIZEN)
-    assert len(gateway.requests("Check")) == 5 + limits.RETRIES_SAVED_MAX
+    assert sum(len(it.requests("Check")) for it in gateways) == 5 + limits.RETRIES_SAVED_MAX
 
 
 @pytest.mark.parametrize("is_stopped", [True, False])
@@ -175,6 +175,32 @@ def test_the_session_moves_to_the_next_gateway(terminal, gateways, is_stopped):
         gateways[0].stop()
     assert terminal.sell(CITIZEN) and terminal.sell(CITIZEN)
     assert [(it.method, it.token) for it in gateways[1].received] == [("Record", "Bearer token-0")] * 2
+
+
+@pytest.mark.parametrize("reason", ["OUTCOME_UNKNOWN", "SHARD_UNAVAILABLE"])
+def test_a_gateway_that_fails_a_sale_is_left_but_not_the_next_one_too(terminal, gateways, reason):
+    for gateway in gateways:
+        gateway.script["Record"] = [error(reason, 0)]
+    sale = terminal.sell(CITIZEN)
+    sent = [[it.request_id for it in gateway.requests("Record")] for gateway in gateways]
+    assert sale and sent == [[str(sale.request_id)], [str(sale.request_id)] * 2]
+
+
+def test_a_gateway_that_was_overloaded_is_not_left_for_a_failure(terminal, gateways):
+    gateways[0].script["Record"] = [error("OVERLOADED", 0), error("OUTCOME_UNKNOWN", 0)]
+    assert terminal.sell(CITIZEN) and not gateways[1].received
+
+
+def test_a_lost_shard_is_no_outage_although_the_next_gateway_is_down(terminal, gateways, monkeypatch):
+    terminal.log_in()
+    gateways[0].script["Check"] = [error("SHARD_UNAVAILABLE", 0)]
+    gateways[1].stop()
+    # No time is left after the pause that follows the second attempt.
+    monkeypatch.setattr(_connection, "_pause", lambda attempt, _: 0 if attempt == 1 else 99)
+    with pytest.raises(quorate.UnavailableError) as raised:
+        terminal.check(CITIZEN)
+    assert raised.value.reason == "SHARD_UNAVAILABLE"
+    assert terminal.check(CITIZEN)
 
 
 def test_a_late_refusal_counts_although_the_next_gateway_is_being_asked(terminal, gateways, monkeypatch):

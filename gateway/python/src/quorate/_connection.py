@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
+from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
@@ -43,6 +44,7 @@ class Connection:
         self._lock = PerProcess(threading.Lock)
         self._retries_saved = limits.RETRIES_SAVED_MAX
         self._overloaded_until = 0.0
+        self._stays_until = 0.0
 
     def stream(self, call: Call, send: Callable[[grpc.Channel, float], Answer]) -> Answer:
         """Calls `send`, with a channel and a timeout, until it returns. Raises the last error if it may not be tried again."""
@@ -88,6 +90,7 @@ class Connection:
         with self._lock.get():
             self._retries_saved = min(self._retries_saved + limits.RETRIES_PER_CALL, limits.RETRIES_SAVED_MAX)
         channels, attempts = self._channels.get(), itertools.count(1)
+        left_after: Failure | None = None
         while True:
             attempt = next(attempts)
             call.wait_out_overload(lambda: self._overloaded_until)
@@ -112,13 +115,30 @@ class Connection:
                 failure = judge(error, gateway)
             if not failure.unreachable:
                 link.answered_at = time.monotonic()
+                # A gateway that asks for a longer delay than a whole call knows that the cluster needs it.
+                is_lasting = failure.retry_after > call.deadline() - began
+                if failure.found_no_shard(link.answered_at - began) and not is_lasting and self._try_next_gateway(link, failure):
+                    left_after = failure
             elif channels.leave(link):
                 _log.info("leaving the gateway: %s", failure.error)
             call.maybe_done |= failure.maybe_done
             has_waited = call.seconds_left() <= 0 or time.monotonic() - began >= limits.ATTEMPT_SECONDS_MIN
             call.met_silence |= has_waited and failure.error.reason is None
             self._note_overload(failure)
+            if left_after and failure.error.reason is None:
+                # One gateway has answered, so this is no outage, which would send the next customers to paper.
+                failure = replace(failure, error=left_after.error)
             time.sleep(self._pause_before_retry(call, failure, attempt, has_untried))
+
+    def _try_next_gateway(self, link: Link, failure: Failure) -> bool:
+        """Leaves a gateway that answers, but fails a call. With one address, the load balancer chooses again."""
+        with self._lock.get():
+            if time.monotonic() < self._stays_until:
+                return False
+            self._stays_until = time.monotonic() + limits.LEAVING_PAUSE_SECONDS
+        if self._channels.get().leave(link):
+            _log.info("leaving gateway %s: %s", link.gateway, failure.error)
+        return True
 
     def _linger(self, call: Call, attempts: Attempts[Answer], error: UnavailableError) -> Answer | None:
         """Waits for the attempts that still run, or raises `error`. `None`: the call has got time for another attempt."""
@@ -162,6 +182,7 @@ class Connection:
         if failure.error.reason == "OVERLOADED":
             with self._lock.get():
                 self._overloaded_until = max(self._overloaded_until, time.monotonic() + failure.retry_after)
+                self._stays_until = max(self._stays_until, self._overloaded_until + limits.OVERLOAD_REMEMBERED_SECONDS)
 
     def _pay_for_retry(self) -> bool:
         with self._lock.get():

@@ -12,6 +12,7 @@ from google.protobuf.message import DecodeError
 from google.rpc.error_details_pb2 import ErrorInfo, RetryInfo
 from google.rpc.status_pb2 import Status
 
+from quorate import _limits as limits
 from quorate._errors import RefusedError, UnavailableError
 
 _DOMAIN = "quorate.v1"
@@ -35,6 +36,12 @@ class Failure:
     """Whether to try another gateway: this one cannot be reached or cannot sell."""
     retry_after: float = 0.0
     """The delay that the gateway asked for, in seconds."""
+
+    def found_no_shard(self, seconds: float) -> bool:
+        """Whether the gateway has got no answer from the shard, in an attempt that took so long. Another gateway might."""
+        if self.error.reason == "DEADLINE_PASSED":
+            return seconds >= limits.CONNECT_SECONDS
+        return self.error.reason in {"OUTCOME_UNKNOWN", "SHARD_UNAVAILABLE"}
 
 
 def judge(error: grpc.RpcError, gateway: str) -> Failure:

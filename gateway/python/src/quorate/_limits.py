@@ -27,6 +27,10 @@ ATTEMPT_SECONDS_MIN = 0.5
 ATTEMPT_SECONDS_MAX = 5.0
 # A gateway that lets a new connection wait for longer is treated as down.
 CONNECT_SECONDS = 2.0
+# A gateway that reaches no shard is left at most once in this time. If the next one fails too, the fault is the cluster's.
+LEAVING_PAUSE_SECONDS = 60.0
+# It does not leave one for this long after the delay of an overload. The others are as busy, and a handshake adds to that.
+OVERLOAD_REMEMBERED_SECONDS = 90.0
 # A new channel waits this long for a look-up before it uses the last known addresses. A name server that works is faster.
 LOOKUP_GRACE_SECONDS = 0.1
 # The longest time for which a fork waits for the calls of other threads: an upload of slips ends sooner.

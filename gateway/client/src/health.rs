@@ -16,8 +16,8 @@ const NOT_SERVING: [u8; 7] = [0, 0, 0, 0, 2, 8, 2];
 pub(crate) struct Health {
     /// Whether it reaches a majority of the nodes. For a gateway of 1.1.0, whether it is ready.
     pub(crate) has_majority: bool,
-    /// 0 for a gateway of 1.1.0.
-    pub(crate) nodes_reached: u32,
+    /// `None` for a gateway of 1.1.0.
+    pub(crate) nodes_reached: Option<u32>,
     /// False only if it says so. A busy gateway may reject the question.
     pub(crate) is_ready: bool,
 }
@@ -38,7 +38,7 @@ pub(crate) async fn check(mut channel: Channel) -> Option<Health> {
     let nodes_reached = header(NODES_REACHED_HEADER).and_then(|it| it.parse().ok());
     Some(Health {
         has_majority: header(HAS_MAJORITY_HEADER).map_or(is_ready, |it| it == "true"),
-        nodes_reached: nodes_reached.unwrap_or(0),
+        nodes_reached,
         is_ready,
     })
 }

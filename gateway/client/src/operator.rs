@@ -61,7 +61,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, AdminError> {
-        let answer = self.unary(request, method, time_limit).await;
+        let answer = self.unary(true, request, method, time_limit).await;
         answer.map_err(Failed::into_admin)
     }
 
@@ -75,7 +75,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, AdminError> {
-        let answer = self.unary(request, method, time_limit).await;
+        let answer = self.unary(false, request, method, time_limit).await;
         answer.map_err(Failed::into_change)
     }
 
@@ -91,13 +91,13 @@ impl Operator {
     ) -> Result<Pages<Page, AdminError>, AdminError> {
         let env = self.connection.env();
         let deadline = Deadline::after(env, time_limit);
-        let opened = self
-            .connection
-            .call(deadline, |channel, left| {
+        let open = || {
+            self.connection.call(deadline, |channel, left| {
                 rpc::first_page(&method, channel, self.request(request.clone(), left))
             })
-            .await
-            .map_err(Failed::into_admin)?;
+        };
+        let opened = self.connection.past_old_gateway(true, deadline, open).await;
+        let opened = opened.map_err(Failed::into_admin)?;
         Ok(Pages::new(
             opened,
             env.clone(),
@@ -117,7 +117,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, WriteError> {
-        let answer = self.unary(request, method, time_limit).await;
+        let answer = self.unary(false, request, method, time_limit).await;
         let answer = answer.map_err(|failed| failed.into_write(request_id))?;
         rpc::decided(request_id, answer)
     }
@@ -133,6 +133,7 @@ impl Operator {
     ) -> Result<v1::ReadFeedResponse, AdminError> {
         let cursor = cursor.to_owned();
         let answer = self.unary(
+            true,
             v1::ReadFeedRequest { cursor },
             FeedClient::read_feed,
             time_limit,
@@ -150,15 +151,19 @@ impl Operator {
 
     async fn unary<Client: ServiceClient, Message: Clone + Send + Sync, Answer: Send>(
         &self,
+        is_read: bool,
         request: Message,
         method: impl for<'a> Rpc<'a, Client, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, Failed> {
         let deadline = Deadline::after(self.connection.env(), time_limit);
-        self.connection
-            .call(deadline, |channel, left| {
+        let call = || {
+            self.connection.call(deadline, |channel, left| {
                 rpc::unary(&method, channel, self.request(request.clone(), left))
             })
+        };
+        self.connection
+            .past_old_gateway(is_read, deadline, call)
             .await
     }
 }

@@ -50,6 +50,12 @@ async fn suspend(operator: &Operator) {
     operator.change(request, method, MINUTE).await.unwrap();
 }
 
+/// The scripted gateways have no status, so another call stands in for it.
+async fn read(operator: &Operator) {
+    let (request, method) = (SuspendSiteRequest::default(), AdminClient::suspend_site);
+    operator.call(request, method, MINUTE).await.unwrap();
+}
+
 #[tokio::test]
 async fn a_terminal_leaves_a_gateway_that_fails_its_sale_for_one_that_is_ready() {
     for reason in [ErrorReason::OutcomeUnknown, ErrorReason::ShardUnavailable] {
@@ -167,11 +173,32 @@ async fn an_operator_asks_nothing_more_until_its_gateway_is_cut_off() {
     let fronts = [5, 5].map(Front::reaching);
     let (_, addresses, connection) = behind(&testbed, vec![], &fronts).await;
     let operator = Operator::new(connection.clone());
-    suspend(&operator).await;
-    assert_eq!(fronts.each_ref().map(Front::health_checks), [0, 0]);
+    for _ in 0..3 {
+        read(&operator).await;
+    }
+    // One has travelled beside the first call.
+    assert_eq!(fronts.each_ref().map(Front::health_checks), [1, 0]);
     fronts[0].reach(2);
     suspend(&operator).await;
     assert_eq!(connection.gateway(), addresses[1]);
+}
+
+#[tokio::test]
+async fn an_operator_leaves_a_gateway_of_an_earlier_release_that_is_cut_off() {
+    for (is_read, act) in [(true, Act::Grant), (false, Act::Hang)] {
+        let (testbed, cut_off) = (Testbed::new(), Front::default());
+        cut_off.reach(1);
+        let (first, _) = testbed.gateway(vec![], act).await;
+        let first = testbed.serve_behind(&first, &cut_off).await;
+        let (sound, second) = testbed.gateway(vec![], Act::Grant).await;
+        let operator = testbed.operator(&[first, second]);
+        if is_read {
+            read(&operator).await;
+        } else {
+            suspend(&operator).await;
+        }
+        assert_eq!(sound.seen().len(), 1);
+    }
 }
 
 #[tokio::test]

@@ -47,10 +47,16 @@ impl Cli {
     /// A command with `--output=json`, for callers that start it themselves.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
+        self.plain_command(&[&["--output=json"], arguments].concat())
+    }
+
+    /// A command that prints what a person would read.
+    #[must_use]
+    pub fn plain_command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command
             .envs(self.variables.iter().cloned())
-            .args(["--output=json", TIME_LIMIT, "--context"])
+            .args([TIME_LIMIT, "--context"])
             .arg(&self.context);
         command.args(arguments).stdin(Stdio::null());
         command

@@ -12,6 +12,7 @@ mod slot;
 
 use std::{
     fs::{self, File},
+    net::IpAddr,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     time::Duration,
@@ -102,6 +103,10 @@ pub struct ClusterOptions {
     pub clock: Option<ClockOptions>,
     /// Nodes are reached through the test's proxies: each listens at another address than the one it advertises.
     pub behind_links: bool,
+    /// The address of each node, if the test gives them hosts of their own. Empty: loopback.
+    pub node_hosts: Vec<IpAddr>,
+    /// The same for gateways.
+    pub gateway_hosts: Vec<IpAddr>,
     /// Whether nodes let the gateways on this machine go first.
     pub nodes_have_low_priority: bool,
     /// How long to wait for a condition before the test fails.
@@ -135,6 +140,8 @@ impl ClusterOptions {
             snapshot_mib_per_second: Some(4),
             clock: None,
             behind_links: false,
+            node_hosts: Vec::new(),
+            gateway_hosts: Vec::new(),
             nodes_have_low_priority: false,
             settles_in: SETTLES_IN,
             variables: Vec::new(),
@@ -449,6 +456,24 @@ impl Cluster {
         Cli::new(self.program(), &self.context())
     }
 
+    /// The same with a context that lists only these gateways, from 0, in this order.
+    ///
+    /// # Errors
+    /// The context cannot be written.
+    pub fn cli_through(&self, gateways: &[usize]) -> anyhow::Result<Cli> {
+        let mut context = quorate_client::Context::read(self.context())?.value;
+        context.gateways = self.addresses_of(gateways);
+        let numbers: Vec<String> = gateways.iter().map(|it| (it + 1).to_string()).collect();
+        let path = self.path(&format!("context-{}.toml", numbers.join("-")));
+        fs::write(&path, local_files::text(&context))?;
+        Ok(Cli::new(self.program(), &path))
+    }
+
+    fn addresses_of(&self, gateways: &[usize]) -> Vec<String> {
+        let all = self.gateway_addresses();
+        gateways.iter().map(|index| all[*index].clone()).collect()
+    }
+
     /// The same as another operator with all roles.
     ///
     /// # Errors
@@ -621,6 +646,16 @@ impl Cluster {
         ))
     }
 
+    /// The same terminal with only these gateways, from 0, in this order.
+    ///
+    /// # Errors
+    /// The certificate cannot be used.
+    pub fn terminal_through(&self, number: usize, gateways: &[usize]) -> anyhow::Result<Terminal> {
+        let tls = TlsClient::anonymous(self.files.ca_pem().as_bytes(), &self.env)?;
+        let connection = self.connect_to(&tls, &self.addresses_of(gateways))?;
+        Ok(Terminal::new(connection, self.identity(number)))
+    }
+
     /// The key to which slips are sealed.
     #[must_use]
     pub fn sealing_key(&self) -> SealingKey {
@@ -648,6 +683,14 @@ impl Cluster {
     /// The certificate cannot be used.
     pub fn operator(&self) -> anyhow::Result<Operator> {
         self.operator_at(&self.gateway_addresses())
+    }
+
+    /// The same with only these gateways, from 0, in this order.
+    ///
+    /// # Errors
+    /// The certificate cannot be used.
+    pub fn operator_through(&self, gateways: &[usize]) -> anyhow::Result<Operator> {
+        self.operator_at(&self.addresses_of(gateways))
     }
 
     /// Another operator. Gateways admit few calls of each at once, so a busy one must not share the name of the test.

@@ -3,6 +3,7 @@
 
 use std::{
     fs,
+    net::SocketAddr,
     num::NonZeroU16,
     path::{Path, PathBuf},
 };
@@ -214,7 +215,11 @@ fn cluster(nodes: &[NodeFile], options: &ClusterOptions, env: &Env) -> ClusterFi
 }
 
 fn node(id: u16, options: &ClusterOptions, ports: &mut FreePorts) -> anyhow::Result<NodeFile> {
-    let usual = local_files::node(id, options.zone_of(id), ports.take()?);
+    let mut usual = local_files::node(id, options.zone_of(id), ports.take()?);
+    if let Some(host) = options.node_hosts.get(usize::from(id) - 1) {
+        usual.listen.set_ip(*host);
+        usual.advertise = usual.listen.to_string();
+    }
     Ok(NodeFile {
         listen: ports
             .address_if(options.behind_links)?
@@ -234,6 +239,9 @@ fn gateway(
 ) -> anyhow::Result<GatewayFile> {
     let (port, public_port) = (ports.take()?, ports.take()?);
     let mut usual = local_files::gateway(&options.cluster_id, number, port, public_port, seeds);
+    if let Some(host) = options.gateway_hosts.get(usize::from(number) - 1) {
+        usual.listen = Some(SocketAddr::new(*host, port));
+    }
     if !options.is_production {
         local_files::lift_limits(&mut usual);
         usual.session_lifetime_seconds = 3600;

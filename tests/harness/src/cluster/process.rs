@@ -28,6 +28,8 @@ pub struct Process {
     program: PathBuf,
     arguments: Vec<String>,
     environment: Vec<(String, String)>,
+    /// The file of its network namespace; `None`: that of the test.
+    network: Option<PathBuf>,
     log: PathBuf,
     child: Option<Child>,
 }
@@ -39,6 +41,7 @@ impl Process {
             program: program.to_owned(),
             arguments,
             environment: Vec::new(),
+            network: None,
             log,
             child: None,
         }
@@ -47,6 +50,11 @@ impl Process {
     /// Sets an environment variable, from the next start on.
     pub fn environment(&mut self, name: &str, value: &str) {
         self.environment.push((name.to_owned(), value.to_owned()));
+    }
+
+    /// Runs it in the network namespace of this file, from the next start on. That needs root and `nsenter`.
+    pub fn join_network(&mut self, namespace: PathBuf) {
+        self.network = Some(namespace);
     }
 
     /// Runs another build of the program, from the next start on.
@@ -74,7 +82,8 @@ impl Process {
         if self.is_running() {
             bail!("{} runs already", self.name);
         }
-        let child = Command::new(&self.program)
+        let child = self
+            .command()
             .args(&self.arguments)
             .args(["--parent", &std::process::id().to_string()])
             .args(once)
@@ -88,6 +97,17 @@ impl Process {
             .with_context(|| format!("start {}", self.name))?;
         self.child = Some(child);
         Ok(())
+    }
+
+    fn command(&self) -> Command {
+        let Some(namespace) = &self.network else {
+            return Command::new(&self.program);
+        };
+        // `nsenter` does not fork, so signals reach the program.
+        let mut command = Command::new("nsenter");
+        command.arg(format!("--net={}", namespace.display()));
+        command.arg(&self.program);
+        command
     }
 
     /// Sends SIGKILL and waits. Returns the exit status, which is another than that signal's if the process had ended by

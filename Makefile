@@ -253,7 +253,7 @@ morning-curves: deps ## as root: draw sales against load for each limit; CURVES_
 	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning curves \
 		$${control:+--control $$control} $(CURVES_FLAGS)
 
-chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m'
+chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m', or '--profile zones'
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos
 	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos $(CHAOS_FLAGS)
 

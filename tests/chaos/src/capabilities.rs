@@ -2,7 +2,9 @@
 
 use std::{fs, path::Path};
 
-use crate::{kind::Kind, kind::Needs, shim, volume};
+use crate::{kind::Kind, kind::Needs, shim, volume, zones::Hosts};
+
+const NOT_WANTED: &str = "not wanted";
 
 /// The capabilities of this machine, and why others are missing.
 #[derive(Clone, Debug, Default)]
@@ -11,10 +13,12 @@ pub struct Capabilities {
     pub no_shim: Option<String>,
     /// Why volumes cannot be used.
     pub no_volumes: Option<String>,
+    /// Why there can be no hosts in network namespaces.
+    pub no_hosts: Option<String>,
 }
 
 impl Capabilities {
-    /// Tries everything, with files in this directory.
+    /// Tries everything that a cluster on loopback may need, with files in this directory.
     #[must_use]
     pub fn probe(directory: &Path) -> Self {
         let why = |tried: anyhow::Result<()>| tried.err().map(|error| format!("{error:#}"));
@@ -24,11 +28,13 @@ impl Capabilities {
             return Self {
                 no_shim: no_room.clone(),
                 no_volumes: no_room,
+                no_hosts: Some(NOT_WANTED.to_owned()),
             };
         }
         let tried = Self {
             no_shim: why(shim::build(&work_dir).map(|_| ())),
             no_volumes: why(volume::probe(&work_dir)),
+            no_hosts: Some(NOT_WANTED.to_owned()),
         };
         // If this fails, a library and a small image stay in the run's directory.
         let _stays = fs::remove_dir_all(&work_dir);
@@ -41,7 +47,19 @@ impl Capabilities {
         let shim = shim::build(directory);
         Self {
             no_shim: shim.err().map(|error| format!("{error:#}")),
-            no_volumes: Some("not wanted".to_owned()),
+            no_volumes: Some(NOT_WANTED.to_owned()),
+            no_hosts: Some(NOT_WANTED.to_owned()),
+        }
+    }
+
+    /// Those of a cluster in zones, after the attempt to create its hosts. That has used the C compiler, too.
+    #[must_use]
+    pub fn with_hosts(hosts: &anyhow::Result<Hosts>) -> Self {
+        let why = hosts.as_ref().err().map(|error| format!("{error:#}"));
+        Self {
+            no_shim: why.clone(),
+            no_volumes: Some(NOT_WANTED.to_owned()),
+            no_hosts: why,
         }
     }
 
@@ -52,6 +70,7 @@ impl Capabilities {
             Needs::Nothing => None,
             Needs::Shim => self.no_shim.as_deref(),
             Needs::Volumes => self.no_volumes.as_deref(),
+            Needs::Hosts => self.no_hosts.as_deref(),
         }
     }
 }

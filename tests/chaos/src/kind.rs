@@ -3,6 +3,8 @@
 use std::{fmt, str::FromStr, time::Duration};
 
 use anyhow::{Context as _, bail};
+use clap::ValueEnum;
+use serde::{Deserialize, Serialize};
 
 /// One kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -87,6 +89,48 @@ pub enum Kind {
     MissingVolume,
     /// Two nodes of some shards are lost, and an operator repairs these shards.
     Repair,
+    /// Round trips to one zone take up to 600 ms.
+    FarZone,
+    /// The line of one zone carries 2 to 4 Mbit/s, and its node has missed an import.
+    NarrowLine,
+    /// The line of one zone loses 1 to 5 % of its packets, and its node has missed an import.
+    LossyLine,
+    /// The line of a node drops large packets, during an import.
+    MtuNode,
+    /// The line of a gateway drops large packets, during an import.
+    MtuGateway,
+    /// No packet passes between two nodes.
+    CutLink,
+    /// A zone is cut off with its gateway, and an operator follows the advice of the status.
+    CutZone,
+    /// All packets from one zone to another are lost.
+    CutOneWay,
+    /// Every sync of one node takes up to 2.8 s.
+    SlowDisk,
+    /// Every sync of every node takes up to 2.8 s.
+    SlowDisks,
+}
+
+/// Where the cluster runs, which decides the kinds of its faults.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Profile {
+    /// Short faults of processes, disks, clocks and connections, under a heavy load
+    #[default]
+    Loopback,
+    /// Lasting faults of lines and disks, on hosts in three zones, under a light load; needs root
+    Zones,
+}
+
+impl Profile {
+    /// Its kinds.
+    #[must_use]
+    pub const fn kinds(self) -> &'static [Kind] {
+        match self {
+            Self::Loopback => &Kind::ALL,
+            Self::Zones => &Kind::IN_ZONES,
+        }
+    }
 }
 
 /// What a kind needs from the machine.
@@ -98,6 +142,8 @@ pub enum Needs {
     Shim,
     /// Root, loop devices and ext4, for power cuts and full disks.
     Volumes,
+    /// Root, a C compiler, `nsenter` and TUN devices, for hosts in network namespaces.
+    Hosts,
 }
 
 /// What a kind affects. Kinds with the same target are not combined, as their effects cannot be told apart.
@@ -119,10 +165,12 @@ enum Target {
     Pace,
     /// The whole cluster, which has to respond in a way that other faults would prevent.
     Cluster,
+    /// The lines or disks of hosts in zones. The step itself adds the stop of a node.
+    Zones,
 }
 
 impl Kind {
-    /// All of them.
+    /// All kinds of [`Profile::Loopback`].
     pub const ALL: [Self; 40] = [
         Self::KillNode,
         Self::KillGateway,
@@ -164,6 +212,21 @@ impl Kind {
         Self::WrongAddress,
         Self::MissingVolume,
         Self::Repair,
+    ];
+
+    /// All kinds of [`Profile::Zones`].
+    pub const IN_ZONES: [Self; 11] = [
+        Self::KillNode,
+        Self::FarZone,
+        Self::NarrowLine,
+        Self::LossyLine,
+        Self::MtuNode,
+        Self::MtuGateway,
+        Self::CutLink,
+        Self::CutZone,
+        Self::CutOneWay,
+        Self::SlowDisk,
+        Self::SlowDisks,
     ];
 
     /// The name on the command line and in reports.
@@ -210,6 +273,16 @@ impl Kind {
             Self::WrongAddress => "wrong-address",
             Self::MissingVolume => "missing-volume",
             Self::Repair => "repair",
+            Self::FarZone => "far-zone",
+            Self::NarrowLine => "narrow-line",
+            Self::LossyLine => "lossy-line",
+            Self::MtuNode => "mtu-node",
+            Self::MtuGateway => "mtu-gateway",
+            Self::CutLink => "cut-link",
+            Self::CutZone => "cut-zone",
+            Self::CutOneWay => "cut-one-way",
+            Self::SlowDisk => "slow-disk",
+            Self::SlowDisks => "slow-disks",
         }
     }
 
@@ -273,6 +346,22 @@ impl Kind {
             Self::Repair => {
                 "two nodes of some shards are lost, and an operator repairs these shards"
             }
+            Self::FarZone => "round trips to one zone take up to 600 ms",
+            Self::NarrowLine => {
+                "the line of one zone carries 2 to 4 Mbit/s, and its node has missed an import"
+            }
+            Self::LossyLine => {
+                "the line of one zone loses 1 to 5 % of its packets, and its node has missed an import"
+            }
+            Self::MtuNode => "the line of a node drops large packets, during an import",
+            Self::MtuGateway => "the line of a gateway drops large packets, during an import",
+            Self::CutLink => "no packet passes between two nodes",
+            Self::CutZone => {
+                "a zone is cut off with its gateway, and an operator follows the advice of the status"
+            }
+            Self::CutOneWay => "all packets from one zone to another are lost",
+            Self::SlowDisk => "every sync of one node takes up to 2.8 s",
+            Self::SlowDisks => "every sync of every node takes up to 2.8 s",
         }
     }
 
@@ -292,6 +381,7 @@ impl Kind {
             Self::DiskFull | Self::DiskNearlyFull | Self::PowerCut | Self::PowerCutAll => {
                 Needs::Volumes
             }
+            _ if matches!(self.target(), Target::Zones) => Needs::Hosts,
             _ => Needs::Nothing,
         }
     }
@@ -334,6 +424,16 @@ impl Kind {
             | Self::WrongAddress
             | Self::MissingVolume
             | Self::Repair => Target::Cluster,
+            Self::FarZone
+            | Self::NarrowLine
+            | Self::LossyLine
+            | Self::MtuNode
+            | Self::MtuGateway
+            | Self::CutLink
+            | Self::CutZone
+            | Self::CutOneWay
+            | Self::SlowDisk
+            | Self::SlowDisks => Target::Zones,
         }
     }
 
@@ -342,9 +442,9 @@ impl Kind {
     /// their disks still hold what was synced. Damage must be found by a running node, with the others reachable.
     #[must_use]
     pub fn mixes_with(self, other: Self) -> bool {
-        use Target::{Clocks, Cluster, Disk, Fleet, Gateway, Links, Node, Pace};
+        use Target::{Clocks, Cluster, Disk, Fleet, Gateway, Links, Node, Pace, Zones};
         match (self.target(), other.target()) {
-            (Cluster, _) | (_, Cluster) => false,
+            (Cluster | Zones, _) | (_, Cluster | Zones) => false,
             (Node, Node) => self != other,
             (Node, Fleet) | (Fleet, Node | Fleet) | (Disk, Disk) => false,
             (Node | Fleet, Disk) => other == Self::ReplaceNode,
@@ -434,7 +534,7 @@ impl Kind {
             |kind: &Self| matches!(kind.target(), Target::Fleet | Target::Gateway);
         match self.target() {
             Target::Links if step.iter().any(leaves_no_process) => HEALS_LAST,
-            Target::Links => 0,
+            Target::Links | Target::Zones => 0,
             Target::Node | Target::Disk | Target::Fleet | Target::Gateway | Target::Cluster => 1,
             Target::Clocks | Target::Pace => HEALS_LAST,
         }
@@ -454,7 +554,10 @@ impl FromStr for Kind {
     type Err = anyhow::Error;
 
     fn from_str(name: &str) -> anyhow::Result<Self> {
-        let named = Self::ALL.into_iter().find(|kind| kind.name() == name);
+        let named = Self::ALL
+            .into_iter()
+            .chain(Self::IN_ZONES)
+            .find(|kind| kind.name() == name);
         named.with_context(|| format!("{name:?} is not a kind of fault; --list names them"))
     }
 }
@@ -483,7 +586,7 @@ mod tests {
     fn every_kind_is_listed_once_and_found_by_its_name() {
         let names: BTreeSet<&str> = Kind::ALL.iter().map(|kind| kind.name()).collect();
         assert_eq!(names.len(), Kind::ALL.len());
-        for kind in Kind::ALL {
+        for kind in Kind::ALL.into_iter().chain(Kind::IN_ZONES) {
             assert_eq!(kind.name().parse::<Kind>().unwrap(), kind);
         }
         assert!(parse_list("kill-node,earthquake").is_err());

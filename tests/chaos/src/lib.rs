@@ -8,6 +8,7 @@
 //! * [`run`]: steps and rounds; the harness's checker verifies everything that clients saw.
 //! * `progress`: a shard with a majority sells, its stock follows, and its redundancy returns.
 //! * `goodput`: answers a second after each fault; `other_shards`: the rate of shards whose leader was not affected.
+//! * [`zones`]: the profile with hosts in three zones, whose faults last.
 //! * [`report`]: the results of all runs, and the time limits.
 //!
 //! The program under test runs unchanged. A fault without effect fails a run just as a broken guarantee does.
@@ -31,3 +32,4 @@ pub mod schedule;
 pub mod shim;
 pub mod testbed;
 pub mod volume;
+pub mod zones;

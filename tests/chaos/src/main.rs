@@ -20,11 +20,12 @@ use clap::{Parser, value_parser};
 use quorate_chaos::{
     capabilities::Capabilities,
     events::Event,
-    kind::{self, Kind},
-    report::{Report, RunReport, events_of},
+    kind::{self, Kind, Profile},
+    report::{Report, RunReport, events_of, zones_table},
     run::{RunOptions, run},
     schedule::Schedule,
     volume,
+    zones::{self, Hosts},
 };
 use quorate_harness::{cluster::ClusterOptions, scheme};
 use quorate_link::Env;
@@ -51,12 +52,16 @@ const EXIT_INTERRUPTED: i32 = 130;
 ///
 /// A run fails when a guarantee is broken, a shard with a majority makes no progress, a fault has no effect, a time
 /// limit is exceeded, or a requested kind or event does not come up. Every kind comes up once in 40 steps of about 25 seconds; a
-/// shorter run needs fewer --kinds, --steps, or --allow-missing.
+/// shorter run needs fewer --kinds, --steps, or --allow-missing. In zones, that takes 11 steps and about 13 minutes.
 ///
 /// Ctrl-C or SIGTERM ends a run after the current step; its results are checked and reported.
 #[derive(Parser, Clone, Debug)]
 #[command(version)]
 struct Options {
+    /// Where the cluster runs
+    #[arg(long, value_enum, default_value_t)]
+    profile: Profile,
+
     /// How long to inject faults, such as 90s, 20m or 1h; the final checks take extra time
     #[arg(long, default_value = "20m", value_parser = duration)]
     duration: Duration,
@@ -93,17 +98,21 @@ struct Options {
     #[arg(long)]
     steps: Option<usize>,
 
-    /// Number of steps between two checks of everything
-    #[arg(long, default_value_t = 8)]
+    /// Number of steps between two checks of everything; always 1 in zones
+    #[arg(long, default_value_t = 8, default_value_if("profile", "zones", "1"))]
     round: usize,
 
-    /// Number of clients, each with its own connection
-    #[arg(long, default_value_t = 400)]
+    /// Number of clients, each with its own connection; 8 in zones
+    #[arg(long, default_value_t = 400, default_value_if("profile", "zones", "8"))]
     clients: u32,
 
     /// Milliseconds between two calls of a client, on average: enough that slower answers do not lower the rate, and
-    /// that two cores can refill a lost disk meanwhile
-    #[arg(long, default_value_t = 400)]
+    /// that two cores can refill a lost disk meanwhile; 800 in zones
+    #[arg(
+        long,
+        default_value_t = 400,
+        default_value_if("profile", "zones", "800")
+    )]
     interval: u64,
 
     /// Sales made at full speed before the first fault, so that nodes have much to lose, to replay and to send
@@ -118,8 +127,12 @@ struct Options {
     #[arg(long)]
     allow_slow: bool,
 
-    /// The report to which the run is added
-    #[arg(long, default_value = "docs/internals/results/chaos.json")]
+    /// The report to which the run is added; zones.json in zones
+    #[arg(
+        long,
+        default_value = "docs/internals/results/chaos.json",
+        default_value_if("profile", "zones", "docs/internals/results/zones.json")
+    )]
     report: PathBuf,
 
     /// The program under test [default: the one built together with this]
@@ -144,9 +157,34 @@ impl Options {
     fn events(&self) -> Vec<Event> {
         match (&self.events, &self.kinds) {
             (Some(events), _) => events.clone(),
-            (None, Some(_)) => Vec::new(),
-            (None, None) => Event::ALL.to_vec(),
+            (None, None) if self.profile == Profile::Loopback => Event::ALL.to_vec(),
+            (None, _) => Vec::new(),
         }
+    }
+
+    /// Refuses what the profile would ignore.
+    fn validate(&self) -> anyhow::Result<()> {
+        for kind in self.kinds.iter().flat_map(|kinds| &kinds.0) {
+            ensure!(
+                self.profile.kinds().contains(kind),
+                "{kind} is a kind of another --profile; --list names those of this one"
+            );
+        }
+        let only_on_loopback = [
+            ("--nodes", self.nodes != NODES_MIN),
+            ("--events", !self.events().is_empty()),
+            ("--operations", self.operations),
+            ("--round", self.round != 1),
+            ("--fill", self.fill > 0),
+            ("--mutants", !self.mutants.is_empty()),
+        ];
+        for (flag, is_given) in only_on_loopback {
+            ensure!(
+                !is_given || self.profile == Profile::Loopback,
+                "--profile zones does not take {flag}"
+            );
+        }
+        Ok(())
     }
 }
 
@@ -175,11 +213,11 @@ fn duration(text: &str) -> anyhow::Result<Duration> {
 
 fn main() -> ExitCode {
     let options = Options::parse();
-    let done = match &options {
+    let done = options.validate().and_then(|()| match &options {
         Options { clean: true, .. } => clean(),
         options if !options.mutants.is_empty() => mutants::plant(options),
         options => chaos(options),
-    };
+    });
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -216,14 +254,24 @@ impl Drop for Directory {
 
 fn chaos(options: &Options) -> anyhow::Result<()> {
     let directory = Directory::new()?;
-    let capabilities = Capabilities::probe(&directory.0);
+    let hosts = (options.profile == Profile::Zones).then(|| Hosts::create(&directory.0));
+    let capabilities = match &hosts {
+        Some(hosts) => Capabilities::with_hosts(hosts),
+        None => Capabilities::probe(&directory.0),
+    };
     if options.list {
-        list(&capabilities);
+        list(options.profile, &capabilities);
         return Ok(());
     }
+    let hosts = hosts.transpose()?;
     let (kinds, missing) = possible(options, &capabilities)?;
     // Fail early if the report cannot be read.
-    Report::load(&options.report)?;
+    let earlier = Report::load(&options.report)?.profile();
+    ensure!(
+        earlier.is_none_or(|profile| profile == options.profile),
+        "{} has runs of another profile; name another --report",
+        options.report.display()
+    );
     let env = Env::system();
     let seed = options.seed.unwrap_or_else(|| env.random_u64() % 1_000_000);
     let again = replay_line(options, seed);
@@ -233,6 +281,7 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         schedule = schedule.unmixed();
     }
     let mut report = RunReport {
+        profile: options.profile,
         seed,
         started_ms: env.unix_ms(),
         commit: commit(),
@@ -248,7 +297,13 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
         ..RunReport::default()
     };
     let run_options = run_options(options, seed, capabilities, &directory)?;
-    let done = run_until_stopped(&env, &run_options, &mut schedule, &mut report);
+    let done = run_until_stopped(
+        &env,
+        &run_options,
+        hosts.as_ref(),
+        &mut schedule,
+        &mut report,
+    );
     finish(options, report, done, &again)
 }
 
@@ -258,7 +313,7 @@ fn possible(
     capabilities: &Capabilities,
 ) -> anyhow::Result<(Vec<Kind>, BTreeMap<String, String>)> {
     let asked = options.kinds.clone();
-    let asked = asked.map_or(Kind::ALL.to_vec(), |kinds| kinds.0);
+    let asked = asked.map_or(options.profile.kinds().to_vec(), |kinds| kinds.0);
     let (mut kinds, mut missing) = (Vec::new(), BTreeMap::new());
     for kind in asked {
         match capabilities.missing(kind) {
@@ -330,9 +385,12 @@ fn cluster_options(program: &Path, nodes: u16) -> ClusterOptions {
 fn run_until_stopped(
     env: &Env,
     options: &RunOptions,
+    hosts: Option<&Hosts>,
     schedule: &mut Schedule,
     report: &mut RunReport,
 ) -> anyhow::Result<()> {
+    // Before the runtime starts its threads, which inherit the namespace.
+    hosts.map_or(Ok(()), Hosts::enter)?;
     let runtime = Builder::new_multi_thread()
         .worker_threads(4)
         .enable_all()
@@ -351,7 +409,10 @@ fn run_until_stopped(
         );
         let wait = end_on_signal(signals, options.stop_requested.clone());
         let _until_the_end = env.spawn("signals", Box::pin(wait));
-        run(options, schedule, report, &mut log).await
+        match hosts {
+            Some(hosts) => zones::run(options, hosts, schedule, report, &mut log).await,
+            None => run(options, schedule, report, &mut log).await,
+        }
     })
 }
 
@@ -401,11 +462,15 @@ fn finish(
     );
     let run = report.runs.last().context("it was added")?;
     let counts = run.counts;
-    println!(
-        "in this run: {} relapses; of shards that lost their leader {} were measured, {} cut short, {} not measured",
-        counts.relapses, counts.silences, counts.cut_short, counts.not_measured
-    );
-    println!("{}", events_of(std::slice::from_ref(run)));
+    if options.profile == Profile::Zones {
+        print!("{}", zones_table(std::slice::from_ref(run)));
+    } else {
+        println!(
+            "in this run: {} relapses; of shards that lost their leader {} were measured, {} cut short, {} not measured",
+            counts.relapses, counts.silences, counts.cut_short, counts.not_measured
+        );
+        println!("{}", events_of(std::slice::from_ref(run)));
+    }
     if !never.is_empty() {
         println!("kinds that did not come up: {}", never.join(", "));
     }
@@ -432,9 +497,9 @@ fn verdict(options: &Options, run: &RunReport, never: &[&str]) -> anyhow::Result
     Ok(())
 }
 
-fn list(capabilities: &Capabilities) {
+fn list(profile: Profile, capabilities: &Capabilities) {
     let is_terminal = std::io::stdout().is_terminal();
-    for kind in Kind::ALL {
+    for &kind in profile.kinds() {
         let possible = match capabilities.missing(kind) {
             None if is_terminal => String::new(),
             None => " (possible)".to_owned(),
@@ -455,6 +520,9 @@ fn replay_line(options: &Options, seed: u64) -> String {
         options.interval,
         options.fill
     );
+    if options.profile == Profile::Zones {
+        flags += " --profile zones";
+    }
     if let Some(scheme) = &options.scheme {
         flags += &format!(" --scheme {scheme}");
     }
@@ -509,7 +577,12 @@ mod tests {
     fn the_command_that_repeats_a_run_has_all_its_options() {
         let shaped = "--seed 7 --duration 61s --nodes 9 --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
                       --clients 5 --interval 6 --fill 8 --allow-missing --events rules,archiver";
-        for flags in [shaped, "--events --alone", ""] {
+        for flags in [
+            shaped,
+            "--events --alone",
+            "--profile zones --kinds cut-zone",
+            "",
+        ] {
             let asked = Options {
                 seed: Some(7),
                 ..options(flags)
@@ -529,6 +602,27 @@ mod tests {
             options("--kinds clone --events pepper").events(),
             [Event::Pepper]
         );
+    }
+
+    #[test]
+    fn a_profile_has_its_own_defaults_and_refuses_what_it_would_ignore() {
+        let zones = options("--profile zones --kinds kill-node,cut-zone");
+        assert!(zones.validate().is_ok());
+        assert!(zones.report.ends_with("zones.json") && zones.clients == 8);
+        assert_eq!(options("--profile zones").events(), []);
+        for flags in [
+            "--kinds power-cut",
+            "--nodes 9",
+            "--events rules",
+            "--operations",
+            "--round 4",
+            "--fill 9",
+        ] {
+            assert!(options(flags).validate().is_ok(), "{flags}");
+            let in_zones = options(&format!("--profile zones {flags}"));
+            assert!(in_zones.validate().is_err(), "{flags}");
+        }
+        assert!(options("--kinds cut-zone").validate().is_err());
     }
 
     #[test]

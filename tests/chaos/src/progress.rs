@@ -1,7 +1,7 @@
 //! Checks that a shard makes progress while a majority of its replicas is alive: it sells, its sales reach the stock of
 //! the sites, and its lost replicas are replaced. The faults are healed only afterwards, so that healing hides nothing.
 
-mod sellers;
+pub(crate) mod sellers;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -184,7 +184,8 @@ async fn is_delivered(cluster: &Cluster, until: Duration) -> bool {
     })
 }
 
-async fn holds_within(
+/// Whether a condition comes to hold within this time.
+pub(crate) async fn holds_within(
     cluster: &Cluster,
     limit: Duration,
     mut holds: impl AsyncFnMut() -> bool,

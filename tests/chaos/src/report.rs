@@ -2,11 +2,13 @@
 //! file, which has the commit, the options, the steps and the failure of each run.
 //!
 //! * [`run`]: one run, its steps, and the limits that it exceeded; [`spread`]: percentiles.
+//! * [`zones`]: the steps and the page of runs in zones.
 //!
 //! The file has a line for each kind and each step, so that diffs are readable.
 
 mod run;
 mod spread;
+mod zones;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,15 +26,19 @@ pub use self::{
         SILENCE_MS_P99_MAX, StepReport,
     },
     spread::Spread,
+    zones::{Invariant, LastingReport, Stop, zones_table},
 };
-use crate::{events::Event, kind::Kind};
+use crate::{
+    events::Event,
+    kind::{Kind, Profile},
+};
 
 /// All runs.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
     /// Added up over all runs.
     pub totals: Totals,
-    /// By kind, over all runs.
+    /// By kind, over all runs on loopback.
     pub kinds: BTreeMap<String, KindReport>,
     /// Each run.
     pub runs: Vec<RunReport>,
@@ -186,18 +192,26 @@ impl Report {
         }
         for kind in Kind::ALL {
             let steps = self.runs.iter().flat_map(|run| &run.steps);
-            let known = KindReport::of(kind, steps);
+            let known = KindReport::of(kind, steps.filter(|step| step.lasting.is_none()));
             if known.alone + known.mixed > 0 {
                 self.kinds.insert(kind.name().to_owned(), known);
             }
         }
     }
 
+    /// The profile of its runs; `None`: it has none yet.
+    #[must_use]
+    pub fn profile(&self) -> Option<Profile> {
+        self.runs.first().map(|run| run.profile)
+    }
+
     /// The report as a readable page.
     #[must_use]
     pub fn to_markdown(&self) -> String {
+        if self.profile() == Some(Profile::Zones) {
+            return zones::page(self);
+        }
         let totals = &self.totals;
-        let machines: BTreeSet<&str> = self.runs.iter().map(|run| &*run.machine).collect();
         let mut named = BTreeMap::new();
         for scheme in self.runs.iter().filter_map(|run| run.scheme.as_ref()) {
             *named.entry(scheme).or_insert(0) += 1;
@@ -216,7 +230,7 @@ impl Report {
              Milliseconds; the median / the longest.\n\n\
              | kind | alone | mixed | goodput recovered, alone | goodput recovered, mixed | relapse | shards grant again, alone | shards not measured | other shards kept at least | longest gap with a majority, alone | the same, mixed |\n\
              |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
-            Vec::from_iter(machines).join("; "),
+            self.machines(),
             counted(totals.runs as u64, "run"),
             counted(totals.seconds / 60, "minute"),
             counted(totals.faults as u64, "fault"),
@@ -232,9 +246,13 @@ impl Report {
         text
     }
 
-    /// The targets over all runs. One that no step has measured is left out.
-    fn targets(&self) -> Targets {
-        let steps = || self.runs.iter().flat_map(|run| &run.steps);
+    fn machines(&self) -> String {
+        let machines: BTreeSet<&str> = self.runs.iter().map(|run| &*run.machine).collect();
+        Vec::from_iter(machines).join("; ")
+    }
+
+    /// The target of every profile.
+    fn common_targets(&self) -> Targets {
         let mut targets = Targets::default();
         let Totals { runs, failed, .. } = self.totals;
         targets.add(
@@ -242,6 +260,13 @@ impl Report {
             &format!("{failed} of {} failed", counted(runs as u64, "run")),
             failed == 0,
         );
+        targets
+    }
+
+    /// The targets over all runs. One that no step has measured is left out.
+    fn targets(&self) -> Targets {
+        let steps = || self.runs.iter().flat_map(|run| &run.steps);
+        let mut targets = self.common_targets();
         let deaths = steps().filter(|step| step.kills_a_leader_alone());
         let silence = Spread::of(deaths.flat_map(StepReport::known_silences).collect());
         if silence.count > 0 {

@@ -92,6 +92,15 @@ pub struct RunOptions {
     pub events: Vec<Event>,
 }
 
+impl RunOptions {
+    /// Whether no further step begins after so many steps and so much time.
+    pub(crate) fn is_over(&self, steps: usize, elapsed: Duration) -> bool {
+        steps >= self.steps_max
+            || elapsed > self.duration
+            || self.stop_requested.load(Ordering::Relaxed)
+    }
+}
+
 /// Runs the schedule. `log` is called with a line for each step and each round.
 ///
 /// # Errors
@@ -148,17 +157,7 @@ async fn rounds(
 ) -> anyhow::Result<()> {
     let env = testbed.env();
     let begun = env.monotonic();
-    let scheme = Scheme::install(&mut testbed.cluster, options.scheme.as_ref()).await?;
-    let (operator, on) = (testbed.cluster.operator()?, SetFeedRequest { is_on: true });
-    let feed = operator.change(on, AdminClient::set_feed, SETTING_TIME_MAX);
-    feed.await.context("cannot turn the feed on")?;
-    let mut verified = Verified {
-        counted: Totals::default(),
-        shelves: Some(Shelves::stock_up_under(&scheme, &testbed.cluster).await?),
-        filled: None,
-        holders_end: 0,
-        scheme,
-    };
+    let mut verified = Verified::begin(testbed, options).await?;
     let events = Events::start(&testbed.cluster, &verified.scheme, options).await;
     let mut events = events.context("before the first fault")?;
     if options.fill > 0 {
@@ -173,10 +172,7 @@ async fn rounds(
             checked.context("before the first fault")?
         ));
     }
-    let over = |steps: usize| {
-        let time_is_up = env.monotonic() > begun + options.duration;
-        steps >= options.steps_max || time_is_up || options.stop_requested.load(Ordering::Relaxed)
-    };
+    let over = |steps: usize| options.is_over(steps, env.monotonic() - begun);
     for number in 0.. {
         let first = report.steps.len();
         let mut round = Round::begin(testbed, &verified, options, number).await?;
@@ -244,10 +240,10 @@ async fn fill(
 }
 
 /// What earlier rounds have checked.
-struct Verified {
-    scheme: Scheme,
+pub(crate) struct Verified {
+    pub(crate) scheme: Scheme,
     /// Their workloads have used the holders below this index.
-    holders_end: u64,
+    pub(crate) holders_end: u64,
     counted: Totals,
     /// The sites' stock, checked once after the first round with faults: their lists are read completely and grow
     /// with every sale.
@@ -257,8 +253,23 @@ struct Verified {
 }
 
 impl Verified {
+    /// Gives a new cluster the program of the run, its feed and its stock.
+    pub(crate) async fn begin(testbed: &mut Testbed, options: &RunOptions) -> anyhow::Result<Self> {
+        let scheme = Scheme::install(&mut testbed.cluster, options.scheme.as_ref()).await?;
+        let (operator, on) = (testbed.cluster.operator()?, SetFeedRequest { is_on: true });
+        let feed = operator.change(on, AdminClient::set_feed, SETTING_TIME_MAX);
+        feed.await.context("cannot turn the feed on")?;
+        Ok(Self {
+            counted: Totals::default(),
+            shelves: Some(Shelves::stock_up_under(&scheme, &testbed.cluster).await?),
+            filled: None,
+            holders_end: 0,
+            scheme,
+        })
+    }
+
     /// Checks the cluster against everything that clients saw since the last call.
-    async fn check(
+    pub(crate) async fn check(
         &mut self,
         testbed: &Testbed,
         history: AnyHistory,
@@ -275,7 +286,11 @@ impl Verified {
     }
 
     /// Checks the stock of every site against all that was sold there, unless that was done before.
-    async fn check_stock(&mut self, testbed: &Testbed, history: &AnyHistory) -> anyhow::Result<()> {
+    pub(crate) async fn check_stock(
+        &mut self,
+        testbed: &Testbed,
+        history: &AnyHistory,
+    ) -> anyhow::Result<()> {
         let Some(shelves) = self.shelves.take() else {
             return Ok(());
         };
@@ -439,6 +454,7 @@ impl Round {
             // Computed from the history at the end of the round.
             others_kept_percent: None,
             progress,
+            lasting: None,
             proof,
         })
     }

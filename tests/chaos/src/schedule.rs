@@ -55,6 +55,12 @@ impl Schedule {
         }
     }
 
+    /// Whether a step may have two faults.
+    #[must_use]
+    pub const fn mixes(&self) -> bool {
+        self.mixes
+    }
+
     /// Whether this kind can come up.
     #[must_use]
     pub fn has(&self, kind: Kind) -> bool {

@@ -58,6 +58,8 @@ pub struct Testbed {
     pub(crate) refilled: Option<u16>,
     /// Number of nodes.
     nodes: u16,
+    /// Number of gateways.
+    gateways: u16,
     /// Whether the cluster replaces a silent node while a step lasts.
     replaces_nodes: bool,
     /// How far each process's log was searched for panics, in bytes.
@@ -75,28 +77,45 @@ impl Testbed {
         directory: PathBuf,
         seed: u64,
     ) -> anyhow::Result<Self> {
-        let nodes = options.nodes;
-        let replaces_nodes = options.replace_silent_nodes_minutes.is_some();
         options.gateways = GATEWAYS;
         options.behind_links = true;
+        let mut testbed = Self::lay_out(options, capabilities, directory, seed).await?;
+        for node in testbed.nodes() {
+            let at = testbed.cluster.node_address(node).parse()?;
+            let listens_at = testbed.cluster.node_listens_at(node).parse()?;
+            testbed
+                .links
+                .lay(Endpoint::Node(node), at, listens_at)
+                .await?;
+        }
+        for (endpoint, shim) in &testbed.shims {
+            shim.connect_from(endpoint.source())?;
+        }
+        testbed.found().await?;
+        Ok(testbed)
+    }
+
+    /// Prepares the files, libraries and volumes of a cluster. It has no proxies yet, and no process runs.
+    pub(crate) async fn lay_out(
+        mut options: ClusterOptions,
+        capabilities: &Capabilities,
+        directory: PathBuf,
+        seed: u64,
+    ) -> anyhow::Result<Self> {
+        let (nodes, gateways) = (options.nodes, options.gateways);
+        let replaces_nodes = options.replace_silent_nodes_minutes.is_some();
         options.directory = Some(directory);
         let mut cluster = Cluster::lay_out(options).await?;
-        let mut links = Links::new(cluster.env.clone(), seed);
-        for node in 1..=nodes {
-            let at = cluster.node_address(node).parse()?;
-            let listens_at = cluster.node_listens_at(node).parse()?;
-            links.lay(Endpoint::Node(node), at, listens_at).await?;
-        }
+        let links = Links::new(cluster.env.clone(), seed);
         let work_dir = cluster.path("chaos");
         fs::create_dir_all(&work_dir)?;
         let mut shims = BTreeMap::new();
         if capabilities.no_shim.is_none() {
             let library = shim::build(&work_dir)?;
-            for endpoint in all_endpoints(nodes) {
+            for endpoint in all_endpoints(nodes, gateways) {
                 let control = work_dir.join(format!("{endpoint}.control"));
                 let process = process(&mut cluster, endpoint)?;
                 let shim = Shim::preload(&library, process, &control)?;
-                shim.connect_from(endpoint.source())?;
                 shims.insert(endpoint, shim);
             }
         }
@@ -110,7 +129,7 @@ impl Testbed {
             }
         }
         let probes = Probes::new(cluster.env.clone());
-        let mut testbed = Self {
+        Ok(Self {
             cluster,
             links,
             shims,
@@ -120,12 +139,16 @@ impl Testbed {
             replicas: Replicas::default(),
             refilled: None,
             nodes,
+            gateways,
             replaces_nodes,
             log_searched: BTreeMap::new(),
-        };
-        testbed.cluster.found().await?;
-        testbed.cluster.await_whole().await?;
-        Ok(testbed)
+        })
+    }
+
+    /// Starts every process for the first time, and waits until the cluster is whole.
+    pub(crate) async fn found(&mut self) -> anyhow::Result<()> {
+        self.cluster.found().await?;
+        self.cluster.await_whole().await.map(drop)
     }
 
     /// The clock, random numbers and tasks of the test.
@@ -258,7 +281,7 @@ impl Testbed {
     /// # Errors
     /// A process has panicked.
     pub fn ensure_no_panics(&mut self) -> anyhow::Result<()> {
-        for endpoint in all_endpoints(self.nodes) {
+        for endpoint in all_endpoints(self.nodes, self.gateways) {
             let panics = panics(&self.new_log_lines(endpoint)?);
             ensure!(
                 panics.is_empty(),
@@ -347,9 +370,10 @@ pub(crate) fn pick(among: &[u16], affected: &[u16], rng: &mut StdRng) -> u16 {
     from[rng.random_range(0..from.len())]
 }
 
-fn all_endpoints(nodes: u16) -> impl Iterator<Item = Endpoint> {
+/// Every node and gateway of a cluster that has so many.
+pub(crate) fn all_endpoints(nodes: u16, gateways: u16) -> impl Iterator<Item = Endpoint> {
     let nodes = (1..=nodes).map(Endpoint::Node);
-    nodes.chain((1..=GATEWAYS).map(Endpoint::Gateway))
+    nodes.chain((1..=gateways).map(Endpoint::Gateway))
 }
 
 /// The process of an endpoint.

@@ -3,6 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
+    iter, mem,
     sync::{
         Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, Ordering},
@@ -11,12 +12,13 @@ use std::{
 };
 
 use anyhow::Context as _;
+use futures_util::future::try_join_all;
 use quorate_client::{Terminal, new_request_id};
 use quorate_harness::{cluster::Cluster, probe::new_holder_of_each_shard, recorder::Recorder};
 use quorate_link::{Env, TaskHandle};
 
 /// Above the numbers of all other clients.
-const FIRST_CLIENT: u32 = 1 << 30;
+pub(crate) const FIRST_CLIENT: u32 = 1 << 30;
 /// Pause between two sales, which is also the shortest gap.
 const SALE_PAUSE: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -24,7 +26,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The sellers of all data shards. Dropping it ends them.
-pub(super) struct Sellers {
+pub(crate) struct Sellers {
     shared: Arc<Shared>,
     tasks: Vec<TaskHandle>,
 }
@@ -39,8 +41,10 @@ struct Shared {
 /// The answered sales of one shard. Times are monotonic.
 #[derive(Debug, Default)]
 struct Sales {
-    /// When the last one was first requested, and when it was answered.
-    last: Option<(Duration, Duration)>,
+    /// When the newest one was first requested.
+    requested: Option<Duration>,
+    /// When the current gap began.
+    idle_since: Option<Duration>,
     /// The longest time without an answer.
     longest_gap: Duration,
 }
@@ -48,6 +52,18 @@ struct Sales {
 impl Sellers {
     /// Finds a citizen in each shard, and begins to sell.
     pub(super) async fn start(cluster: &Cluster, recorder: Arc<Recorder>) -> anyhow::Result<Self> {
+        let terminal = |client: u32| cluster.terminal(client as usize);
+        Self::start_with(cluster, recorder, FIRST_CLIENT, 1, terminal).await
+    }
+
+    /// The same with so many clients for each shard, which have consecutive numbers. A shard sells if any of them does.
+    pub(crate) async fn start_with(
+        cluster: &Cluster,
+        recorder: Arc<Recorder>,
+        first_client: u32,
+        clients_per_shard: usize,
+        terminal: impl Fn(u32) -> anyhow::Result<Terminal>,
+    ) -> anyhow::Result<Self> {
         let mut sellers = Self {
             shared: Arc::new(Shared {
                 env: cluster.env.clone(),
@@ -58,9 +74,17 @@ impl Sellers {
             tasks: Vec::new(),
         };
         let citizens = new_holder_of_each_shard(cluster, sellers.shared.recorder.scheme()).await?;
-        for (client, (shard, citizen)) in (FIRST_CLIENT..).zip(citizens) {
-            let terminal = cluster.terminal(client as usize)?;
-            terminal.log_in(ANSWER_TIME_MAX).await?;
+        let citizens = citizens
+            .into_iter()
+            .flat_map(|it| iter::repeat_n(it, clients_per_shard));
+        let logins = (first_client..)
+            .zip(citizens)
+            .map(async |(client, citizen)| {
+                let terminal = terminal(client)?;
+                terminal.log_in(ANSWER_TIME_MAX).await?;
+                anyhow::Ok((client, terminal, citizen))
+            });
+        for (client, terminal, (shard, citizen)) in try_join_all(logins).await? {
             let sell = sell(sellers.shared.clone(), shard, client, terminal, citizen);
             let task = cluster.env.spawn("seller", Box::pin(sell));
             sellers.tasks.push(task);
@@ -69,7 +93,7 @@ impl Sellers {
     }
 
     /// Of these shards, those that have answered no sale that was requested since this monotonic time.
-    pub(super) fn idle_since(&self, since: Duration, among: &BTreeSet<u32>) -> Vec<u32> {
+    pub(crate) fn idle_since(&self, since: Duration, among: &BTreeSet<u32>) -> Vec<u32> {
         let shards = self.shared.shards();
         let has_sold = |shard: &u32| shards.get(shard).is_some_and(|it| it.has_sold_since(since));
         among.iter().copied().filter(|it| !has_sold(it)).collect()
@@ -82,8 +106,18 @@ impl Sellers {
         among.iter().filter_map(gap).max()
     }
 
+    /// The longest gap of any shard since the last call, including gaps that still last, and whose it is.
+    pub(crate) fn take_longest_gap(&self) -> Option<(Duration, u32)> {
+        let mut shards = self.shared.shards();
+        let now = self.shared.env.monotonic();
+        let gaps = shards
+            .iter_mut()
+            .map(|(shard, sales)| (sales.take_longest_gap(now), *shard));
+        gaps.max()
+    }
+
     /// Waits for the answer to the last sale of each shard.
-    pub(super) async fn stop(&mut self) -> anyhow::Result<()> {
+    pub(crate) async fn stop(&mut self) -> anyhow::Result<()> {
         self.shared.stop.store(true, Ordering::Relaxed);
         while let Some(mut task) = self.tasks.pop() {
             let ended = self.shared.env.timeout(ANSWER_TIME_MAX, task.finished());
@@ -122,13 +156,20 @@ impl Shared {
 
 impl Sales {
     fn note(&mut self, requested: Duration, answered: Duration) {
-        let before = self.last.map_or(requested, |(_, answered)| answered);
-        self.longest_gap = self.longest_gap.max(answered - before);
-        self.last = Some((requested, answered));
+        // Several clients may note their answers out of order.
+        let gap = answered.saturating_sub(self.idle_since.unwrap_or(requested));
+        self.longest_gap = self.longest_gap.max(gap);
+        self.idle_since = self.idle_since.max(Some(answered));
+        self.requested = self.requested.max(Some(requested));
+    }
+
+    fn take_longest_gap(&mut self, now: Duration) -> Duration {
+        let lasting = now.saturating_sub(self.idle_since.replace(now).unwrap_or(now));
+        mem::take(&mut self.longest_gap).max(lasting)
     }
 
     fn has_sold_since(&self, since: Duration) -> bool {
-        self.last.is_some_and(|(requested, _)| requested >= since)
+        self.requested.is_some_and(|requested| requested >= since)
     }
 }
 
@@ -148,6 +189,15 @@ mod tests {
         sales.note(ms(1_650), ms(7_400));
         sales.note(ms(7_650), ms(7_660));
         assert_eq!(sales.longest_gap, ms(6_000));
+    }
+
+    #[test]
+    fn a_gap_that_still_lasts_counts_up_to_now() {
+        let mut sales = Sales::default();
+        sales.note(ms(1_000), ms(1_400));
+        assert_eq!(sales.take_longest_gap(ms(9_400)), ms(8_000));
+        sales.note(ms(1_900), ms(9_700));
+        assert_eq!(sales.take_longest_gap(ms(9_800)), ms(300));
     }
 
     #[test]

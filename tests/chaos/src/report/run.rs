@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use quorate_harness::checker::Report as CheckResult;
 use serde::{Deserialize, Serialize};
 
-use super::spread::Spread;
-use crate::{events::Event, kind::Kind};
+use super::{spread::Spread, zones::LastingReport};
+use crate::{
+    events::Event,
+    kind::{Kind, Profile},
+};
 
 /// After the death of its leader, a shard grants again within this time, in 99 of 100 cases.
 pub const SILENCE_MS_P99_MAX: u64 = 2_000;
@@ -22,6 +25,9 @@ const LONG_RUN_SECONDS: u64 = 300;
 /// One run.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunReport {
+    /// Where its cluster ran.
+    #[serde(default)]
+    pub profile: Profile,
     /// The seed of the schedule.
     pub seed: u64,
     /// Unix milliseconds.
@@ -128,6 +134,9 @@ pub struct StepReport {
     /// The progress of the shards that kept a majority.
     #[serde(default)]
     pub progress: ProgressReport,
+    /// The measurements of a step in zones, which has none of goodput and silences.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lasting: Option<LastingReport>,
     /// Proof that the faults had an effect.
     pub proof: Vec<String>,
 }
@@ -159,6 +168,14 @@ impl StepReport {
     /// The step as one line.
     #[must_use]
     pub fn line(&self) -> String {
+        if let Some(lasting) = &self.lasting {
+            return format!(
+                "{}: {} [{}]",
+                self.names(),
+                lasting.line(),
+                self.proof.join(" | ")
+            );
+        }
         let silence = self.silences_ms.iter().max();
         let silence = silence.map_or(String::new(), |ms| format!(", shards grant after {ms} ms"));
         let relapse = match self.relapse_ms {
@@ -189,9 +206,9 @@ impl StepReport {
         names.join(" + ")
     }
 
-    /// Whether its only fault ends a leader.
+    /// Whether its only fault ends a leader, on loopback.
     pub(super) fn kills_a_leader_alone(&self) -> bool {
-        matches!(self.kinds[..], [kind] if kind.leader_dies())
+        self.lasting.is_none() && matches!(self.kinds[..], [kind] if kind.leader_dies())
     }
 
     /// The times that count for the limit. One that was cut short counts only if it already exceeds the limit.
@@ -247,11 +264,12 @@ impl RunReport {
         kinds.filter(|it| **it == kind).count()
     }
 
-    /// The progress that shards with a majority did not make, with the step.
+    /// The progress that shards with a majority did not make, and the invariants that were broken, with the step.
     pub(crate) fn stalls(&self) -> Vec<String> {
         let mut stalls = Vec::new();
         for (number, step) in (1..).zip(&self.steps) {
-            let stalled = step.progress.stalled.iter();
+            let broken = step.lasting.iter().flat_map(LastingReport::violations);
+            let stalled = step.progress.stalled.iter().cloned().chain(broken);
             stalls
                 .extend(stalled.map(|what| format!("in step {number} ({}), {what}", step.names())));
         }

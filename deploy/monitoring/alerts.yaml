@@ -143,6 +143,15 @@ groups:
           summary: 'Records of holders contradict themselves and are set aside. These holders cannot buy.'
           runbook: docs/operating/runbooks.md#quoraterecordssetaside
 
+      # Several nodes keep the same sales, and a node that restarts reports none for a moment.
+      - alert: QuorateSalesKept
+        expr: max by (cluster) (max_over_time(quorate_node_kept_sales[2m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Replicas that a repair gave up had sales that the ledger lacks. Their holders can buy twice until they are recorded.'
+          runbook: docs/operating/runbooks.md#quoratesaleskept
+
       # A rolling restart changes the leader of each shard about three times.
       - alert: QuorateFrequentElections
         expr: |

@@ -809,6 +809,18 @@ pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for a node to list what it has for a repair. Longer than for its status: a node that misses it is no source.
 pub(crate) const INVENTORY_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// How long the plan of a repair waits for a cluster view that a node has and this gateway lacks. Nodes send it at once.
+pub(crate) const NEWER_VIEW_WAIT: Duration = Duration::from_secs(2);
+
+/// Time for a node to list a page of its kept sales, for which it asks their shards, and for a shard to record one of them.
+pub(crate) const KEPT_SALES_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How often the commands for one kept sale are asked for and sent: the slip, its confirmation, the site's void, an operator's void.
+pub(crate) const MENDING_ATTEMPTS: usize = 4;
+
+/// Kept sales that one answer lists: about 200 kB.
+pub(crate) const KEPT_SALES_LISTED_MAX: usize = 1000;
+
 /// How often a gateway reads its counters and reports to the nodes, milliseconds.
 pub(crate) const ACTIVITY_INTERVAL_MS: u32 = 1000;
 

@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
-    admin::{LostShard, RepairShardsResponse},
+    admin::{LostShard, MendRepairRequest, MendRepairResponse, RepairShardsResponse},
     cluster::SettingChange,
     command::GatewayCommand,
     ids::{CitizenKey, RingPosition},
@@ -164,7 +164,20 @@ impl Dispatch {
     /// # Errors
     /// See [`RepairError`].
     pub async fn plan_repair(&self) -> Result<Vec<LostShard>, RepairError> {
-        self.dispatcher.nodes.plan_repair(&[]).await
+        let planned = self.dispatcher.nodes.plan_repair(&[]).await;
+        planned.map(|plan| plan.shards)
+    }
+
+    /// Records the sales that nodes have kept of replicas which repairs gave up. `deadline` is by the monotonic clock.
+    ///
+    /// # Errors
+    /// See [`RepairError`].
+    pub async fn mend_repair(
+        &self,
+        request: &MendRepairRequest,
+        deadline: Duration,
+    ) -> Result<MendRepairResponse, RepairError> {
+        self.dispatcher.mend_repair(request, deadline).await
     }
 
     /// Repairs the shards of a plan, and waits until each has a leader. `deadline` is by the monotonic clock.

@@ -7,8 +7,8 @@ use futures_util::stream::BoxStream;
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
-    PeerFrame, SnapshotFrame, SnapshotReply,
+    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
+    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotReply,
 };
 
 use crate::raft::PeerUnreachable;
@@ -64,6 +64,15 @@ pub trait Calls: Send + Sync + 'static {
         node: NodeId,
         request: DeliverStockRequest,
     ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>>;
+
+    /// Asks what a shard that the node leads lacks of these sales. `None`, the default: the node does not know this call.
+    fn compare_sales(
+        &self,
+        _node: NodeId,
+        _request: CompareSalesRequest,
+    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
+        Box::pin(async { Ok(None) })
+    }
 }
 
 /// Why a proposal to the system shard has no outcome.

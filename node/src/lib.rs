@@ -22,6 +22,7 @@ mod gateways;
 mod health;
 mod limits;
 mod links;
+mod mending;
 mod metrics;
 pub mod migrate;
 mod monitor;

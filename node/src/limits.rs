@@ -354,6 +354,28 @@ pub(crate) const LOG_SIZE_STEP: u64 = 1 << 20;
 /// since is lost when it stops leading, which delays erasure by as much.
 pub(crate) const SWEEP_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// Kept sales that are compared with a shard in one call: a few milliseconds of its leader, and less than 100 kB.
+pub(crate) const KEPT_SALES_PER_PAGE: usize = 128;
+
+/// How often a node looks whether the ledger has got its kept sales meanwhile. Terminals send their slips again within minutes.
+pub(crate) const KEPT_SALES_REVIEW_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Pause between two pages of that work, so that it takes a small part of a leader's time.
+pub(crate) const KEPT_SALES_REVIEW_PAUSE: Duration = Duration::from_millis(100);
+
+/// Time for a leader to compare one page, with a new connection over a slow line.
+pub(crate) const COMPARISON_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Pause before a shard without a leader is asked again.
+pub(crate) const COMPARISON_RETRY: Duration = Duration::from_millis(500);
+
+/// How long before the last entry of a repair's source the sales of a replica that was given up are compared, milliseconds. A leader
+/// that is cut off adds entries for some seconds which the others never get, and their clocks differ from its own.
+pub(crate) const RESCUE_MARGIN_MS: i64 = 10 * 60 * 1000;
+
+/// Replicas that were given up and are read at the same time, each by a thread of low priority.
+pub(crate) const RESCUE_SCANS_AT_ONCE: usize = 2;
+
 /// How often a node counts the records that are set aside: one seek for each shard that it leads, and sooner than the next scrape.
 pub(crate) const SET_ASIDE_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 

@@ -39,6 +39,8 @@ pub(crate) struct Metrics {
     pub(crate) log_syncs: Histogram,
     /// In the shards that this node leads.
     pub(crate) records_set_aside: Gauge,
+    /// Of replicas that repairs gave up.
+    pub(crate) kept_sales: Gauge,
     outbox_lag: Histogram,
 }
 
@@ -81,6 +83,7 @@ impl Metrics {
             elections_won: Counter::default(),
             log_syncs: Histogram::new(&limits::DURATION_BUCKETS),
             records_set_aside: Gauge::default(),
+            kept_sales: Gauge::default(),
             outbox_lag: Histogram::new(&limits::OUTBOX_LAG_BUCKETS),
         }
     }
@@ -139,6 +142,11 @@ impl Metrics {
             "records_set_aside",
             "Records that contradict themselves, in the shards that this node leads; their holders cannot buy until they are rebuilt",
             self.records_set_aside.get(),
+        );
+        page.gauge(
+            "kept_sales",
+            "Sales that this node has kept of replicas which a repair gave up, and that the ledger lacks",
+            self.kept_sales.get(),
         );
         page.gauge(
             "leaders",

@@ -24,6 +24,7 @@ use crate::failure::{Failure, StartError};
 use crate::health::{Health, HealthReport};
 use crate::limits;
 use crate::links::{Headers, PeerLinks};
+use crate::mending::Keeper;
 use crate::metrics::Metrics;
 use crate::placement::{
     catch_up, run_founding, run_growth_watch, run_leader_balance, run_registration,
@@ -76,6 +77,7 @@ pub struct RunningNode {
     pub(crate) env: Env,
     pub(crate) engine: Arc<dyn Engine>,
     pub(crate) replicas: Arc<ReplicaSet>,
+    pub(crate) keeper: Arc<Keeper>,
     pub(crate) admission: Arc<Admission>,
     pub(crate) system: Arc<System>,
     pub(crate) links: Arc<PeerLinks>,
@@ -177,6 +179,11 @@ impl RunningNode {
             admission: Admission::new(metrics, env.clone()),
             env,
             engine: Arc::clone(&parts.engine),
+            keeper: Keeper::new(
+                Arc::clone(&replicas),
+                Arc::clone(&parts.engine),
+                queue.clone(),
+            ),
             replicas,
             system,
             links,
@@ -237,7 +244,9 @@ impl RunningNode {
         };
         let registration = run_registration(record, fingerprint, system());
         env.spawn("registration", registration);
-        let placement = run_replica_placement(parts.incarnation, replicas(), system());
+        let keeper = || Arc::clone(&self.keeper);
+        env.spawn("kept sales", keeper().run());
+        let placement = run_replica_placement(parts.incarnation, replicas(), keeper(), system());
         env.spawn("placement", placement);
         env.spawn("heartbeats", run_heartbeats(replicas()));
         env.spawn("reconnections", run_reconnections(replicas(), links()));

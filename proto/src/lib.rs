@@ -46,6 +46,8 @@ pub mod id_scheme;
 pub mod ids;
 pub mod limits;
 pub mod log;
+#[doc(hidden)]
+pub mod mending;
 pub mod national_id;
 pub mod operation;
 pub mod outcome;

@@ -8,6 +8,7 @@ use minicbor::{Decode, Encode, bytes::ByteVec};
 use crate::{
     audit::OperatorAction,
     backup::StoredRow,
+    encoding::added_list,
     ids::{Epoch, NodeId, ReplicaId, ShardId},
     limits,
     ring::RingRange,
@@ -146,6 +147,9 @@ pub struct Inventory {
     /// Its replicas that run.
     #[n(3)]
     pub replicas: Vec<HeldReplica>,
+    /// Its replicas that have had a message from their leader in the last seconds, and the leader's node.
+    #[cbor(n(4), with = "added_list", has_nil)]
+    pub followers: Vec<(ShardId, ReplicaId, NodeId)>,
 }
 
 /// A replica in an [`Inventory`].

@@ -14,7 +14,7 @@ use quorate_harness::{
     shelves::drained,
     with_cluster,
 };
-use quorate_proto::admin::GetStatusResponse;
+use quorate_proto::admin::{GetStatusResponse, ProblemKind};
 use serde_json::Value;
 
 use crate::PROGRAM;
@@ -245,5 +245,67 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
         }
         // The log of the repaired shard is a new one, so the archive needs a new base.
         archiver.await_current(cluster).await
+    });
+}
+
+#[test]
+fn sales_that_a_repair_has_lost_are_recorded_when_their_nodes_return() {
+    const MEND: [&str; 3] = ["admin", "shard", "mend"];
+    with_cluster(five_nodes(), async |cluster| {
+        let (cli, gone) = (cluster.cli(), [1, 3]);
+        let lost = shards_on(&cluster.await_whole().await?, &gone, 2);
+        let buyer = citizen_of_each_shard(cluster, 0).await?[&1];
+        cluster.verify().await?;
+        cluster.node(2).kill();
+        let remaining = sell(cluster, buyer)?;
+        // The entry that acknowledges the outbox row also saves that the sale is committed.
+        drained(cluster).await?;
+        for node in gone {
+            cluster.node(node).kill();
+        }
+        cluster.node(2).start(&[])?;
+        let is_noticed = async |_: &GetStatusResponse| {
+            let plan = cli.run(0, &repair(&["--dry-run"])).unwrap_or_default();
+            let shards = plan["shards"].as_array().cloned().unwrap_or_default();
+            let warning = plan["warnings"][0].as_str().unwrap_or_default();
+            shards.iter().map(|it| &it["shard"]).eq(&lost)
+                && shards[1]["source_node"] == 2
+                && warning.ends_with("only cut off: 1, 3")
+        };
+        cluster
+            .await_status("only node 2 has shard 1", is_noticed)
+            .await?;
+        cli.run(0, &repair(&["--yes"]))?;
+        ensure!(sell(cluster, buyer)? == remaining, "the sale is lost");
+        ensure!(cli.run(4, &MEND)?["unfinished"].as_array().map(Vec::len) == Some(2));
+
+        for node in gone {
+            cluster.node(node).start(&[])?;
+        }
+        let keeps = |status: &GetStatusResponse| {
+            let mut problems = status.problems.iter();
+            problems.any(|it| it.kind() == ProblemKind::SalesKept)
+        };
+        let dry_run = [&MEND[..], &["--dry-run"]].concat();
+        let is_kept = async |status: &GetStatusResponse| {
+            let planned = cli.run(0, &dry_run).unwrap_or_default();
+            let is_read = planned["unfinished"] == Value::Array(Vec::new());
+            keeps(status) && is_read && planned["recorded"] == 1
+        };
+        cluster.await_status("the sale is kept", is_kept).await?;
+        cluster.await_whole().await?;
+        ensure!(
+            cli.error(2, &[&MEND[..], &["--discard"]].concat())?
+                .contains("--yes")
+        );
+        ensure!(cli.run(0, &MEND)?["recorded"] == 1);
+        ensure!(cli.run(0, &MEND)?["recorded"] == 0);
+        ensure!(!keeps(&cluster.status().await?));
+        ensure!(sell(cluster, buyer)? == remaining - 2);
+        drained(cluster).await?;
+        cluster.verify().await?;
+        let log = cli.run(0, &["admin", "audit", "list"])?.to_string();
+        ensure!(log.contains("record the kept sales"), "{log}");
+        Ok(())
     });
 }

@@ -88,6 +88,8 @@ pub struct CliContext {
     pub output: Output,
     /// The clock, randomness and tasks.
     pub env: Env,
+    /// The gateways of the file, if `--gateway` has replaced them.
+    replaced_gateways: Vec<String>,
     /// The warnings that were printed: a command opens many connections.
     warned: Mutex<Vec<Expiry>>,
 }
@@ -108,7 +110,8 @@ impl CliContext {
     ) -> Result<Self, Failure> {
         let mut context = Self::from_file(path, options.timeout, output, env)?;
         if let Some(gateway) = &options.gateway {
-            context.file.value.gateways = vec![gateway.clone()];
+            let listed = &mut context.file.value.gateways;
+            context.replaced_gateways = std::mem::replace(listed, vec![gateway.clone()]);
         }
         Ok(context)
     }
@@ -127,6 +130,7 @@ impl CliContext {
             time_limit,
             output,
             env,
+            replaced_gateways: Vec::new(),
             warned: Mutex::default(),
         })
     }
@@ -175,9 +179,21 @@ impl CliContext {
 
     /// The operator of the context at each gateway, for what a gateway knows only of itself.
     pub fn operator_at_each(&self) -> Result<Vec<Operator>, Failure> {
+        self.operator_at(&self.file.value.gateways)
+    }
+
+    /// The same with the addresses, and also at the gateways of the context file that `--gateway` has replaced.
+    pub fn operator_at_all_known(&self) -> Result<Vec<(String, Operator)>, Failure> {
+        let mut gateways = [&self.file.value.gateways[..], &self.replaced_gateways].concat();
+        gateways.sort();
+        gateways.dedup();
+        let operators = self.operator_at(&gateways)?;
+        Ok(gateways.into_iter().zip(operators).collect())
+    }
+
+    fn operator_at(&self, gateways: &[String]) -> Result<Vec<Operator>, Failure> {
         let tls = self.operator_tls()?;
-        let gateways = self.file.value.gateways.iter();
-        let connections = gateways.map(|gateway| {
+        let connections = gateways.iter().map(|gateway| {
             let options = ConnectionOptions::default();
             let gateway = std::slice::from_ref(gateway);
             Connection::open(gateway, &tls, options, self.env.clone())

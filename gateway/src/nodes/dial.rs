@@ -9,9 +9,10 @@ use quorate_proto::{
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
         CommandFrame, CopyShardRequest, DigestRequest, DigestResponse, GatewayReport,
-        InventoryResponse, KeepCheckpointsRequest, ProposeSystemRequest, ProposeSystemResponse,
-        RepairSystemRequest, RepairSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame,
-        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        InventoryResponse, KeepCheckpointsRequest, KeptSalesRequest, KeptSalesResponse,
+        ProposeSystemRequest, ProposeSystemResponse, RepairSystemRequest, RepairSystemResponse,
+        ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest,
+        WatchSitesRequest,
     },
 };
 
@@ -149,6 +150,17 @@ pub trait NodeConnection: Send + Sync + 'static {
         &self,
         _request: RepairSystemRequest,
     ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
+        Box::pin(async { Err(NodeCallError::NotConnected) })
+    }
+
+    /// A page of the sales that the node has kept of replicas which repairs gave up.
+    ///
+    /// # Errors
+    /// See [`NodeCallError`]. By default, a connection cannot do this.
+    fn kept_sales(
+        &self,
+        _request: KeptSalesRequest,
+    ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 

@@ -21,9 +21,10 @@ use quorate_proto::{
         ActivityRequest, ActivityResponse, AllowFoundingRequest, AuditStockRequest,
         AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest, DigestRequest,
         DigestResponse, GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
-        ProposeSystemRequest, ProposeSystemResponse, RepairSystemRequest, RepairSystemResponse,
-        ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest,
-        WatchSitesRequest, cluster_client::ClusterClient, shard_client::ShardClient,
+        KeptSalesRequest, KeptSalesResponse, ProposeSystemRequest, ProposeSystemResponse,
+        RepairSystemRequest, RepairSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame,
+        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        cluster_client::ClusterClient, shard_client::ShardClient,
     },
     status::{ErrorReason, reason_of},
 };
@@ -158,6 +159,22 @@ impl NodeConnection for GrpcConnection {
     fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
         let mut client = self.cluster();
         async move { answer(client.inventory(InventoryRequest {}).await) }.boxed()
+    }
+
+    fn kept_sales(
+        &self,
+        request: KeptSalesRequest,
+    ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
+        let mut client = self.cluster();
+        async move {
+            match client.kept_sales(request).await {
+                Err(status) if status.code() == Code::Unimplemented => Err(NodeCallError::Refused(
+                    "it runs a release before 1.2.0".to_owned(),
+                )),
+                answered => answer(answered),
+            }
+        }
+        .boxed()
     }
 
     fn repair_system(

@@ -3,20 +3,21 @@
 //! The gateway asks every node what it has, and plans from that. It keeps nothing: a repair that was interrupted is either in the
 //! cluster view, and the nodes finish it, or the shard is still lost and is planned again.
 
+mod mend;
 mod plan;
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use quorate_proto::{
-    admin::{LostShard, RepairShardsResponse},
+    admin::{LostShard, PlanRepairResponse, RepairShardsResponse},
     audit::OperatorAction,
     cluster::SettingChange,
     encoding,
     ids::{ClusterVersion, NodeId, ShardId},
     internal::RepairSystemRequest,
     limits::REPAIR_STEP,
-    repair::{DataRepair, SystemRepair},
+    repair::{DataRepair, Inventory, SystemRepair},
     shard_map::ShardMap,
 };
 
@@ -56,13 +57,13 @@ impl Nodes {
     pub(crate) async fn plan_repair(
         &self,
         shards: &[ShardId],
-    ) -> Result<Vec<LostShard>, RepairError> {
-        let losses = self
-            .survey()
-            .await?
-            .plan(shards)
-            .map_err(RepairError::Refused)?;
-        Ok(losses.iter().map(Loss::to_contract).collect())
+    ) -> Result<PlanRepairResponse, RepairError> {
+        let survey = self.survey().await?;
+        let losses = survey.plan(shards).map_err(RepairError::Refused)?;
+        Ok(PlanRepairResponse {
+            shards: losses.iter().map(Loss::to_contract).collect(),
+            warnings: survey.warnings(&losses),
+        })
     }
 
     /// Repairs the shards of a plan, and waits until each has a leader. `deadline` is by the monotonic clock.
@@ -142,8 +143,28 @@ impl Nodes {
         };
         let nodes: Vec<NodeId> = map.nodes().map(|info| info.id).collect();
         let inventories = join_all(nodes.into_iter().map(ask)).await;
-        Survey::new(&map, inventories.into_iter().flatten().collect())
-            .ok_or(RepairError::Unavailable)
+        let inventories: BTreeMap<NodeId, Inventory> = inventories.into_iter().flatten().collect();
+        // By an older view, a shard whose replicas have moved would look lost.
+        let newest = inventories.values().map(|it| it.view_version).max();
+        let map = self.view_from(newest.unwrap_or(0)).await.unwrap_or(map);
+        Survey::new(&map, inventories).ok_or(RepairError::Unavailable)
+    }
+
+    /// This gateway's view, once it has this version or the time for that has passed.
+    async fn view_from(&self, version: u64) -> Option<Arc<ShardMap>> {
+        let Context { directory, env, .. } = &*self.context;
+        let arrives = async {
+            loop {
+                let seen = directory.revision();
+                if directory.view().is_some_and(|it| it.version() >= version) {
+                    return;
+                }
+                directory.changed_since(seen).await;
+            }
+        };
+        // A real loss must stay repairable even if that view never arrives.
+        let _ = env.timeout(limits::NEWER_VIEW_WAIT, arrives).await;
+        directory.view()
     }
 
     /// Returns the number of the repair.

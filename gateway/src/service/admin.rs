@@ -995,6 +995,16 @@ impl Admin for Services {
         Ok(Response::new(response))
     }
 
+    async fn mend_repair(
+        &self,
+        request: Request<admin::MendRepairRequest>,
+    ) -> Reply<admin::MendRepairResponse> {
+        let subject = repair::describe_mending;
+        let (request, admitted) = self.audited(request, &MEND_REPAIR, subject).await?;
+        let response = repair::mend(&self.shared, &request, admitted.deadline).await?;
+        Ok(Response::new(response))
+    }
+
     async fn refill_shard(
         &self,
         request: Request<RefillShardRequest>,

@@ -333,6 +333,14 @@ pub fn citizen(citizen: &CitizenKey, program: &ProgramId) -> Vec<u8> {
     .concat()
 }
 
+/// The holder in the key of a record, or of one of its rows.
+pub(crate) fn citizen_of(key: &[u8]) -> Option<CitizenKey> {
+    let position = position_of(key)?.get().to_be_bytes();
+    let rest: &[u8; 8] = key.get(DATA_KIND_AT + 1..)?.first_chunk()?;
+    let hash = [position, *rest].concat().try_into().ok()?;
+    Some(CitizenKey::new(hash).in_epoch(epoch_of_citizen_key(key)?))
+}
+
 /// One sale that the citizen record at `record_key` has no room for.
 #[must_use]
 pub fn older_sale(record_key: &[u8], request: RequestId) -> Vec<u8> {

@@ -16,7 +16,7 @@
 //! | sites | `site`, `stock`, `deliver`, `counted`, `listing`, `unsettled`, `books` (statements), `acceptance` |
 //! | operators | `audit`, `desk` |
 //! | other systems | `feed` |
-//! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `set_aside` |
+//! | housekeeping | `sweep`, `pepper`, `split`, `restore`, `repair`, `mending`, `set_aside` |
 //! | entries of cluster versions 1 to 5 | `fifth` |
 
 mod acceptance;
@@ -52,6 +52,7 @@ mod inquiry;
 mod judge;
 mod kept_slip;
 mod listing;
+mod mending;
 mod outside;
 mod pepper;
 mod ration;
@@ -96,6 +97,7 @@ pub use feed::{FeedBounds, FeedRow};
 pub use import::citizen_rows;
 pub use inquiry::{Finding, Inquiry, Question};
 pub use kept_slip::UnconfirmedSlip;
+pub use mending::{book_notes, changed_sales, mendings};
 pub use outside::{Outside, UnsoldRequest};
 pub use record::{
     CitizenRecord, CountedSession, DayUnits, Denial, DenialDetails, EarlyVoid, OlderSales,

@@ -228,6 +228,12 @@ pub const SWEEP_PERIOD_MS: i64 = DAY_MS;
 /// Rows, or entries of the audit log, that one command of a sweep examines: takes the shard a few milliseconds.
 pub const SWEEP_ROWS_MAX: usize = 256;
 
+/// Rows of a replica that was given up that are searched for later sales in one step: a few megabytes.
+pub const CHANGED_ROWS_SCANNED: usize = 8192;
+
+/// The oldest holder for whom a kept sale is judged again, years.
+pub const AGE_YEARS_MAX: u16 = 120;
+
 const _: () = assert!(DELETION_MS == ERASE_AFTER_DAYS_DEFAULT as i64 * DAY_MS);
 const _: () = assert!(
     ERASE_AFTER_DAYS_MIN as i64 * DAY_MS >= RETENTION_MS + 7 * DAY_MS,

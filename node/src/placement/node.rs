@@ -7,6 +7,7 @@ use quorate_proto::shard_map::{ShardInfo, ShardMap};
 use super::plan::{self, LocalNode};
 use super::repair::{follow_repairs, restarting_on};
 use crate::failure::{AFTER_REMOVAL, Cause, REMOVED};
+use crate::mending::Keeper;
 use crate::shard::ReplicaSet;
 use crate::storage::StorageError;
 use crate::system::System;
@@ -17,6 +18,7 @@ use crate::system::System;
 pub(crate) async fn run_replica_placement(
     incarnation: u64,
     replicas: Arc<ReplicaSet>,
+    keeper: Arc<Keeper>,
     system: Arc<System>,
 ) {
     let mut view = system.views.subscribe();
@@ -34,7 +36,8 @@ pub(crate) async fn run_replica_placement(
                         format!("{REMOVED}: {AFTER_REMOVAL}"),
                     ));
                 }
-            } else if let Err(error) = place_replicas(&known, incarnation, &replicas).await {
+            } else if let Err(error) = place_replicas(&known, incarnation, &replicas, &keeper).await
+            {
                 system.failure.raise(error);
                 return;
             }
@@ -52,6 +55,7 @@ async fn place_replicas(
     view: &ShardMap,
     incarnation: u64,
     replicas: &ReplicaSet,
+    keeper: &Arc<Keeper>,
 ) -> Result<(), StorageError> {
     let node = replicas.system.this;
     let shards = || view.shards().iter().chain([view.system()]);
@@ -64,7 +68,7 @@ async fn place_replicas(
             replicas: here.collect(),
         }
     };
-    follow_repairs(view, incarnation, replicas).await?;
+    follow_repairs(view, incarnation, replicas, keeper).await?;
     let mut surplus = plan::surplus_replicas(shards(), &local());
     surplus.extend(plan::outdated_replicas(view.view(), &local()));
     surplus.retain(|(shard, it)| {

@@ -1,7 +1,9 @@
 //! Carries out this node's part of the repairs in the cluster view (`docs/internals/adr/0031`).
 //!
 //! Invariant: a replica that was given up is kept until the repaired shard has its rows and leads, unless it is in the way. If the
-//! repair fails, it may be the source of the next one.
+//! repair fails, it may be the source of the next one. Its later sales are kept after that too (`crate::mending`).
+
+use std::sync::Arc;
 
 use quorate_core::ledger::{self, ShardFacts};
 use quorate_proto::cluster::SystemCommand;
@@ -11,6 +13,7 @@ use quorate_proto::repair::{Reopen, RepairSource, ShardRepair};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use crate::limits;
+use crate::mending::Keeper;
 use crate::raft::{FirstEntries, Group};
 use crate::shard::{Hosted, ReplicaSet};
 use crate::storage::StorageError;
@@ -20,6 +23,7 @@ pub(super) async fn follow_repairs(
     view: &ShardMap,
     incarnation: u64,
     replicas: &ReplicaSet,
+    keeper: &Arc<Keeper>,
 ) -> Result<(), StorageError> {
     let node = replicas.system.this;
     let is_own_disk = view
@@ -28,7 +32,7 @@ pub(super) async fn follow_repairs(
     if view.view().repairs() == 0 || !is_own_disk {
         return Ok(());
     }
-    delete_given_up(view, replicas).await?;
+    delete_given_up(view, replicas, keeper).await?;
     for info in &view.view().shards {
         if let Some((repair, source)) = restarting_on(info, node) {
             restart(view, info, (repair, source), replicas).await?;
@@ -45,7 +49,11 @@ pub(super) fn restarting_on(info: &ShardInfo, node: NodeId) -> Option<(ShardRepa
     Some((repair, repair.pending?))
 }
 
-async fn delete_given_up(view: &ShardMap, replicas: &ReplicaSet) -> Result<(), StorageError> {
+async fn delete_given_up(
+    view: &ShardMap,
+    replicas: &ReplicaSet,
+    keeper: &Arc<Keeper>,
+) -> Result<(), StorageError> {
     let groups = replicas.groups();
     // An old majority may have split off shards that this view has never had. Only these need the claims, which read every replica.
     let has_unknown = groups.iter().any(|it| view.shard(it.shard()).is_none());
@@ -59,8 +67,14 @@ async fn delete_given_up(view: &ShardMap, replicas: &ReplicaSet) -> Result<(), S
         };
         let is_in_the_way = restarting_on(info, replicas.system.this)
             .is_some_and(|(_, source)| source != RepairSource::Replica);
-        if info.has_given_up(replica) && (info.pending_repair().is_none() || is_in_the_way) {
+        if !info.has_given_up(replica) || (info.pending_repair().is_some() && !is_in_the_way) {
+            continue;
+        }
+        // The plan has seen a replica that is in the way, and has found the archive newer.
+        if shard.is_system() || is_in_the_way {
             replicas.remove(shard, replica).await?;
+        } else {
+            keeper.give_up(shard, replica).await?;
         }
     }
     Ok(())

@@ -1,9 +1,13 @@
-//! Tells a gateway what this node has for a repair, and repairs the system shard (`docs/internals/adr/0031`).
+//! Tells a gateway what this node has for a repair, repairs the system shard, and lists kept sales (`docs/internals/adr/0031`).
+
+use std::sync::Arc;
 
 use quorate_core::{ReadError, codec, keys, system};
 use quorate_proto::cluster::ClusterView;
 use quorate_proto::ids::ShardId;
+use quorate_proto::internal::{KeptSalesRequest, KeptSalesResponse};
 use quorate_proto::repair::{Inventory, SystemRepair};
+use tokio::sync::oneshot;
 
 use crate::limits;
 use crate::raft::read_to_last_entry;
@@ -21,15 +25,41 @@ impl RunningNode {
         let mut heard = system.contacts.responsive_at();
         heard.retain(|_, at| now < *at + limits::ANSWER_AGE_MAX);
         let groups = self.replicas.groups();
+        let followers = groups.iter().filter(|group| group.vitals().is_led);
+        let followers = followers.filter_map(|group| {
+            let leader = group.leadership().borrow().leader?;
+            (leader != system.this).then_some((group.shard(), group.replica(), leader))
+        });
         Some(Inventory {
             disk: system.process.incarnation,
             view_version: system.view_version(),
             heard: heard.into_keys().collect(),
+            followers: followers.collect(),
             replicas: groups
                 .iter()
                 .filter_map(|group| group.inventory())
                 .collect(),
         })
+    }
+
+    /// A page of the sales that this node has kept of replicas which repairs gave up. `None`: the node stops.
+    pub async fn kept_sales(&self, request: KeptSalesRequest) -> Option<KeptSalesResponse> {
+        let (keeper, failure) = (Arc::clone(&self.keeper), self.failure.clone());
+        let (sender, page) = oneshot::channel();
+        // In a task, so that a caller who leaves does not separate a write from its count.
+        self.env.spawn("kept sales", async move {
+            match keeper.page(&request).await {
+                Ok(page) => drop(sender.send(page)),
+                Err(error) => failure.raise(error),
+            }
+        });
+        page.await.ok()
+    }
+
+    /// How many such sales it has.
+    #[must_use]
+    pub fn kept_sales_count(&self) -> u64 {
+        u64::try_from(self.system.metrics.kept_sales.get()).unwrap_or(0)
     }
 
     /// Publishes the view in which the system shard starts again. Returns the number of the repair.

@@ -171,7 +171,7 @@ impl ReplicaSet {
         Ok(range.is_some_and(|range| claims.values().any(|claim| claim.overlaps(range))))
     }
 
-    /// Completes when a split or a snapshot may have changed the claims. Only one task may wait for it.
+    /// Completes when a split, a snapshot or a deletion may have changed the claims. Only one task may wait for it.
     pub(crate) async fn ranges_changed(&self) {
         self.parts.ranges_changed.notified().await;
     }
@@ -240,6 +240,36 @@ impl ReplicaSet {
         tracing::info!(%shard, %replica, "deleting a replica that was replaced");
         let owned = self.retire(&group).await?;
         hosted::delete(&self.parts, shard, replica, owned).await
+    }
+
+    /// The first half of [`ReplicaSet::remove`]. The replica stays on the disk and keeps its claim, so its state can be read.
+    /// Returns the key ranges of that state; `None` if there is no such replica, or the node stops.
+    pub(crate) async fn take_out(
+        &self,
+        shard: ShardId,
+        replica: ReplicaId,
+    ) -> Result<Option<Vec<KeyRange>>, StorageError> {
+        let stopping = self.creation.acquire().await;
+        match self.find(shard, replica).filter(|_| stopping.is_ok()) {
+            Some(group) => self.retire(&group).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
+    /// The second half, after [`ReplicaSet::take_out`].
+    pub(crate) async fn delete_taken_out(
+        &self,
+        shard: ShardId,
+        replica: ReplicaId,
+        owned: Vec<KeyRange>,
+    ) -> Result<(), StorageError> {
+        let Ok(_deleting) = self.creation.acquire().await else {
+            return Ok(());
+        };
+        tracing::info!(%shard, %replica, "deleting a replica that was given up");
+        hosted::delete(&self.parts, shard, replica, owned).await?;
+        self.parts.ranges_changed.notify_one();
+        Ok(())
     }
 
     /// Stops a replica, and takes it out of the set. Returns the key ranges of its state.

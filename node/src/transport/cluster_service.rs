@@ -22,6 +22,9 @@ use quorate_proto::internal::{
     RepairSystemRequest, RepairSystemResponse, ReplicaReport, ReportActivityResponse, SiteFrame,
     SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
 };
+use quorate_proto::internal::{
+    CompareSalesRequest, CompareSalesResponse, KeptSalesRequest, KeptSalesResponse,
+};
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Response, Status, Streaming};
 
@@ -243,6 +246,23 @@ impl Cluster for Services {
         Ok(Response::new(RepairSystemResponse { number }))
     }
 
+    async fn compare_sales(
+        &self,
+        request: Request<CompareSalesRequest>,
+    ) -> Result<Response<CompareSalesResponse>, Status> {
+        self.member(&request)?;
+        Ok(Response::new(self.node.compare_sales(request.get_ref())))
+    }
+
+    async fn kept_sales(
+        &self,
+        request: Request<KeptSalesRequest>,
+    ) -> Result<Response<KeptSalesResponse>, Status> {
+        let page = self.node.kept_sales(request.into_inner()).await;
+        let page = page.ok_or_else(|| Status::unavailable("the node stops"))?;
+        Ok(Response::new(page))
+    }
+
     async fn propose_for_node(
         &self,
         request: Request<ProposeForNodeRequest>,
@@ -285,6 +305,7 @@ impl Cluster for Services {
             disk_free_bytes: health.free_bytes().unwrap_or(0),
             disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
             gateways: self.gateways.sightings(),
+            kept_sales: self.node.kept_sales_count(),
         }))
     }
 

@@ -68,8 +68,9 @@ fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
             (Kind::Question, &[GATEWAY])
         }
         "Cluster/Activity" | "Cluster/KeepCheckpoints" => (Kind::Question, &[GATEWAY]),
-        "Cluster/Inventory" => (Kind::Question, &[GATEWAY]),
+        "Cluster/Inventory" | "Cluster/KeptSales" => (Kind::Question, &[GATEWAY]),
         "Cluster/RepairSystem" => (Kind::Change, &[GATEWAY]),
+        "Cluster/CompareSales" => (Kind::Change, &[NODE]),
         "Cluster/ReportActivity" => (Kind::Report, &[GATEWAY]),
         "Cluster/ProposeSystem" | "Cluster/AllowFounding" => (Kind::Change, &[GATEWAY]),
         "Cluster/ProposeForNode" | "Cluster/DeliverStock" => (Kind::Change, &[NODE]),

@@ -21,9 +21,9 @@ use quorate_proto::ids::NodeId;
 use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{
-    CallBackRequest, CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse,
-    IdentifyRequest, NodeProcess, PeerFrame, ProposeForNodeRequest, SnapshotFrame, SnapshotReply,
-    WatchRequest,
+    CallBackRequest, CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse,
+    DeliverStockRequest, DeliverStockResponse, IdentifyRequest, NodeProcess, PeerFrame,
+    ProposeForNodeRequest, SnapshotFrame, SnapshotReply, WatchRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -238,6 +238,23 @@ impl Calls for NodeCalls {
                 .await
                 .map_err(|_| SystemError::Unavailable)?;
             Ok(until_lost(events.into_inner()))
+        }
+        .boxed()
+    }
+
+    fn compare_sales(
+        &self,
+        node: NodeId,
+        request: CompareSalesRequest,
+    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
+        let shared = Arc::clone(&self.shared);
+        async move {
+            let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
+            match client.compare_sales(request).await {
+                Ok(response) => Ok(Some(response.into_inner())),
+                Err(status) if status.code() == Code::Unimplemented => Ok(None),
+                Err(status) => Err(refused(node)(status)),
+            }
         }
         .boxed()
     }

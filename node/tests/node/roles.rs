@@ -9,9 +9,9 @@ use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
 use quorate_proto::internal::{
-    ActivityRequest, AuditStockRequest, CallBackRequest, DeliverStockRequest, DigestRequest,
-    IdentifyRequest, KeepCheckpointsRequest, PeerFrame, ProposeForNodeRequest,
-    ProposeSystemRequest, StatusRequest, WatchRequest, WatchSitesRequest,
+    ActivityRequest, AuditStockRequest, CallBackRequest, CompareSalesRequest, DeliverStockRequest,
+    DigestRequest, IdentifyRequest, KeepCheckpointsRequest, KeptSalesRequest, PeerFrame,
+    ProposeForNodeRequest, ProposeSystemRequest, StatusRequest, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, reason_of};
 use quorate_proto::version::SupportedVersions;
@@ -110,6 +110,14 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
             refused(calls.deliver_stock(DeliverStockRequest::default()).await),
         ),
         (
+            "CompareSales",
+            refused(calls.compare_sales(CompareSalesRequest::default()).await),
+        ),
+        (
+            "KeptSales",
+            refused(calls.kept_sales(KeptSalesRequest::default()).await),
+        ),
+        (
             "Shard/Exchange",
             refused(shards.exchange(tokio_stream::empty()).await),
         ),
@@ -160,6 +168,7 @@ async fn each_role_may_only_make_its_own_calls() {
         "Digest",
         "AuditStock",
         "KeepCheckpoints",
+        "KeptSales",
         "Shard/Exchange",
     ];
     assert_eq!(allowed(&cluster, &gateway).await, of_gateways);
@@ -167,6 +176,7 @@ async fn each_role_may_only_make_its_own_calls() {
         "Watch",
         "ProposeForNode",
         "DeliverStock",
+        "CompareSales",
         "Peer/Exchange",
         "InstallSnapshot",
         "Identify",

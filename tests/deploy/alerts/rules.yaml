@@ -189,6 +189,24 @@ tests:
         eval_time: 9m
         exp_samples: []
 
+  - name: kept sales fire once for a cluster, through a restart, until they are recorded
+    interval: 1m
+    input_series:
+      - {series: 'quorate_node_kept_sales{cluster="a", instance="1"}', values: 0 7 7 0 7 0x7}
+      - {series: 'quorate_node_kept_sales{cluster="a", instance="2"}', values: 0 7 7 0 7 0x7}
+      - {series: 'quorate_node_kept_sales{cluster="b", instance="3"}', values: 0x12}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateSalesKept", alertstate="firing"}
+        eval_time: 0m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateSalesKept", alertstate="firing"})
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+      - expr: ALERTS{alertname="QuorateSalesKept", alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+
   - name: lasting elections fire, and a rolling restart does not
     interval: 1m
     input_series:

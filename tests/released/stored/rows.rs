@@ -96,7 +96,7 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
     // `Installing` exists only while a snapshot replaces the state.
     ensure_kinds!(log, present: [
         Vote, Replica, Purged, Committed, DiskCommits, HeardOfDisk(_), KnownView, Entry(_),
-    ], absent: [Installing]);
+    ], absent: [Installing, KeptSale]);
     Ok(())
 }
 

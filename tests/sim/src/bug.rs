@@ -18,8 +18,8 @@ use quorate_node::seams::{
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
-    PeerFrame, SnapshotFrame, SnapshotReply,
+    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
+    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotReply,
 };
 
 /// A deliberate bug.
@@ -230,6 +230,14 @@ impl Calls for BuggyCalls {
         node: NodeId,
     ) -> BoxFuture<'static, Result<BoxStream<'static, ClusterEvent>, SystemError>> {
         self.calls.watch(node)
+    }
+
+    fn compare_sales(
+        &self,
+        node: NodeId,
+        request: CompareSalesRequest,
+    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
+        self.calls.compare_sales(node, request)
     }
 
     fn deliver_stock(

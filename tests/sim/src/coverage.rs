@@ -60,6 +60,8 @@ pub enum Event {
     SystemRepaired,
     /// A repair lost a write that a client had an answer to.
     WriteLost,
+    /// The sales of a living majority that a repair gave up were recorded again.
+    RepairMended,
     /// The pepper was replaced under load.
     PepperReplaced,
     /// A sale, a settlement or a void was read from the feed.
@@ -68,7 +70,7 @@ pub enum Event {
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 26] = [
+    pub const ALL: [Event; 27] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -93,6 +95,7 @@ impl Event {
         Event::ShardRepaired,
         Event::SystemRepaired,
         Event::WriteLost,
+        Event::RepairMended,
         Event::PepperReplaced,
         Event::ReadFromFeed,
     ];

@@ -298,7 +298,13 @@ impl Driver {
             self.invariants.report("lost shards are repaired", what);
             return 0;
         }
-        self.finish().await
+        let calls = self.finish().await;
+        if self.invariants.violations().is_empty()
+            && let Err(what) = self.check_wrong_repair().await
+        {
+            self.invariants.report("a wrong repair is mended", what);
+        }
+        calls
     }
 
     /// Runs the checks at the end, once all faults have ended. Returns the number of calls in the history.

@@ -117,6 +117,8 @@ pub(crate) enum ShardCommand {
     },
     /// Start shards again that have lost their majority for good; shows first what may be lost
     Repair(repair::RepairArgs),
+    /// Record the later sales of replicas that a repair gave up, once their nodes have returned
+    Mend(repair::mend::MendArgs),
 }
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -177,6 +179,7 @@ pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result
             (OperationKind::MoveReplica(wanted), start)
         }
         ShardCommand::Repair(args) => return repair::run(args, context).await,
+        ShardCommand::Mend(args) => return repair::mend::run(args, context).await,
         ShardCommand::TransferLeader { shard, to, start } => {
             let (shard, to) = (ShardId(shard), NodeId(to));
             (OperationKind::TransferLeader { shard, to }, start)

@@ -2,7 +2,9 @@
 //!
 //! The archive is read before anything is changed. A repair that was interrupted is simply started again.
 
+pub(super) mod mend;
 mod refill;
+mod witnesses;
 
 use std::path::PathBuf;
 
@@ -31,7 +33,7 @@ use self::refill::ArchivedShards;
 
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
-try that first. After a repair, the replicas that were given up are deleted as soon as their nodes return.
+try that first. If the lost nodes return after a repair, `quorate admin shard mend` records their later sales, and nothing else.
 With --from, a shard is taken from the archive if that is newer than its last replica.
 If only one node runs and it has been restarted, start a second one, if necessary with an empty disk: the repair waits for it.";
 
@@ -86,6 +88,11 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
             shards.offer(lost).await?;
         }
         archived = Some(shards);
+    }
+    // Last, because reading the archive takes long, and the network may have healed since.
+    if !plan.shards.is_empty() {
+        let warnings = witnesses::confirm(&plan.shards, context).await?;
+        plan.warnings.extend(warnings);
     }
     if args.dry_run || plan.shards.is_empty() {
         output.print_message(&plan, |_| render_plan(&plan, context))?;
@@ -171,7 +178,10 @@ fn render_plan(plan: &PlanRepairResponse, context: &CliContext) -> String {
     if plan.shards.is_empty() {
         return "every shard has a majority, or has lost it only in the last seconds; there is nothing to repair".to_owned();
     }
-    format!("{}\n\n{WARNING}", render_shards(&plan.shards, context))
+    let mut parts = vec![render_shards(&plan.shards, context)];
+    parts.extend(plan.warnings.iter().map(|it| format!("WARNING: {it}")));
+    parts.push(WARNING.to_owned());
+    parts.join("\n\n")
 }
 
 fn render_shards(shards: &[LostShard], context: &CliContext) -> String {

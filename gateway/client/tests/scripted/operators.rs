@@ -295,6 +295,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn mend_repair(
+        &self,
+        _: Request<admin::MendRepairRequest>,
+    ) -> Result<Response<admin::MendRepairResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn refill_shard(
         &self,
         _: Request<admin::RefillShardRequest>,

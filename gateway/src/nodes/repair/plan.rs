@@ -1,6 +1,9 @@
 //! Decides which shards are lost, and from what each can start again. Pure.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use quorate_proto::{
     admin::{LostShard, lost_shard},
@@ -139,6 +142,29 @@ impl Survey {
         Ok(chosen)
     }
 
+    /// Names the nodes whose replicas these losses give up without having asked them.
+    pub(super) fn warnings(&self, losses: &[Loss]) -> Vec<String> {
+        let given_up = losses.iter().flat_map(|loss| &loss.given_up);
+        let unasked = given_up.filter(|node| !self.inventories.contains_key(*node));
+        let (running, silent): (BTreeSet<&NodeId>, _) =
+            unasked.partition(|node| self.heard.contains(node));
+        let warn = |nodes: BTreeSet<&NodeId>, what: &str| {
+            let nodes: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+            (!nodes.is_empty()).then(|| format!("these nodes {what}: {}", nodes.join(", ")))
+        };
+        let warnings = [
+            warn(
+                running,
+                "answer other nodes but not this gateway, and may be selling",
+            ),
+            warn(
+                silent,
+                "cannot be asked, and may be selling if they are only cut off",
+            ),
+        ];
+        warnings.into_iter().flatten().collect()
+    }
+
     fn held(&self, shard: ShardId) -> impl Iterator<Item = Held<'_>> {
         self.inventories.iter().flat_map(move |(node, inventory)| {
             let replicas = inventory
@@ -151,6 +177,9 @@ impl Survey {
 
     /// Whether half of the voters are gone. The voters are those in the most recent log: during a move, the view is ahead of it.
     fn is_lost(&self, info: &ShardInfo) -> bool {
+        if self.has_unasked_leader(info) {
+            return false;
+        }
         let runs = |(replica, node): &&(ReplicaId, NodeId)| {
             self.heard.contains(node)
                 || self
@@ -170,6 +199,14 @@ impl Survey {
                 .split_from(info)
                 .map_or_else(|| lacks_majority(&info.replicas), |old| self.is_lost(old)),
         }
+    }
+
+    /// Whether a replica follows a leader that runs, but that the gateway cannot ask. Only that leader may hear its majority.
+    fn has_unasked_leader(&self, info: &ShardInfo) -> bool {
+        let mut followers = self.inventories.values().flat_map(|it| &it.followers);
+        followers.any(|(shard, replica, leader)| {
+            *shard == info.shard && !info.has_given_up(*replica) && self.heard.contains(leader)
+        })
     }
 
     /// The shard from which this one is being split off.

@@ -88,6 +88,7 @@ pub(super) const HOLD_UPGRADE: Permission = permission("hold-upgrade", &[Cluster
 pub(super) const FINISH_UPGRADE: Permission = permission("finish-upgrade", &[Cluster]);
 pub(super) const SET_CLOCK_BACK: Permission = permission("set-clock-back", &[Cluster]);
 pub(super) const REPAIR_SHARDS: Permission = permission(repair::ACTION, &[Cluster]);
+pub(super) const MEND_REPAIR: Permission = permission("mend-repair", &[Cluster]);
 pub(super) const ACCEPT_STOCK: Permission = permission("accept-stock", &[Cluster]);
 pub(super) const LIST_SET_ASIDE: Permission = permission("list-set-aside", &[Cluster, Support]);
 pub(super) const REBUILD_RECORDS: Permission = permission("rebuild-records", &[Cluster, Support]);

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_proto::{
     admin::{
-        PlanRepairRequest, PlanRepairResponse, RefillShardRequest, RepairShardsRequest,
-        RepairShardsResponse,
+        MendRepairRequest, MendRepairResponse, PlanRepairRequest, PlanRepairResponse,
+        RefillShardRequest, RepairShardsRequest, RepairShardsResponse,
     },
     command::GatewayCommand,
     encoding,
@@ -24,8 +24,7 @@ pub(super) async fn plan(
     shared.shard_map(deadline).await?;
     let named: Vec<ShardId> = request.shards.iter().copied().map(ShardId).collect();
     let planned = shared.shards.nodes.plan_repair(&named).await;
-    let shards = planned.map_err(|error| status(error, shared))?;
-    Ok(PlanRepairResponse { shards })
+    planned.map_err(|error| status(error, shared))
 }
 
 /// The repair writes its entries of the audit log itself, together with the change: the shard of the log may be among the lost ones.
@@ -50,6 +49,25 @@ pub(super) async fn refill(
     let (shard, command) = (ShardId(request.shard), GatewayCommand::Refill(step));
     let _: Answered<()> = shared.write(shard, command, None, deadline).await?;
     Ok(())
+}
+
+pub(super) async fn mend(
+    shared: &Shared,
+    request: &MendRepairRequest,
+    deadline: Duration,
+) -> Result<MendRepairResponse, Status> {
+    let mended = shared.shards.mend_repair(request, deadline).await;
+    mended.map_err(|error| status(error, shared))
+}
+
+/// For the audit log.
+pub(super) fn describe_mending(request: &MendRepairRequest) -> String {
+    let verb = match (request.dry_run, request.discard) {
+        (true, _) => "list",
+        (false, true) => "discard",
+        (false, false) => "record",
+    };
+    format!("{verb} the kept sales of all nodes")
 }
 
 fn status(error: RepairError, shared: &Shared) -> Status {

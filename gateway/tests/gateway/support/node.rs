@@ -19,13 +19,14 @@ use quorate_proto::{
     ids::{FoundingId, NodeId, ProductId, RuleId, SiteCode, SiteType},
     internal::{
         ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
-        CommandFrame, CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest,
-        DigestResponse, GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
-        KeepCheckpointsResponse, Leadership, ProposeForNodeRequest, ProposeSystemRequest,
-        ProposeSystemResponse, QueryReply, Refusal, RepairSystemRequest, RepairSystemResponse,
-        ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply, SiteFrame, SnapshotFrame,
-        StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest, WriteReply, cluster_server,
-        refusal::Kind, shard_command, shard_reply, shard_server,
+        CommandFrame, CompareSalesRequest, CompareSalesResponse, CopyShardRequest,
+        DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, GatewayReport,
+        InventoryRequest, InventoryResponse, KeepCheckpointsRequest, KeepCheckpointsResponse,
+        KeptSalesRequest, KeptSalesResponse, Leadership, ProposeForNodeRequest,
+        ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal, RepairSystemRequest,
+        RepairSystemResponse, ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply,
+        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        WriteReply, cluster_server, refusal::Kind, shard_command, shard_reply, shard_server,
     },
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
@@ -740,6 +741,20 @@ impl cluster_server::Cluster for State {
         &self,
         _: Request<InventoryRequest>,
     ) -> Result<Response<InventoryResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn compare_sales(
+        &self,
+        _: Request<CompareSalesRequest>,
+    ) -> Result<Response<CompareSalesResponse>, Status> {
+        Err(not_scripted())
+    }
+
+    async fn kept_sales(
+        &self,
+        _: Request<KeptSalesRequest>,
+    ) -> Result<Response<KeptSalesResponse>, Status> {
         Err(not_scripted())
     }
 

@@ -82,6 +82,7 @@ export const words = {
     PROBLEM_KIND_REPLICAS_MISSING: "Replicas are missing",
     PROBLEM_KIND_STOCK_BEHIND: "Stock is behind",
     PROBLEM_KIND_RECORDS_SET_ASIDE: "Records of holders are set aside",
+    PROBLEM_KIND_SALES_KEPT: "Sales that a repair lost can be recorded",
     PROBLEM_KIND_TRUST_WENT_BACK: "A server has older keys or revocations",
     PROBLEM_KIND_CONNECTIONS_REFUSED: "Connections are refused",
     PROBLEM_KIND_ARCHIVER_SILENT: "The archiver is missing",

@@ -78,6 +78,7 @@ export const words = {
     PROBLEM_KIND_REPLICAS_MISSING: "사본 부족",
     PROBLEM_KIND_STOCK_BEHIND: "재고 반영 지연",
     PROBLEM_KIND_RECORDS_SET_ASIDE: "일부 대상자의 기록이 격리됨",
+    PROBLEM_KIND_SALES_KEPT: "복구로 누락된 판매를 기록할 수 있음",
     PROBLEM_KIND_TRUST_WENT_BACK: "서버의 키 또는 폐기 목록이 오래됨",
     PROBLEM_KIND_CONNECTIONS_REFUSED: "연결이 거부되고 있음",
     PROBLEM_KIND_ARCHIVER_SILENT: "아카이버가 응답하지 않음",

@@ -1,7 +1,10 @@
 //! Keys of the log family: `group (4) ‖ kind (1) ‖ index (8)`; the index is 0 where there is none. Rows about the node
-//! itself have the group 2³² − 1.
+//! itself have the group 2³² − 1. Only the keys of kept sales are longer.
 
-use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::{
+    ids::{NodeId, ShardId},
+    mending::KeptSale,
+};
 
 const VOTE: u8 = 0x01;
 const REPLICA: u8 = 0x02;
@@ -11,6 +14,7 @@ const INSTALLING: u8 = 0x05;
 const DISK_COMMITS: u8 = 0x06;
 const HEARD_OF_DISK: u8 = 0x07;
 const KNOWN_VIEW: u8 = 0x08;
+const KEPT_SALE: u8 = 0x09;
 const ENTRY: u8 = 0x10;
 
 /// Stands for a group in rows about the node itself. No group has this number.
@@ -70,6 +74,26 @@ pub fn known_view() -> Vec<u8> {
     key(NODE, KNOWN_VIEW, 0)
 }
 
+/// A sale that this node has kept of a replica which a repair gave up. The index is one of 65,536 parts of the ring, so that the
+/// sales of a shard are together. The key does not contain the holder's, because the engine's own files name some keys.
+#[must_use]
+pub fn kept_sale(kept: &KeptSale) -> Vec<u8> {
+    let record = crc32c::crc32c(&super::citizen(&kept.citizen, &kept.program));
+    [
+        &key(NODE, KEPT_SALE, kept.citizen.position().get() >> 48)[..],
+        &kept.sale.recorded_at_ms.to_be_bytes(),
+        kept.sale.request_id.as_bytes(),
+        &record.to_be_bytes(),
+    ]
+    .concat()
+}
+
+/// The `[first, end)` range of all kept sales.
+#[must_use]
+pub fn kept_sales() -> (Vec<u8>, Vec<u8>) {
+    (key(NODE, KEPT_SALE, 0), key(NODE, KEPT_SALE + 1, 0))
+}
+
 /// One log entry.
 #[must_use]
 pub fn entry(shard: ShardId, index: u64) -> Vec<u8> {
@@ -101,6 +125,8 @@ pub enum LogKind {
     HeardOfDisk(NodeId),
     /// [`known_view`].
     KnownView,
+    /// [`kept_sale`].
+    KeptSale,
     /// [`entry`], with its index.
     Entry(u64),
 }
@@ -108,6 +134,9 @@ pub enum LogKind {
 /// The group and kind of a key; `None`: it is not a key of this layout.
 #[must_use]
 pub fn parse(key: &[u8]) -> Option<(ShardId, LogKind)> {
+    if let [0xff, 0xff, 0xff, 0xff, KEPT_SALE, ..] = key {
+        return Some((NODE, LogKind::KeptSale));
+    }
     let key = <[u8; 13]>::try_from(key).ok()?;
     let [a, b, c, d, kind, index @ ..] = key;
     let index = u64::from_be_bytes(index);

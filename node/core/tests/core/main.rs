@@ -24,6 +24,7 @@ mod id_schemes;
 mod imports;
 mod in_flight;
 mod late_slips;
+mod mending;
 mod model;
 mod months_later;
 mod ownership;

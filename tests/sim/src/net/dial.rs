@@ -15,9 +15,10 @@ use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
     AuditStockRequest, AuditStockResponse, ClusterEvent, CommandFrame, CopyShardRequest,
-    DigestRequest, DigestResponse, InventoryResponse, ProposeSystemRequest, ProposeSystemResponse,
-    RepairSystemRequest, RepairSystemResponse, ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest,
-    StatusResponse, WatchRequest, WatchSitesRequest,
+    DigestRequest, DigestResponse, InventoryResponse, KeptSalesRequest, KeptSalesResponse,
+    ProposeSystemRequest, ProposeSystemResponse, RepairSystemRequest, RepairSystemResponse,
+    ReplyFrame, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest,
+    WatchSitesRequest,
 };
 
 use super::{Broken, Connection, Network, ProcessId};
@@ -155,6 +156,20 @@ impl NodeConnection for GatewayLink {
             let answer = network.call(connection, ask).await.ok().flatten();
             let inventory = encoding::encode(&answer.ok_or(NodeCallError::TimedOut)?).into();
             Ok(InventoryResponse { inventory })
+        }
+        .boxed()
+    }
+
+    fn kept_sales(
+        &self,
+        request: KeptSalesRequest,
+    ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
+        let (network, connection) = (self.network.clone(), self.connection);
+        async move {
+            let ask =
+                |node: Arc<RunningNode>| async move { node.kept_sales(request).await }.boxed();
+            let answer = network.call(connection, ask).await.ok().flatten();
+            answer.ok_or(NodeCallError::TimedOut)
         }
         .boxed()
     }

@@ -11,8 +11,9 @@ use quorate_node::seams::{
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
-    PeerFrame, SnapshotFrame, SnapshotHeader, SnapshotReply, WatchRequest, envelope,
+    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
+    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotHeader, SnapshotReply,
+    WatchRequest, envelope,
 };
 
 use super::address::node_of;
@@ -206,6 +207,17 @@ impl Calls for NodeCalls {
             network.open(connection, asked, handler).await.map_err(lost)
         }
         .boxed()
+    }
+
+    fn compare_sales(
+        &self,
+        node: NodeId,
+        request: CompareSalesRequest,
+    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
+        let call = self.call(node, |node| {
+            async move { node.compare_sales(&request) }.boxed()
+        });
+        async move { Ok(Some(copied(&call.await?))) }.boxed()
     }
 
     fn deliver_stock(

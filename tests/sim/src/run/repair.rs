@@ -3,6 +3,8 @@
 //! Only answers that the source of a repair lacks are taken out of the history. Everything else is checked as in any run, but for
 //! the stock: a site may have counted a sale that was lost.
 
+mod mending;
+
 use std::collections::BTreeMap;
 use std::time::Duration;
 

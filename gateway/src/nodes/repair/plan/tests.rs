@@ -26,6 +26,7 @@ fn survey(map: &ShardMap, heard: &[u64], nodes: Vec<(u64, Vec<HeldReplica>)>) ->
             view_version: node,
             heard: heard.iter().copied().map(NodeId).collect(),
             replicas,
+            followers: Vec::new(),
         };
         (NodeId(node), inventory)
     });
@@ -69,6 +70,20 @@ fn a_node_that_only_the_gateway_does_not_reach_counts_for_the_majority() {
     )];
     let survey = survey(&view(1, "demo", 1), &[2], left);
     assert_eq!(plan(&survey, &[]), Ok(Vec::new()));
+    assert!(plan(&survey, &[1]).unwrap_err().contains("has a majority"));
+}
+
+/// Node 1 receives a snapshot, so it lists no replica. It hears only the leader, which hears the third node.
+#[test]
+fn a_shard_is_not_lost_while_a_node_follows_a_leader_that_cannot_be_asked() {
+    let mut survey = survey(&view(1, "demo", 1), &[2], vec![(1, Vec::new())]);
+    assert_eq!(plan(&survey, &[1]).unwrap()[1], "shard 1 from the archive");
+    let warnings = survey.warnings(&survey.plan(&[]).unwrap());
+    assert!(warnings[0].ends_with("not this gateway, and may be selling: 2"));
+    assert!(warnings[1].ends_with("only cut off: 3"));
+
+    let own = survey.inventories.get_mut(&NodeId(1)).unwrap();
+    own.followers.push((ShardId(1), ReplicaId(1), NodeId(2)));
     assert!(plan(&survey, &[1]).unwrap_err().contains("has a majority"));
 }
 

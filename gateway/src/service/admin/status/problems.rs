@@ -1,5 +1,7 @@
 //! Whether the cluster sells, and the problems that an operator should act on, each with its runbook.
 
+mod kept_sales;
+
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
@@ -59,6 +61,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     found.in_trust(evidence);
     found.in_led_shards(evidence);
     found.in_records(evidence.status);
+    found.in_kept_sales(evidence);
     found.in_archives(evidence);
     found
         .0

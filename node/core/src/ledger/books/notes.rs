@@ -52,6 +52,16 @@ impl BookNotes {
         facts.is_seventh().then(load).transpose()
     }
 
+    /// From which instant on two histories of a shard may differ, Unix milliseconds: where the earliest repair, restore or correction
+    /// of the clock begins that only one of them knows. `None`: they know the same ones.
+    #[must_use]
+    pub fn first_difference_ms(&self, other: &Self) -> Option<i64> {
+        let (own, other) = (&self.disturbances, &other.disturbances);
+        let all = own.iter().chain(other);
+        let unshared = all.filter(|it| !(own.contains(it) && other.contains(it)));
+        unshared.map(|it| it.from_ms).min()
+    }
+
     /// Adds the notes of another shard.
     pub(crate) fn merge(&mut self, other: Self) {
         for disturbance in other.disturbances {

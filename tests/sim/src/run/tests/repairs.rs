@@ -8,6 +8,7 @@ use super::super::repair::NOTICE_TIME;
 use super::super::*;
 use super::driver::with_plan;
 use super::outages::{hosts, plan};
+use crate::cluster::StopKind;
 use crate::faults::Outage;
 
 const SECOND: Duration = Duration::from_secs(1);
@@ -63,6 +64,11 @@ impl Driver {
         self.bring_back(outage).await.unwrap();
     }
 
+    fn kept_sales(&self) -> u64 {
+        let nodes = self.cluster.running().into_iter();
+        nodes.map(|(_, node)| node.kept_sales_count()).sum()
+    }
+
     fn count(&self, event: Event) -> u64 {
         self.coverage
             .counts()
@@ -82,6 +88,7 @@ fn an_old_majority_that_returns_decides_nothing_and_the_stock_is_exact() {
                 driver.repair_and_bring_back(outage).await;
                 assert_eq!(driver.count(Event::SystemRepaired), 1);
                 assert_eq!(driver.count(Event::WriteLost), 0);
+                assert_eq!(driver.kept_sales(), 0);
             })
         });
     }
@@ -194,6 +201,77 @@ fn the_system_shard_is_repaired_without_any_replica_and_keeps_its_settings() {
             assert_eq!(driver.count(Event::ShardRepaired), 0);
             assert!(driver.cluster.change_program(5).await);
             driver.bring_back(outage).await.unwrap();
+        })
+    });
+}
+
+/// Runs `test` in a cluster with a gateway for each side of a wrong repair.
+fn check_apart(
+    (nodes, shards): (u64, u32),
+    test: impl for<'d> FnOnce(&'d Driver) -> BoxFuture<'d, ()> + Send + 'static,
+) {
+    let plan = Plan {
+        gateways: 2,
+        ..plan(nodes, shards)
+    };
+    with_plan(plan, |driver| async move {
+        driver.form().await.unwrap();
+        test(&driver).await;
+        assert_eq!(driver.invariants.violations(), []);
+    });
+}
+
+/// Four citizens have three sales each, of which one is undone. Two slips are sent again, and those two citizens buy twice.
+#[test]
+fn the_sales_of_a_living_majority_are_kept_across_restarts_and_recorded_once() {
+    for size in [(3, 2), (5, 4)] {
+        check_apart(size, |driver| {
+            Box::pin(async {
+                let books = driver.repair_wrongly(&[]).await.unwrap().unwrap();
+                driver.mend(true, false).await.unwrap();
+                for node in driver.plan.node_ids() {
+                    driver.cluster.stop(node, StopKind::PowerCut).await;
+                    driver.cluster.start(node).await;
+                    driver.cluster.healthy(HEAL_TIME_MAX).await.unwrap();
+                }
+                assert_eq!(driver.kept_sales(), 2 * 10);
+                let planned = driver.mend(true, false).await.unwrap();
+                assert_eq!((planned.recorded, planned.voided), (10, 4));
+                let mended = driver.mend(false, false).await.unwrap();
+                let counts = (mended.recorded, mended.voided, mended.over_ration);
+                assert_eq!((counts, mended.left), ((10, 4, 2), 0));
+                assert_eq!(driver.kept_sales(), 0);
+                driver.check_mended(&books).await.unwrap();
+            })
+        });
+    }
+}
+
+#[test]
+fn a_power_cut_while_sales_are_being_kept_loses_none() {
+    for after_ms in [5, 50, 250, 600] {
+        check_apart((3, 2), move |driver| {
+            Box::pin(async move {
+                let crashes = [Duration::from_millis(after_ms), Duration::ZERO];
+                let books = driver.repair_wrongly(&crashes).await.unwrap().unwrap();
+                driver.mend(false, false).await.unwrap();
+                driver.check_mended(&books).await.unwrap();
+            })
+        });
+    }
+}
+
+#[test]
+fn discarded_sales_are_listed_once_and_not_recorded() {
+    check_apart((3, 1), |driver| {
+        Box::pin(async {
+            let books = driver.repair_wrongly(&[]).await.unwrap().unwrap();
+            assert_eq!(driver.mend(true, true).await.unwrap().discarded, 10);
+            assert_eq!(driver.kept_sales(), 2 * 10);
+            assert_eq!(driver.mend(false, true).await.unwrap().sales.len(), 10);
+            assert_eq!(driver.kept_sales(), 0);
+            let lost = driver.check_mended(&books).await.unwrap_err();
+            assert!(lost.starts_with("citizen"), "{lost}");
         })
     });
 }

@@ -7,10 +7,13 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
-    admin::{LostShard, MendRepairRequest, MendRepairResponse, RepairShardsResponse},
+    admin::{
+        GetStatusResponse, LostShard, MendRepairRequest, MendRepairResponse, RepairShardsResponse,
+    },
     cluster::SettingChange,
     command::GatewayCommand,
     ids::{CitizenKey, RingPosition},
+    internal::GatewaySighting,
     outcome::{CommandError, Outcome},
     query::{Answer, Query},
     v1::LogPosition,
@@ -26,6 +29,7 @@ use crate::{
     dispatch::{Answered, CallError, Dispatcher},
     nodes::{self, Nodes},
     retry::Failure,
+    service::admin::status::cluster_status,
     sites::Snapshot,
 };
 
@@ -46,6 +50,7 @@ pub enum DispatchError {
 /// Sends commands and queries to the shards of one cluster.
 pub struct Dispatch {
     dispatcher: Dispatcher,
+    snapshot: Arc<Snapshot>,
     nodes_task: TaskHandle,
 }
 
@@ -60,10 +65,11 @@ impl Dispatch {
     /// Starts to connect to the cluster through `seeds` (`host:port`). Stops when dropped.
     pub fn start(cluster_id: &str, seeds: Vec<String>, dial: Arc<dyn Dial>, env: Env) -> Dispatch {
         let directory = Arc::new(Directory::new(cluster_id));
+        let snapshot = Arc::new(Snapshot::new(env.clone(), None));
         let nodes = Nodes::new(nodes::Context {
             cluster_id: cluster_id.to_owned(),
             directory: directory.clone(),
-            snapshot: Arc::new(Snapshot::new(env.clone(), None)),
+            snapshot: snapshot.clone(),
             dial,
             sends_commands: true,
             activity: None,
@@ -77,6 +83,7 @@ impl Dispatch {
                 nodes,
                 env,
             },
+            snapshot,
             nodes_task,
         }
     }
@@ -157,6 +164,17 @@ impl Dispatch {
         deadline: Duration,
     ) -> Result<(Answer, LogPosition), DispatchError> {
         answer(self.dispatcher.read_about(keys, query, deadline).await)
+    }
+
+    /// The status that an operator gets through this gateway; `None` before it has found the cluster. `deadline` is by the monotonic
+    /// clock.
+    pub async fn status(&self, deadline: Duration) -> Option<GetStatusResponse> {
+        let map = self.dispatcher.directory.view()?;
+        let own = GatewaySighting {
+            connected: true,
+            ..GatewaySighting::default()
+        };
+        Some(cluster_status(&self.dispatcher, &self.snapshot, own, &map, deadline).await)
     }
 
     /// The shards without a majority, and how they would be repaired.

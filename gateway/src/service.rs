@@ -4,7 +4,7 @@
 //! (`parse`) and sent to a shard (`dispatch`); the answer becomes a message again (`answers`). Nothing here decides
 //! about a ration.
 
-mod admin;
+pub(crate) mod admin;
 pub(crate) mod card_page;
 pub(crate) mod connect;
 mod enrollment;

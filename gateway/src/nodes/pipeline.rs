@@ -248,7 +248,7 @@ impl Pipeline {
             cluster_id: self.cluster_id.clone(),
             commands,
             keeps_alive: true,
-            is_behind: false,
+            ..CommandFrame::default()
         }
     }
 

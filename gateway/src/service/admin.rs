@@ -36,7 +36,7 @@ mod report;
 mod sessions;
 mod site_list;
 mod sites;
-mod status;
+pub(crate) mod status;
 mod upgrade;
 mod verify;
 mod vouchers;

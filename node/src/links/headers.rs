@@ -51,6 +51,7 @@ impl Headers {
                 gateways: condition.gateways,
                 disk_hangs: condition.disk_hangs,
                 disk_full: condition.disk_full,
+                ..NodeCondition::default()
             }),
         }
     }

@@ -9,6 +9,7 @@ mod gateway;
 mod peer;
 mod repair;
 mod site_feed;
+mod status;
 
 use futures_util::future::join_all;
 use quorate_proto::cluster::{ClusterView, SettingChange, SystemCommand, SystemOutcome};

@@ -1,26 +1,23 @@
 //! Serves the cluster view, status, verification and delivery of outbox rows.
 
-use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, iter};
-use quorate_core::ledger;
 use quorate_link::identity::{Role, peer_role};
 use quorate_link::rotation::CertificateState;
 use quorate_proto::cluster::SystemOutcome;
 use quorate_proto::encoding::{self, DecodeError};
-use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::ids::ShardId;
 use quorate_proto::internal::cluster_server::Cluster;
 use quorate_proto::internal::{
     ActivityRequest, ActivityResponse, AllowFoundingRequest, AllowFoundingResponse,
-    AuditStockRequest, AuditStockResponse, CertificateReport, ClockReport, ClusterEvent,
-    CopyShardRequest, DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse,
-    GatewayReport, InventoryRequest, InventoryResponse, KeepCheckpointsRequest,
-    KeepCheckpointsResponse, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse,
-    RepairSystemRequest, RepairSystemResponse, ReplicaReport, ReportActivityResponse, SiteFrame,
-    SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+    AuditStockRequest, AuditStockResponse, CertificateReport, ClusterEvent, CopyShardRequest,
+    DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, GatewayReport,
+    InventoryRequest, InventoryResponse, KeepCheckpointsRequest, KeepCheckpointsResponse,
+    ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, RepairSystemRequest,
+    RepairSystemResponse, ReportActivityResponse, SiteFrame, SnapshotFrame, StatusRequest,
+    StatusResponse, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::internal::{
     CompareSalesRequest, CompareSalesResponse, KeptSalesRequest, KeptSalesResponse,
@@ -31,10 +28,8 @@ use tonic::{Request, Response, Status, Streaming};
 use super::server::Services;
 use super::streams::until_lost;
 use crate::calls::SystemError;
-use crate::clock::{ClockState, shard_clock_fault};
 use crate::limits;
-use crate::metrics::millis;
-use crate::raft::{CheckpointError, Group, LogPosition};
+use crate::raft::{CheckpointError, Group};
 
 impl Services {
     /// Waits until a replica has applied a checkpoint.
@@ -276,36 +271,20 @@ impl Cluster for Services {
     }
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+        let status = self.node.status().await;
         let usage = self.node.usage.read();
-        let health = &self.node.system.health;
-        let mut replicas = Vec::new();
-        let visit = |group: &Group| {
-            let now_ms = self.node.system.clock.unix_ms().ok();
-            replicas.push(report(group, self.node.env.monotonic(), now_ms));
-        };
-        self.node.replicas.visit_in_turns(visit).await;
         let map = self.node.system.views.borrow().clone();
         let needed = map.and_then(|map| map.view().trust?.of_authorities);
         Ok(Response::new(StatusResponse {
             trust: Some(self.certificates.history().status(needed)),
-            node_id: self.node.system.this.get(),
-            view_version: self.node.system.view_version(),
             memory_bytes: usage.memory_bytes,
             written_bytes: usage.written_bytes,
-            replicas,
-            clock: Some(clock_report(self.node.system.clock.state())),
             certificate: Some(certificate_report(
                 &self.certificates.state(),
                 self.node.env.wall_time().machine_ms,
             )),
-            release: env!("CARGO_PKG_VERSION").to_owned(),
-            faults: health.faults(),
-            disk_hangs: health.condition().disk_hangs,
-            disk_full: health.condition().disk_full,
-            disk_free_bytes: health.free_bytes().unwrap_or(0),
-            disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
             gateways: self.gateways.sightings(),
-            kept_sales: self.node.kept_sales_count(),
+            ..status
         }))
     }
 
@@ -324,80 +303,11 @@ impl Cluster for Services {
     }
 }
 
-fn clock_report(clock: ClockState) -> ClockReport {
-    ClockReport {
-        ahead_ms: clock.ahead_ms(),
-        wrong: !clock.may_lead(),
-        detail: match clock {
-            ClockState::Right { .. } => String::new(),
-            _ => clock.to_string(),
-        },
-    }
-}
-
 fn certificate_report(certificate: &CertificateState, now_ms: i64) -> CertificateReport {
     CertificateReport {
         expires_ms: certificate.expires_ms,
         authority_expires_ms: certificate.authority_expires_ms,
         expired: certificate.is_expired(now_ms),
         detail: certificate.warnings(now_ms).join("; "),
-    }
-}
-
-/// Compares the clock of a shard that is led here with the present, if that is known.
-fn clock_fault(group: &Group, now_ms: Option<i64>) -> Option<String> {
-    if !group.leadership().borrow().here {
-        return None;
-    }
-    let shard = group.shard();
-    let facts = group.state().read(|state, _| ledger::facts(state, shard))?;
-    shard_clock_fault(shard, facts.ok()?.clock_ms.saturating_sub(now_ms?))
-}
-
-fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
-    let replica = group.replica().get();
-    let leadership = group.leadership().borrow().clone();
-    let status = group.observe();
-    let index = |position: Option<LogPosition>| position.map_or(0, |position| position.index);
-    let lag = match leadership.here {
-        true => group.state().stats().lag(now),
-        false => Duration::ZERO,
-    };
-    let versions = group
-        .state()
-        .read(|state, _| ledger::program_versions(state, group.shard()));
-    let program_versions: HashMap<String, u64> = versions
-        .and_then(Result::ok)
-        .unwrap_or_default()
-        .into_iter()
-        .map(|(program, version)| (program.to_string(), version))
-        .collect();
-    let unreadable = || {
-        let error = group.state().checkpoints().unreadable()?;
-        Some(format!(
-            "{error}; see \"A damaged disk\" in docs/operating/recovery.md"
-        ))
-    };
-    ReplicaReport {
-        shard: group.shard().get(),
-        replica_id: replica,
-        term: leadership.term,
-        leader_node: leadership.leader.map_or(0, NodeId::get),
-        is_leader: leadership.here && group.is_confirmed_within(limits::ANSWER_AGE_MAX),
-        is_voter: status
-            .voters
-            .iter()
-            .flatten()
-            .any(|voter| *voter == replica),
-        last_index: status.last_index.unwrap_or(0),
-        applied_index: index(status.applied),
-        durable_index: index(status.durable),
-        purged_index: status.purged.unwrap_or(0),
-        failure: leadership.failure.or_else(unreadable).unwrap_or_default(),
-        program_versions,
-        outbox_pending: status.outbox.pending(),
-        outbox_lag_ms: millis(lag),
-        clock_fault: clock_fault(group, now_ms).unwrap_or_default(),
-        records_set_aside: crate::shard::records_set_aside(group).unwrap_or(0),
     }
 }

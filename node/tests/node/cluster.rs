@@ -359,6 +359,7 @@ pub(crate) async fn exchange(node: &TestNode, commands: Vec<ShardCommand>) -> Ve
         commands,
         keeps_alive: false,
         is_behind: false,
+        cannot_sell: false,
     };
     sender.send(frame).await.unwrap();
     let mut client = ShardClient::new(node.channel.clone());

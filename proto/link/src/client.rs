@@ -195,6 +195,35 @@ impl TlsClient {
         ))
     }
 
+    /// As [`TlsClient::connect`], between servers. The first attempt is [patient](TlsClient::connect_patiently), so a long or lossy line
+    /// is enough. While it lasts, usual attempts follow each other, so a line that was cut is used as soon as it is repaired.
+    ///
+    /// # Errors
+    /// As for [`TlsClient::connect`].
+    #[doc(hidden)]
+    pub async fn connect_persistently(
+        &self,
+        address: &str,
+        server_name: &str,
+        options: ChannelOptions,
+    ) -> Result<Channel, ConnectError> {
+        let usual = async {
+            self.env.sleep(options.connect_timeout).await;
+            loop {
+                let timed_out_at = self.env.monotonic() + options.connect_timeout;
+                let connected = self.connect(address, server_name, options).await;
+                if connected.is_ok() || self.env.monotonic() < timed_out_at {
+                    return connected;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            patient = self.connect_patiently(address, server_name, options) => Ok(patient?.0),
+            connected = usual => connected,
+        }
+    }
+
     /// As [`TlsClient::connect`], but connects when the first call is made.
     ///
     /// # Errors

@@ -66,11 +66,17 @@ pub enum Event {
     PepperReplaced,
     /// A sale, a settlement or a void was read from the feed.
     ReadFromFeed,
+    /// A follower behind a narrow or lossy line caught up with a large write.
+    CaughtUp,
+    /// A node was stopped on long lines or slow disks, while the status was green.
+    StoppedWhileGreen,
+    /// An operator asked for the status through a gateway that was cut off with a minority.
+    AskedWhileCutOff,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 27] = [
+    pub const ALL: [Event; 30] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -98,6 +104,9 @@ impl Event {
         Event::RepairMended,
         Event::PepperReplaced,
         Event::ReadFromFeed,
+        Event::CaughtUp,
+        Event::StoppedWhileGreen,
+        Event::AskedWhileCutOff,
     ];
 }
 

@@ -59,6 +59,8 @@ struct DiskFaults {
     hanging: u32,
     /// Number of faults that make syncs and flushes fail.
     failing: u32,
+    /// What every sync and flush takes beyond the usual time.
+    sync_time: Duration,
     /// The additional delay of each slow-disk fault; the longest applies.
     slow: Vec<Duration>,
     /// For each fault that limits its throughput, how long a row of the log takes to sync; the longest applies.
@@ -140,6 +142,11 @@ impl SimDisk {
     /// Damages the row selected by `choice` and returns its key; `None` if the disk is empty. Only after a crash.
     pub fn flip_bit(&self, choice: u64) -> Option<(Family, Vec<u8>)> {
         self.lock().damage(choice)
+    }
+
+    /// Delays every sync and flush by exactly this, until [`SimDisk::heal`].
+    pub fn set_sync_time(&self, time: Duration) {
+        self.lock().faults.sync_time = time;
     }
 
     /// Delays every sync and flush by up to this, until [`SimDisk::end_slow_sync`].

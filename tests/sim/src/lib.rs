@@ -8,6 +8,7 @@
 //! * [`prng`]: random numbers.
 //! * [`disk`], [`net`]: disks and connections with faults.
 //! * [`cluster`]: starts and stops nodes and gateways; [`faults`]: injects faults.
+//! * [`lasting`]: the long lines, partial partitions and slow disks of a seed.
 //! * [`load`]: test clients; [`point_of_sale`]: their calls; [`shelves`]: the stock of their sites.
 //! * [`bug`]: deliberate bugs, to test the tests.
 //! * [`invariants`]: what must hold at all times. `quorate-check` checks the history afterwards.
@@ -29,6 +30,7 @@ pub mod excuses;
 pub mod executor;
 pub mod faults;
 pub mod invariants;
+pub mod lasting;
 pub mod load;
 pub mod net;
 pub mod plan;

@@ -268,9 +268,7 @@ impl Load {
         client: u32,
         time_limit: Duration,
     ) -> Result<Option<RequestId>, String> {
-        let is_inside = |citizen: &u64| range.contains(citizen_key(*citizen).position());
-        let citizen = { CITIZENS_SERVED }.find(is_inside);
-        let citizen = citizen.ok_or_else(|| format!("no citizen is in {range}"))?;
+        let citizen = citizen_in(range)?;
         let request = request_id(self.env.unix_ms(), citizen);
         let call = Call::Sell {
             request,
@@ -292,6 +290,34 @@ impl Load {
                 "the shard of {range} answers after {took:?}: {reply:?}"
             )),
         }
+    }
+
+    /// Has a client sell in a range and then check, each with a single call to this gateway.
+    ///
+    /// # Errors
+    /// A call gets no verdict within the time limit.
+    pub async fn serve_once(
+        &self,
+        range: RingRange,
+        (client, gateway): (u32, u64),
+        time_limit: Duration,
+    ) -> Result<(), String> {
+        let citizen = citizen_in(range)?;
+        let (request, quantity) = (request_id(self.env.unix_ms(), citizen), 1);
+        for call in [Call::Sell { request, quantity }, Call::Check { quantity }] {
+            let open = Open {
+                client,
+                citizen,
+                call,
+            };
+            let reply = self.call_within(open, gateway, time_limit).await;
+            if !matches!(reply, Reply::Verdict(_)) {
+                return Err(format!(
+                    "{call:?} in {range} has no verdict within {time_limit:?}: {reply:?}"
+                ));
+            }
+        }
+        Ok(())
     }
 
     /// Repeats each call until it is answered. Returns the last reply.
@@ -322,8 +348,13 @@ impl Load {
 
     /// Makes and records a call.
     async fn call(&self, open: Open, choice: u64) -> Reply {
+        self.call_within(open, choice, self.plan.load.call_time_max)
+            .await
+    }
+
+    async fn call_within(&self, open: Open, choice: u64, time_limit: Duration) -> Reply {
         let start_us = self.now_us();
-        let reply = self.send(open, choice).await;
+        let reply = self.send(open, choice, time_limit).await;
         if let Some(position) = reply.position().filter(|_| open.call.request().is_some()) {
             self.cluster.acknowledged(position);
         }
@@ -338,14 +369,14 @@ impl Load {
         reply
     }
 
-    async fn send(&self, open: Open, choice: u64) -> Reply {
+    async fn send(&self, open: Open, choice: u64, time_limit: Duration) -> Reply {
         let Some((gateway, env)) = self.cluster.gateway(choice) else {
             return Reply::NotDone {
                 cause: "no gateway is running".to_owned(),
             };
         };
         let site = Self::site_of(open.client);
-        let deadline = env.monotonic() + self.plan.load.call_time_max;
+        let deadline = env.monotonic() + time_limit;
         PointOfSale { site }
             .call(&gateway, open.citizen, open.call, deadline)
             .await
@@ -357,7 +388,7 @@ impl Load {
         if may_soon_be_forgotten(&self.lock().records, open) {
             return false;
         }
-        let reply = self.send(open, choice).await;
+        let reply = self.send(open, choice, self.plan.load.call_time_max).await;
         let refused = is_refused_as_conflict(&reply);
         if refused == Some(false) {
             let detail =
@@ -386,6 +417,13 @@ impl Load {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// A citizen whose key is in this range.
+fn citizen_in(range: RingRange) -> Result<u64, String> {
+    let is_inside = |citizen: &u64| range.contains(citizen_key(*citizen).position());
+    let citizen = { CITIZENS_SERVED }.find(is_inside);
+    citizen.ok_or_else(|| format!("no citizen is in {range}"))
 }
 
 /// Whether the outcome of the call is known.

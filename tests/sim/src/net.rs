@@ -11,6 +11,7 @@
 pub mod address;
 mod conditions;
 pub mod dial;
+mod line;
 pub mod peers;
 mod pipe;
 mod stream;
@@ -27,6 +28,7 @@ pub use crate::executor::ProcessId;
 use crate::prng::Prng;
 use crate::trace::BytesHash;
 pub use conditions::NetworkConditions;
+pub use line::{Drops, Line, PACKET_BYTES};
 use pipe::Pipe;
 
 /// Sender and receiver.
@@ -37,11 +39,18 @@ pub type Direction = (ProcessId, ProcessId);
 #[error("{0}")]
 pub struct Broken(pub &'static str);
 
+impl Broken {
+    /// Nothing listens at the address.
+    const REFUSED: Self = Self("the connection was refused");
+}
+
 /// When a direction is cut for longer than this, its connections break, as keep-alives time out.
 const CUT_NOTICED_MAX: Duration = Duration::from_secs(4);
 const CUT_NOTICED_MIN: Duration = Duration::from_millis(800);
 /// How long connecting takes if there is no response: the timeout of real nodes.
 const CONNECT_TIME_MAX: Duration = Duration::from_secs(2);
+/// When a stream has been stuck behind a large frame for this long, the receiver's keep-alive breaks the connection.
+const STUCK_NOTICED: Duration = Duration::from_secs(30);
 
 /// The network. Cheap to clone.
 #[derive(Clone)]
@@ -60,6 +69,8 @@ struct State {
     conditions: NetworkConditions,
     processes: BTreeMap<ProcessId, Up>,
     starts: u64,
+    /// Lines that are not the default, in both directions.
+    lines: BTreeMap<Direction, Line>,
     /// Number of active faults that cut a direction.
     cuts: BTreeMap<Direction, u32>,
     /// The delay factor of each active fault of a direction; the highest applies.
@@ -104,6 +115,7 @@ impl Network {
             conditions,
             processes: BTreeMap::new(),
             starts: 0,
+            lines: BTreeMap::new(),
             cuts: BTreeMap::new(),
             slow: BTreeMap::new(),
             hindered: BTreeMap::new(),
@@ -232,14 +244,48 @@ impl Network {
         }
     }
 
-    /// Ends every cut and delay.
+    /// Puts a line between two processes, until [`Network::mend_all`].
+    pub fn set_line(&self, one: ProcessId, other: ProcessId, line: Line) {
+        for (from, to) in [(one, other), (other, one)] {
+            self.lock().lines.insert((from, to), line);
+            if line.drops == Drops::Everything {
+                self.cut(from, to);
+            }
+        }
+    }
+
+    fn line(&self, from: ProcessId, to: ProcessId) -> Line {
+        let state = self.lock();
+        state.lines.get(&(from, to)).copied().unwrap_or_default()
+    }
+
+    /// Holds up a stream whose next message is too large for its line.
+    fn block(&self, pipe: &Arc<Pipe>, (from, to): Direction) {
+        if pipe.is_held() {
+            return;
+        }
+        pipe.hold(Duration::MAX);
+        let (network, pipe) = (self.clone(), Arc::downgrade(pipe));
+        self.shared.env.spawn("keep-alive", async move {
+            network.shared.env.sleep(STUCK_NOTICED).await;
+            if pipe.upgrade().is_some_and(|pipe| pipe.is_held()) {
+                network.break_connections(from, to);
+            }
+        });
+    }
+
+    /// Ends every cut and delay, and makes every line sound.
     pub fn mend_all(&self) {
-        let cuts = {
+        let (cuts, mut lines) = {
             let mut state = self.lock();
             state.slow.clear();
-            std::mem::take(&mut state.cuts)
+            (
+                std::mem::take(&mut state.cuts),
+                std::mem::take(&mut state.lines),
+            )
         };
-        for (from, to) in cuts.into_keys() {
+        lines.retain(|_, line| line.drops == Drops::LargeFrames);
+        for (from, to) in cuts.into_keys().chain(lines.into_keys()) {
             self.release(from, to);
         }
     }
@@ -309,7 +355,9 @@ impl Network {
     /// The other process is down, or there is no response.
     async fn connect(&self, from: ProcessId, to: ProcessId) -> Result<Connection, Broken> {
         let round_trip = self.delay(from, to) + self.delay(to, from);
-        self.shared.env.sleep(round_trip).await;
+        // On a long line, it matters that TLS needs two more round trips than TCP.
+        let handshake = 2 * self.line(from, to).round_trip;
+        self.shared.env.sleep(round_trip + handshake).await;
         if self.is_cut(from, to) || self.is_cut(to, from) {
             self.shared.env.sleep(CONNECT_TIME_MAX).await;
             return Err(Broken("the connection timed out"));
@@ -326,7 +374,7 @@ impl Network {
                     to_run,
                 })
             }
-            _ => Err(Broken("the connection was refused")),
+            _ => Err(Broken::REFUSED),
         }
     }
 
@@ -428,10 +476,11 @@ impl Network {
         if factor > 1 || state.cuts.contains_key(&direction) {
             *state.hindered.entry(direction).or_default() += 1;
         }
+        let line = state.lines.get(&direction).copied().unwrap_or_default();
         let State {
             prng, conditions, ..
         } = &mut *state;
-        conditions.delay(prng) * factor
+        conditions.delay(prng) * factor + line.delay(prng)
     }
 
     /// Whether the next message with a vote request is duplicated.

@@ -11,6 +11,7 @@ use quorate_proto::ids::ClusterVersion;
 use quorate_proto::version::SupportedVersions;
 
 use crate::faults::FaultKind;
+use crate::lasting::Conditions;
 use crate::net::{NetworkConditions, ProcessId};
 use crate::prng::Prng;
 
@@ -80,6 +81,8 @@ pub struct Plan {
     pub faults: Vec<PlannedFault>,
     /// Faults that begin after the cluster has recovered from the others, and last while its progress is checked.
     pub outage: Vec<PlannedFault>,
+    /// Lines and disks under which the cluster must sell afterwards.
+    pub lasting: Conditions,
     /// Selects the details of a loss of two nodes at the end, which an operator repairs; `None`: there is none.
     pub repair: Option<u64>,
     /// Set if an extended program runs beside `mask`.
@@ -236,9 +239,11 @@ impl Plan {
                 faults
             },
             outage,
+            lasting: Conditions::default(),
             repair: None,
             extended: None,
         };
+        plan.lasting = Conditions::draw(&plan);
         plan.repair = plan.draw_repair();
         plan.extended = plan.draw_extended();
         plan
@@ -256,11 +261,16 @@ impl Plan {
     /// In one of three runs that allow it: a repair needs its cluster version, and a right clock on the node that is left.
     fn draw_repair(&self) -> Option<u64> {
         let mut prng = Prng::new(self.seed).fork("repair");
-        let mut clocks = self.clocks.range(1..=self.nodes);
-        let is_possible = self.outage.is_empty()
-            && self.first_build == SUPPORTED
-            && clocks.all(|(_, clock)| clock.skew_ms.abs() <= SKEW_MS_RIGHT);
+        let is_possible =
+            self.outage.is_empty() && self.first_build == SUPPORTED && self.has_right_clocks();
         (is_possible && prng.one_in(3)).then(|| prng.u64())
+    }
+
+    /// Whether no node starts with a wrong clock.
+    #[must_use]
+    pub fn has_right_clocks(&self) -> bool {
+        let mut clocks = self.clocks.range(1..=self.nodes);
+        clocks.all(|(_, clock)| clock.skew_ms.abs() <= SKEW_MS_RIGHT)
     }
 
     /// Whether the cluster has numbered imports, holds, grants and the feed from its founding on.
@@ -274,10 +284,13 @@ impl Plan {
         1..=self.nodes
     }
 
-    /// The zone of a node, from 1.
+    /// The zone of a node or a gateway, from 1.
     #[must_use]
-    pub fn zone_of(&self, node: ProcessId) -> u64 {
-        (node - 1) * self.zones / self.nodes + 1
+    pub fn zone_of(&self, process: ProcessId) -> u64 {
+        match process.checked_sub(FIRST_GATEWAY) {
+            Some(gateway) => gateway % self.zones + 1,
+            None => (process - 1) * self.zones / self.nodes + 1,
+        }
     }
 
     /// Whether a fault needs the disks of an earlier founding.

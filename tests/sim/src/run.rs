@@ -1,11 +1,12 @@
 //! Runs one seed.
 //!
 //! Phases: the cluster starts and gets its program and sites; clients make calls while faults are injected; all faults are
-//! ended and all nodes started; in some runs, progress is checked during an outage, or lost shards are repaired; every unknown outcome is resolved, the
-//! outboxes drain, replicas are compared, and the history is checked.
+//! ended and all nodes started; in some runs, progress is checked during an outage; it is checked on long lines and slow disks; in some
+//! runs, lost shards are repaired; every unknown outcome is resolved, the outboxes drain, replicas are compared, and the history is checked.
 
 mod extended;
 mod feed;
+mod lasting;
 mod outage;
 mod rehearsal;
 mod repair;
@@ -281,6 +282,9 @@ impl Driver {
             return 0;
         }
         self.log.write(format_args!("the cluster serves"));
+        if self.plan.lasting.during_faults {
+            self.plan.lasting.begin(&self.cluster);
+        }
         self.load.start();
         let end = self.env.monotonic() + self.plan.lasts;
         self.injector().run(self.plan.faults.clone()).await;
@@ -289,7 +293,11 @@ impl Driver {
         self.load.stop().await;
         self.log.write(format_args!("healing"));
         self.cluster.heal().await;
-        if let Err(violation) = self.check_outage().await {
+        let checked = async {
+            self.check_outage().await?;
+            self.check_lasting_conditions().await
+        };
+        if let Err(violation) = checked.await {
             self.invariants
                 .report(violation.invariant, violation.detail);
             return 0;
@@ -414,15 +422,7 @@ impl Driver {
         let Some((gateway, env)) = self.cluster.gateway(site) else {
             return false;
         };
-        let profile = SiteProfile {
-            code: site_code(site),
-            name: format!("Pharmacy {site}"),
-            address: "1 Example-ro".to_owned(),
-            site_type: SiteType::PHARMACY,
-            region: Region::new("Seoul").expect("a short name"),
-            coordinates: None,
-        };
-        let command = GatewayCommand::PutSites(vec![profile]);
+        let command = GatewayCommand::PutSites(vec![site_profile(site)]);
         let deadline = env.monotonic() + self.plan.load.call_time_max;
         let position = site_key(site).position();
         gateway.write(position, &command, deadline).await.is_ok()
@@ -542,6 +542,17 @@ impl Driver {
             self.env.sleep(PAUSE).await;
         }
         None
+    }
+}
+
+fn site_profile(site: u64) -> SiteProfile {
+    SiteProfile {
+        code: site_code(site),
+        name: format!("Pharmacy {site}"),
+        address: "1 Example-ro".to_owned(),
+        site_type: SiteType::PHARMACY,
+        region: Region::new("Seoul").expect("a short name"),
+        coordinates: None,
     }
 }
 

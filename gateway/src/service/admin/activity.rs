@@ -55,7 +55,7 @@ pub(super) async fn get(
         quiet_after_seconds: quiet_after(request.quiet_after_seconds),
         tills_max: 0,
     };
-    let time_limit = time_for_nodes(shared, deadline);
+    let time_limit = time_for_nodes(shared.env(), deadline);
     let until = shared.env().monotonic() + time_limit;
     let programs = map.programs().iter();
     let today = programs.map(|program| today(shared, map, program, until));
@@ -82,7 +82,7 @@ pub(super) async fn quiet_tills(
         tills_max: QUIET_TILLS_LISTED_MAX,
         ..ActivityRequest::default()
     };
-    let answers = ask_nodes(shared, map, asked, time_for_nodes(shared, deadline)).await;
+    let answers = ask_nodes(shared, map, asked, time_for_nodes(shared.env(), deadline)).await;
     let answer = with_most_tills(answers);
     let scales = Scales::of(map);
     let scale = |product| scales.get(product).cloned();

@@ -9,18 +9,19 @@ use std::{collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use quorate_link::Env;
 use quorate_proto::{
     admin::{GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus, ShardStatus},
     cluster::{ClusterView, ShardInfo},
     ids::{NodeId, ReplicaId, ShardId},
-    internal::{ReplicaReport, StatusResponse},
+    internal::{GatewaySighting, ReplicaReport, StatusResponse},
     program::Program,
     repair::RepairSource,
     shard_map::ShardMap,
     time::timestamp,
 };
 
-use crate::{limits, nodes::NodeCallError, service::Shared, sites::Snapshot};
+use crate::{dispatch::Dispatcher, limits, nodes::NodeCallError, service::Shared, sites::Snapshot};
 use gateways::Gateways;
 
 const UNRESPONSIVE: &str = "the system shard counts it as unresponsive";
@@ -31,22 +32,34 @@ const WITHOUT_DISK: &str =
 type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
 pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
+    let own = shared.activity.sighting();
+    cluster_status(&shared.shards, &shared.snapshot, own, map, deadline).await
+}
+
+/// Asks every node. `own`: this gateway. `deadline` is by the monotonic clock.
+pub(crate) async fn cluster_status(
+    shards: &Dispatcher,
+    snapshot: &Snapshot,
+    own: GatewaySighting,
+    map: &ShardMap,
+    deadline: Duration,
+) -> GetStatusResponse {
     let nodes = map.nodes().map(|info| info.id);
-    let reports = reports(shared, nodes, deadline).await;
+    let reports = reports(shards, nodes, deadline).await;
     let mut status = assemble(map, &reports);
-    if shared.shards.directory.awaits_restore(map) {
+    if shards.directory.awaits_restore(map) {
         status.being_restored = true;
         status.set_health(Health::Bad);
     }
-    let now_ms = shared.env().unix_ms();
-    let gateways = Gateways::of(shared.activity.sighting(), &reports, now_ms);
+    let now_ms = shards.env.unix_ms();
+    let gateways = Gateways::of(own, &reports, now_ms);
     status.problems = problems::find(&problems::Evidence {
         map,
         reports: &reports,
         status: &status,
         gateways: &gateways,
-        has_no_open_site: has_no_open_site(&shared.snapshot, map),
-        ledger_ms: shared.snapshot.now_ms(),
+        has_no_open_site: has_no_open_site(snapshot, map),
+        ledger_ms: snapshot.now_ms(),
     });
     status.set_selling(problems::selling(&status.problems));
     status.recent = Some(gateways.recent.counts());
@@ -63,7 +76,7 @@ pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> 
 /// The state of the system shard alone.
 pub(super) async fn of_system(shared: &Shared, map: &ShardMap, deadline: Duration) -> ShardStatus {
     let hosts = map.system().placed().map(|(_, node)| node);
-    let reports = reports(shared, hosts, deadline).await;
+    let reports = reports(&shared.shards, hosts, deadline).await;
     shard_status(map.view(), map.system(), &reports)
 }
 
@@ -75,18 +88,18 @@ fn has_no_open_site(snapshot: &Snapshot, map: &ShardMap) -> bool {
 }
 
 /// How long to wait for a node. Silent ones leave time for the answer to reach the caller before its deadline.
-pub(super) fn time_for_nodes(shared: &Shared, deadline: Duration) -> Duration {
-    limits::NODE_STATUS_TIMEOUT.min(deadline.saturating_sub(shared.env().monotonic()) * 3 / 4)
+pub(super) fn time_for_nodes(env: &Env, deadline: Duration) -> Duration {
+    limits::NODE_STATUS_TIMEOUT.min(deadline.saturating_sub(env.monotonic()) * 3 / 4)
 }
 
 /// Calls these nodes at once.
 async fn reports(
-    shared: &Shared,
+    shards: &Dispatcher,
     nodes: impl Iterator<Item = NodeId>,
     deadline: Duration,
 ) -> Reports {
-    let (known, env) = (&shared.shards.nodes, shared.env());
-    let time_limit = time_for_nodes(shared, deadline);
+    let (known, env) = (&shards.nodes, &shards.env);
+    let time_limit = time_for_nodes(env, deadline);
     let call = |node: NodeId| async move {
         let report = env.timeout(time_limit, known.status(node)).await;
         let mut report = report.unwrap_or(Err(NodeCallError::TimedOut));

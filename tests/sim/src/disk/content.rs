@@ -364,7 +364,7 @@ impl DiskContent {
         let slower = self.faults.slow.iter().max().copied().unwrap_or_default();
         let extra = self.prng.duration(Duration::ZERO, slower);
         self.slowed += u64::from(!extra.is_zero());
-        self.prng.tailed(latency.usual, latency.worst) + extra
+        self.prng.tailed(latency.usual, latency.worst) + extra + self.faults.sync_time
     }
 
     /// Whether an operation that would end now has to wait.

@@ -38,7 +38,7 @@ impl Network {
         node: Option<NodeId>,
         address: &str,
     ) -> Result<Connection, Broken> {
-        let to = process_at(address).ok_or(Broken("the connection was refused"))?;
+        let to = process_at(address).ok_or(Broken::REFUSED)?;
         let connection = self.connect(from, to).await?;
         if node.is_some_and(|node| node != node_of(to)) {
             return Err(Broken("the certificate is that of another node"));

@@ -1,5 +1,6 @@
 //! The connections of gateways to nodes.
 
+use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +45,10 @@ impl Dial for GatewayDial {
         let (network, here, address) = (self.network.clone(), self.here, address.to_owned());
         async move {
             let dialled = network.dial(here, node, &address).await;
-            let connection = dialled.map_err(LinkError::new)?;
+            let connection = dialled.map_err(|broken| match broken {
+                Broken::REFUSED => LinkError::new(io::Error::from(ErrorKind::ConnectionRefused)),
+                _ => LinkError::new(broken),
+            })?;
             let link = GatewayLink {
                 network,
                 connection,
@@ -193,13 +197,18 @@ impl NodeConnection for GatewayLink {
         .boxed()
     }
 
-    /// Not simulated: the driver reads the state of nodes directly.
     fn status(
         &self,
         _request: StatusRequest,
         _time_limit: Duration,
     ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>> {
-        std::future::ready(Err(NodeCallError::NotConnected)).boxed()
+        let (network, connection) = (self.network.clone(), self.connection);
+        async move {
+            let ask = |node: Arc<RunningNode>| async move { node.status().await }.boxed();
+            let answer = network.call(connection, ask).await;
+            answer.or(Err(NodeCallError::TimedOut))
+        }
+        .boxed()
     }
 
     fn digest(

@@ -18,6 +18,8 @@ struct State {
     /// Messages with their time of arrival.
     in_flight: VecDeque<(Duration, Bytes)>,
     last_arrival: Duration,
+    /// Until when the line is busy with earlier messages.
+    busy_until: Duration,
     /// The sender is done, or the stream is broken.
     ended: bool,
     /// The reader is gone.
@@ -46,8 +48,9 @@ impl Pipe {
         })
     }
 
-    /// Sends a message that arrives after `delay`. Waits while too many are in flight. False: the stream has ended.
-    pub(super) async fn send(&self, message: Bytes, delay: Duration) -> bool {
+    /// Sends a message that occupies the line for `takes`, and arrives `delay` later. Waits while too many are in flight. False: the
+    /// stream has ended.
+    pub(super) async fn send(&self, message: Bytes, takes: Duration, delay: Duration) -> bool {
         loop {
             {
                 let mut state = self.state.lock();
@@ -55,7 +58,8 @@ impl Pipe {
                     return false;
                 }
                 if state.in_flight.len() < IN_FLIGHT_MAX {
-                    let arrival = state.last_arrival.max(self.clock.monotonic() + delay);
+                    state.busy_until = state.busy_until.max(self.clock.monotonic()) + takes;
+                    let arrival = state.last_arrival.max(state.busy_until + delay);
                     state.last_arrival = arrival;
                     state.in_flight.push_back((arrival, message));
                     drop(state);
@@ -144,6 +148,12 @@ impl Pipe {
     pub(super) fn hold(&self, until: Duration) {
         self.state.lock().held_until = until;
         self.wake();
+    }
+
+    /// Whether nothing arrives until the stream is released or broken.
+    pub(super) fn is_held(&self) -> bool {
+        let state = self.state.lock();
+        state.held_until == Duration::MAX && !state.abandoned
     }
 
     /// Number of messages in flight.

@@ -3,6 +3,7 @@
 //! Opening takes one round trip. Dropping the stream of answers ends both directions.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::{Either, select};
@@ -12,7 +13,7 @@ use prost::Message;
 use quorate_node::seams::RunningNode;
 
 use super::pipe::Pipe;
-use super::{Broken, Connection, Network, ProcessId};
+use super::{Broken, Connection, Drops, Network, PACKET_BYTES, ProcessId};
 
 /// Serves a stream: takes the requests and returns the answers.
 pub(super) type Handler<Q, A> =
@@ -49,7 +50,9 @@ impl Network {
         );
         let reading = Reading(back.clone());
         // The first message in each direction is empty and opens the stream.
-        forth.send(Bytes::new(), self.delay(from, to)).await;
+        forth
+            .send(Bytes::new(), Duration::ZERO, self.delay(from, to))
+            .await;
         let server = self.clone();
         let (incoming, outgoing) = (forth.clone(), back);
         there.spawn("stream", async move {
@@ -59,7 +62,7 @@ impl Network {
             let answers = handler(&serve, messages(Reading(incoming)));
             drop(serve);
             let opened = server.delay(to, from);
-            if outgoing.send(Bytes::new(), opened).await {
+            if outgoing.send(Bytes::new(), Duration::ZERO, opened).await {
                 server.pump(&outgoing, answers, (to, from)).await;
             }
             outgoing.end();
@@ -79,7 +82,7 @@ impl Network {
     /// Sends all messages, until there are no more or the receiver is gone.
     async fn pump<M: Message>(
         &self,
-        pipe: &Pipe,
+        pipe: &Arc<Pipe>,
         mut messages: BoxStream<'static, M>,
         (from, to): (ProcessId, ProcessId),
     ) {
@@ -97,7 +100,12 @@ impl Network {
             };
             let bytes = Bytes::from(message.encode_to_vec());
             self.lock().sent.add(&bytes);
-            if !pipe.send(bytes, self.delay(from, to)).await {
+            let line = self.line(from, to);
+            if line.drops == Drops::LargeFrames && bytes.len() >= PACKET_BYTES {
+                self.block(pipe, (from, to));
+            }
+            let takes = line.time_for(bytes.len());
+            if !pipe.send(bytes, takes, self.delay(from, to)).await {
                 return;
             }
         }

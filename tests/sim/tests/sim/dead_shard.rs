@@ -99,6 +99,7 @@ pub(crate) fn ask(
             commands: commands.collect(),
             keeps_alive: false,
             is_behind: false,
+            cannot_sell: false,
         };
         let frames = stream::once(std::future::ready(frame)).boxed();
         let leader = leader(nodes, SOURCE).expect("the shard has a leader");

@@ -75,6 +75,7 @@ impl Stage {
                 commands: commands.into(),
                 keeps_alive: false,
                 is_behind,
+                cannot_sell: false,
             };
             self.frames.try_send(frame).unwrap();
             // A run ends only at a timer.

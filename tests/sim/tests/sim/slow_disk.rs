@@ -32,6 +32,7 @@ fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
         cluster_id: "sim".to_owned(),
         keeps_alive: false,
         is_behind: false,
+        cannot_sell: false,
         commands: vec![
             ShardCommand {
                 correlation: 1,

@@ -9,6 +9,7 @@ use super::super::*;
 use super::clocks::sell;
 use crate::cluster::StopKind;
 use crate::faults::{FaultKind, Outage};
+use crate::lasting::Conditions;
 use crate::net::NetworkConditions;
 use crate::net::address::{address, clone_of};
 use crate::plan::{LIMIT, PlannedFault};
@@ -46,6 +47,7 @@ pub(super) fn plan(nodes: u64, shards: u32) -> Plan {
         shard_limits: ShardLimits::default(),
         faults: Vec::new(),
         outage: Vec::new(),
+        lasting: Conditions::default(),
         repair: None,
         ..drawn
     }

@@ -49,6 +49,7 @@ pub(crate) struct Activity {
     summary: watch::Sender<GatewaySummary>,
     samples: Mutex<Samples>,
     is_behind: AtomicBool,
+    lacks_pepper: AtomicBool,
     env: Env,
 }
 
@@ -77,6 +78,7 @@ impl Activity {
             name: name.to_owned(),
             summary: watch::Sender::new(summary),
             is_behind: AtomicBool::new(false),
+            lacks_pepper: AtomicBool::new(false),
             samples: Mutex::new(Samples::new(env.monotonic())),
             env,
         })
@@ -85,6 +87,11 @@ impl Activity {
     /// [`Admission::is_behind`], as of the last sample.
     pub(crate) fn is_behind(&self) -> bool {
         self.is_behind.load(Relaxed)
+    }
+
+    /// Whether the gateway is not ready for that reason, as of the last sample.
+    pub(crate) fn lacks_pepper(&self) -> bool {
+        self.lacks_pepper.load(Relaxed)
     }
 
     /// Takes a sample at every full second, and whenever the readiness changes. Never returns.
@@ -109,6 +116,8 @@ impl Activity {
                 self.samples.lock().add(sample, now_ms, summary);
             });
             self.is_behind.store(admission.is_behind(), Relaxed);
+            let lacks_pepper = matches!(state, Err(NotReady::Pepper(_)));
+            self.lacks_pepper.store(lacks_pepper, Relaxed);
             self.tills.sweep(now);
             let interval_ms = limits::ACTIVITY_INTERVAL_MS;
             let next_ms = step_start_ms(now_ms, interval_ms) + i64::from(interval_ms);

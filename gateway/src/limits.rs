@@ -582,11 +582,11 @@ pub(crate) const REPLY_FRAME_BYTES_MAX: usize = 16 << 20;
 /// How often overdue commands are looked for.
 pub(crate) const OVERDUE_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Nodes answer every command by its deadline. If a command is overdue by this much and nothing else was answered in
+/// A node answers probes even while its commands wait. If a command is overdue by this much and nothing has arrived in
 /// the meantime, the stream is dead.
 pub(crate) const OVERDUE_GRACE: Duration = Duration::from_secs(2);
 
-/// A connection to a node: TCP and TLS together.
+/// An attempt to connect to a node, TCP and TLS together, may take this long before another one begins beside it.
 pub(crate) const NODE_CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A node that has sent nothing for this long is pinged.
@@ -600,8 +600,8 @@ pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest such pause.
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Time for a seed to send the cluster view.
-pub(crate) const SEED_VIEW_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for a seed to send the cluster view: a new connection and a call, on a line with a round trip of a second.
+pub(crate) const SEED_VIEW_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Longest pause between two frames of commands. A node counts a gateway as cut off after three of them.
 pub(crate) const KEEPALIVE_FRAME_INTERVAL: Duration = Duration::from_millis(500);
@@ -805,6 +805,12 @@ pub(crate) const PROPOSAL_TIME_MIN: Duration = Duration::from_millis(250);
 
 /// Time for a node to report its status before it counts as unknown.
 pub(crate) const NODE_STATUS_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The status names a link whose round trips all take this long. A check needs two, and should take less than a second.
+pub(crate) const SLOW_ROUND_TRIP: Duration = Duration::from_millis(400);
+
+/// It names a disk whose syncs all take this long, as the alert does.
+pub(crate) const SLOW_SYNC: Duration = Duration::from_millis(250);
 
 /// Time for a node to list what it has for a repair. Longer than for its status: a node that misses it is no source.
 pub(crate) const INVENTORY_TIMEOUT: Duration = Duration::from_secs(5);

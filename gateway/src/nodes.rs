@@ -59,6 +59,13 @@ pub(crate) struct Context {
     pub(crate) env: Env,
 }
 
+impl Context {
+    /// Whether this gateway would sell if the nodes that answer it led all shards. Only then should leaders move towards it.
+    fn could_sell(&self) -> bool {
+        self.reach.quorum_answers() && !self.activity.as_deref().is_some_and(Activity::lacks_pepper)
+    }
+}
+
 /// One node: its pipeline, its connection, if there is one, and the task that maintains it.
 struct Link {
     address: String,
@@ -236,6 +243,7 @@ impl Nodes {
             if let Some(view) = directory.view() {
                 self.follow(&view);
             }
+            reach.set_quorum_answers(self.reached().is_quorum);
             if self.has_quorum() {
                 let was_current = reach.is_current(now);
                 reach.renew(now);

@@ -9,6 +9,8 @@ use quorate_proto::ids::NodeId;
 use quorate_proto::internal::NodeCondition;
 use tokio::sync::{Notify, watch};
 
+use crate::latency::{Delays, Samples};
+
 /// The other nodes, as their last frames describe them.
 #[derive(Default)]
 pub(crate) struct Contacts {
@@ -24,7 +26,7 @@ pub(crate) struct Contacts {
 }
 
 /// One other node. Times are monotonic.
-#[derive(Clone, Copy, Default)]
+#[derive(Default)]
 struct Contact {
     heard_at: Duration,
     /// When it was last heard while its disk did not hang.
@@ -33,6 +35,8 @@ struct Contact {
     condition: Option<NodeCondition>,
     /// The run that answers at its address, while this node is connected to it.
     dialled_run: Option<u64>,
+    /// Of this node's link to it; `None` while that is down.
+    round_trips: Option<Samples>,
 }
 
 impl Contacts {
@@ -65,6 +69,41 @@ impl Contacts {
     pub(crate) fn is_other_run(&self, node: NodeId, run: u64) -> bool {
         let dialled = self.nodes.lock().get(&node).and_then(|it| it.dialled_run);
         dialled.is_some_and(|dialled| dialled != run)
+    }
+
+    /// Notes the time that a probe of the link to a node has taken; `None`: the link is down.
+    pub(crate) fn set_round_trip(&self, node: NodeId, time: Option<Duration>) {
+        let mut nodes = self.nodes.lock();
+        let round_trips = &mut nodes.entry(node).or_default().round_trips;
+        match time {
+            Some(time) => round_trips.get_or_insert_default().push(time),
+            None => *round_trips = None,
+        }
+    }
+
+    /// The round trips of the link to a node; `None` while it is down.
+    pub(crate) fn round_trips(&self, node: NodeId) -> Option<Samples> {
+        self.nodes.lock().get(&node)?.round_trips.clone()
+    }
+
+    /// The round trip within which half of the connected nodes answer at best; `None` if there are none.
+    pub(crate) fn median_round_trip(&self) -> Option<Duration> {
+        let nodes = self.nodes.lock();
+        let links = nodes.values().flat_map(|it| &it.round_trips);
+        let mut times: Vec<Duration> = links.map(Samples::least).collect();
+        times.sort_unstable();
+        times.get(times.len().saturating_sub(1) / 2).copied()
+    }
+
+    /// The delays with the connected nodes, and with a disk of its own whose syncs take this long.
+    pub(crate) fn delays(&self, own_sync: Duration) -> Delays {
+        let nodes = self.nodes.lock();
+        let peers = nodes.iter().filter_map(|(node, contact)| {
+            let working = contact.condition.filter(|it| !it.disk_hangs);
+            let sync = Duration::from_millis(working.map_or(0, |it| it.sync_ms).into());
+            Some((*node, contact.round_trips.as_ref()?.recent(), sync))
+        });
+        Delays::new(own_sync, peers)
     }
 
     /// When each node last answered with a working disk.

@@ -3,13 +3,14 @@
 //!
 //! Other nodes learn it with every frame and operators from the status. `shard::handover` keeps such a node from leading.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use quorate_link::env::Env;
 
+use crate::latency::Samples;
 use crate::limits;
 use crate::metrics::millis;
 use crate::storage::{DiskSpace, Engine, LogQueue, on_own_thread};
@@ -23,11 +24,15 @@ pub(crate) struct Health {
 /// The part of the health that other nodes act on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Condition {
-    /// Gateways that reach the node.
+    /// Gateways that reach the node, and could sell.
     pub(crate) gateways: u32,
     pub(crate) disk_hangs: bool,
     /// Whether it has no room for another replica.
     pub(crate) disk_full: bool,
+    /// What the next sync is expected to take.
+    pub(crate) sync: Duration,
+    /// What the disk and the links add to a write at least; `None` while the node has no link.
+    pub(crate) slowness: Option<Duration>,
 }
 
 /// The health at one time, for metrics and probes.
@@ -44,17 +49,21 @@ struct State {
     condition: Condition,
     /// The write of the log that was in progress at the last check, and when it was first seen. Monotonic time, as below.
     write: Option<(u64, Duration)>,
+    syncs: Samples,
+    /// See [`Health::set_link_time`].
+    link_time: Option<Duration>,
     space: Option<DiskSpace>,
     snapshot_refused_at: Option<Duration>,
     address_fault: Option<String>,
     gateways: Vec<Weak<GatewayStream>>,
 }
 
-/// The stream of commands from one gateway. It counts until it is dropped or falls silent.
+/// The stream of commands from one gateway. It counts until it is dropped, falls silent, or says that the gateway cannot sell.
 #[derive(Default)]
 pub(crate) struct GatewayStream {
     /// When it counts as silent, milliseconds of monotonic time; 0: no frame is due.
     silent_at_ms: AtomicU64,
+    can_sell: AtomicBool,
 }
 
 impl GatewayStream {
@@ -65,12 +74,14 @@ impl GatewayStream {
     }
 
     /// Notes that a frame has arrived. The time that the node needs for it is no silence of the gateway.
-    pub(crate) fn received_frame(&self) {
+    pub(crate) fn received_frame(&self, can_sell: bool) {
+        self.can_sell.store(can_sell, Ordering::Relaxed);
         self.silent_at_ms.store(0, Ordering::Relaxed);
     }
 
-    fn is_silent(&self, now: Duration) -> bool {
-        (1..millis(now)).contains(&self.silent_at_ms.load(Ordering::Relaxed))
+    fn counts(&self, now: Duration) -> bool {
+        let is_silent = (1..millis(now)).contains(&self.silent_at_ms.load(Ordering::Relaxed));
+        !is_silent && self.can_sell.load(Ordering::Relaxed)
     }
 }
 
@@ -97,6 +108,16 @@ impl Health {
         self.state.lock().space.map(|space| space.capacity)
     }
 
+    /// How long syncs have taken for some time; zero if that is not known.
+    pub(crate) fn lasting_sync(&self) -> Duration {
+        self.state.lock().syncs.lasting()
+    }
+
+    /// Sets the round trip within which this node reaches half of the others; `None`: it has no link.
+    pub(crate) fn set_link_time(&self, time: Option<Duration>) {
+        self.state.lock().link_time = time;
+    }
+
     /// One sentence for each fault that an operator has to remedy.
     pub(crate) fn faults(&self) -> Vec<String> {
         let (state, now) = (self.state.lock(), self.env.monotonic());
@@ -107,7 +128,7 @@ impl Health {
 
     /// Checks the condition now: a disk that hangs may block the task that usually does.
     pub(crate) fn report(&self, log: &LogQueue) -> HealthReport {
-        self.check(log.write_in_progress());
+        self.check(log);
         let state = self.state.lock();
         HealthReport {
             condition: state.condition,
@@ -142,7 +163,7 @@ impl Health {
     pub(crate) async fn watch(&self, log: LogQueue, engine: Weak<dyn Engine>) {
         let conditions = async {
             loop {
-                self.check(log.write_in_progress());
+                self.check(&log);
                 self.env.sleep(limits::CLOCK_CHECK_INTERVAL).await;
             }
         };
@@ -155,13 +176,19 @@ impl Health {
                 self.env.sleep(limits::DISK_SPACE_INTERVAL).await;
             }
         };
-        futures_util::future::join(conditions, space).await;
+        let slow_syncs = async {
+            while log.syncs().recent() < limits::SYNC_PROBED_FROM || log.sync().await.is_ok() {
+                self.env.sleep(limits::PROBE_INTERVAL).await;
+            }
+        };
+        futures_util::future::join3(conditions, space, slow_syncs).await;
     }
 
-    fn check(&self, write: Option<u64>) {
+    fn check(&self, log: &LogQueue) {
         let (mut state, now) = (self.state.lock(), self.env.monotonic());
         let before = state.condition;
-        state.update(write, now);
+        state.syncs = log.syncs();
+        state.update(log.write_in_progress(), now);
         if state.condition.disk_hangs != before.disk_hangs {
             report(state.hang_fault(now), "the disk answers again");
         }
@@ -185,8 +212,11 @@ impl State {
         self.write = same.or(write.map(|number| (number, now)));
         self.gateways.retain(|stream| stream.strong_count() > 0);
         let streams = self.gateways.iter().filter_map(Weak::upgrade);
+        let in_progress = self.write.map_or(Duration::ZERO, |(_, at)| now - at);
         self.condition = Condition {
-            gateways: streams.map(|it| u32::from(!it.is_silent(now))).sum(),
+            sync: self.syncs.recent().max(in_progress),
+            slowness: self.link_time.map(|time| time + self.syncs.least()),
+            gateways: streams.map(|it| u32::from(it.counts(now))).sum(),
             disk_hangs: self.hang_fault(now).is_some(),
             disk_full: self.space_fault(now).is_some(),
         };
@@ -261,18 +291,22 @@ mod tests {
     }
 
     #[test]
-    fn a_gateway_counts_until_it_falls_silent_or_leaves() {
+    fn a_gateway_counts_until_it_falls_silent_leaves_or_cannot_sell() {
         let streams: [Arc<GatewayStream>; 3] = Default::default();
+        streams.iter().for_each(|it| it.received_frame(true));
         let mut state = State {
             gateways: streams.iter().map(Arc::downgrade).collect(),
             ..State::default()
         };
-        let [silent, _of_an_earlier_release, leaving] = streams;
+        let [silent, last, leaving] = streams;
         silent.expect_frame(SECOND);
         state.update(None, SECOND * 2);
         assert_eq!(state.condition.gateways, 3);
         drop(leaving);
         state.update(None, SECOND * 3);
         assert_eq!(state.condition.gateways, 1);
+        last.received_frame(false);
+        state.update(None, SECOND * 3);
+        assert_eq!(state.condition.gateways, 0);
     }
 }

@@ -20,6 +20,7 @@ mod contacts;
 mod failure;
 mod gateways;
 mod health;
+mod latency;
 mod limits;
 mod links;
 mod mending;

@@ -66,6 +66,23 @@ pub(crate) const WITNESSES: usize = 3;
 /// How long a node is silent before the cluster view calls it unresponsive: longer than a restart takes.
 pub(crate) const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(10);
 
+// Latency.
+
+/// Round trips of a link, or syncs of the disk, that are kept: some seconds' worth.
+pub(crate) const LATENCY_SAMPLES: usize = 8;
+
+/// Time limits grow with round trips up to this long: three times that of a satellite.
+pub(crate) const ROUND_TRIP_MAX: Duration = Duration::from_secs(2);
+
+/// A disk whose last syncs took longer is synced every [`PROBE_INTERVAL`], so that an idle node notices when it is fast again.
+pub(crate) const SYNC_PROBED_FROM: Duration = Duration::from_millis(100);
+
+/// A leader stays on a node that is twice as slow as another and this much more. Distant zones differ by less.
+pub(crate) const SLOWNESS_TOLERATED: Duration = Duration::from_millis(250);
+
+/// How long a node must be slower than that before its leaders leave it, in addition to the time of the samples.
+pub(crate) const SLOWNESS_PATIENCE: Duration = Duration::from_secs(5);
+
 // Starting and stopping.
 
 /// Replicas that are opened at the same time when a node starts. Each reads its log, and some wait for the disk.
@@ -103,7 +120,10 @@ pub(crate) const LOG_CACHE_BYTES: usize = 4 << 20;
 /// The same for all groups of a node together, by default. With more than 64 groups, each keeps less.
 pub(crate) const LOG_CACHES_BYTES: usize = 256 << 20;
 
-/// Log entries read at once for a follower or a restart, bytes.
+/// Log entries in one append, bytes; a single entry may be larger. Heartbeats wait behind it, for a quarter of a second at 2 Mbit/s.
+pub(crate) const APPEND_BYTES: usize = 64 << 10;
+
+/// Log entries read at once for a restart, bytes.
 pub(crate) const LOG_READ_BYTES: usize = 1 << 20;
 
 /// Entries applied in one write batch.
@@ -158,8 +178,15 @@ pub(crate) const AUDIT_ROWS_PER_PART: usize = 2048;
 /// Appends in flight to one follower: enough to cover a round trip and a sync.
 pub(crate) const APPENDS_IN_FLIGHT_MAX: usize = 16;
 
-/// How long an append may remain unanswered before its session is closed.
-pub(crate) const APPEND_SILENCE_MAX: Duration = Duration::from_secs(2);
+/// A session whose replica answers nothing for this long is closed. This only frees its memory: the link notices a node that is gone,
+/// and every answer before that counts.
+pub(crate) const SESSION_SILENCE_MAX: Duration = Duration::from_secs(60);
+
+/// A follower is behind if it lacks an entry of this age, beyond the time of a write.
+pub(crate) const FOLLOWER_DELAY_MAX: Duration = Duration::from_secs(3);
+
+/// Precision with which the age of entries is known for that.
+pub(crate) const ENTRY_AGE_STEP: Duration = Duration::from_millis(500);
 
 /// Approximate size of the tables that a received snapshot is written to. Limits the memory used.
 pub(crate) const SNAPSHOT_TABLE_BYTES: usize = 16 << 20;
@@ -219,6 +246,35 @@ pub(crate) const PEER_MESSAGE_BYTES_MAX: usize = 16 << 20;
 /// half as many messages.
 pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(100);
 
+/// Time between two probes of a link. Shorter than [`CLOCK_SEND_INTERVAL`], so that an idle link needs no other frames.
+pub(crate) const PROBE_INTERVAL: Duration = Duration::from_millis(900);
+
+/// Size of a large probe, bytes: more than a jumbo frame, so that it fills a packet on any network.
+pub(crate) const LARGE_PROBE_BYTES: usize = 9_500;
+
+/// Time between two large probes: 17 kbit/s on each link.
+pub(crate) const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(4);
+
+/// A link is down when a probe has had no answer for this long, and nothing else has. Longer than a busy machine stalls.
+pub(crate) const LINK_SILENCE_MAX: Duration = Duration::from_secs(4);
+
+/// Its connection is then replaced. Each time that happens again, the silence may be twice as long, up to so many doublings.
+pub(crate) const LINK_SILENCE_DOUBLINGS_MAX: u32 = 3;
+
+/// A connection that has lasted this long ends the doubling.
+pub(crate) const LINK_STABLE_AFTER: Duration = Duration::from_secs(60);
+
+/// Appends of at least this size wait for room in their link's send window, bytes. An entry with fifty sales is smaller.
+pub(crate) const BULK_APPEND_BYTES: usize = 8 << 10;
+
+/// The smallest send window, bytes.
+pub(crate) const SEND_WINDOW_BYTES_MIN: usize = 32 << 10;
+/// The largest one: more than HTTP/2 has in flight.
+pub(crate) const SEND_WINDOW_BYTES_MAX: usize = 16 << 20;
+
+/// The window shrinks when its appends delay other messages by more than this, or than half a round trip if that is longer.
+pub(crate) const SEND_DELAY_MAX: Duration = Duration::from_millis(250);
+
 /// Replies queued for one session.
 pub(crate) const SESSION_REPLIES: usize = APPENDS_IN_FLIGHT_MAX + 2;
 
@@ -260,7 +316,7 @@ pub(crate) const CHECK_COUNT_ROWS: usize = 256;
 /// How long a report waits for these counts to be applied. Checks of the same shard wait with it.
 pub(crate) const CHECK_COUNT_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// How long a leader may take to confirm its leadership.
+/// How long a leader may take to confirm its leadership, on a fast network.
 pub(crate) const LINEARIZE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Outstanding commands of one gateway, and so its queued replies. A gateway has the same limit per node, so shards
@@ -282,8 +338,9 @@ pub(crate) const WATCHES_PER_CERTIFICATE_MAX: usize = 32;
 
 /// A connection that was idle for this long is pinged, so that the streams of a machine that has disappeared end.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// A connection that does not answer a ping within this time is closed. Callers give up much earlier.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// A connection that does not answer a ping within this time is closed. A ping may wait behind a megabyte on a narrow line, and links
+/// and calls notice a lost node much earlier.
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Largest request that only names a cluster, a shard or a log entry, bytes.
 pub(crate) const QUESTION_BYTES_MAX: usize = 1024;
@@ -414,11 +471,10 @@ pub(crate) const PROMOTION_LAG_MAX: u64 = 64;
 /// Entries at the end of a log in which the plan of a repair looks for the time of the last command. Those of elections have none.
 pub(crate) const INVENTORY_ENTRIES: u64 = 16;
 
-/// Age of the last answer up to which a replica counts as answering: an append may take [`APPEND_SILENCE_MAX`], and another
-/// one follows.
+/// Age of the last answer up to which a replica counts as answering: two of the longest round trips.
 pub(crate) const ANSWER_AGE_MAX: Duration = Duration::from_secs(4);
 
-/// How long replicas may take to answer the heartbeat that precedes a change of the voters or of the leader.
+/// How long replicas may take to answer the heartbeat that precedes a change of the voters or of the leader, on a fast network.
 pub(crate) const ROLL_CALL_TIME_MAX: Duration = Duration::from_millis(400);
 
 /// How long a joining replica may be silent before it is given up, and another node gets one. A node that is restarted
@@ -454,14 +510,14 @@ pub(crate) const RECONNECT_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest such pause: a node that has returned is used again within this time.
 pub(crate) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// How long one attempt to connect to a node may take.
+/// How long an attempt to connect to a node may take before another one begins beside it.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a node waits for a view that a peer already has before it fetches it. Usually it is on its way.
 pub(crate) const VIEW_FETCH_DELAY: Duration = Duration::from_millis(100);
 
-/// How long a node may take to send its view.
-pub(crate) const VIEW_PROBE_MAX: Duration = Duration::from_secs(2);
+/// How long a node may take to send its view. A node that joins knows no round trips yet, and needs four.
+pub(crate) const VIEW_PROBE_MAX: Duration = Duration::from_secs(4);
 
 /// Nodes that are asked for their views at the same time, while no replica of the system shard answers.
 pub(crate) const VIEW_PROBES_AT_ONCE: usize = 8;
@@ -484,7 +540,7 @@ pub(crate) const CHECKPOINT_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long it then waits for the digest, at most.
 pub(crate) const DIGEST_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// How long a proposal to the system shard is repeated.
+/// How long a proposal to the system shard is repeated, on a fast network.
 pub(crate) const SYSTEM_PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 // Elections.
@@ -497,15 +553,12 @@ pub(crate) const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 /// a forger needs 2^38 messages to reach it.
 pub(crate) const TERM_STEP_MAX: u64 = 1 << 26;
 
-/// Time between two heartbeats of a leader. It accepts writes only if a majority has answered one within `ELECTION_MAX`,
-/// so there are three in that time.
+/// Time between two heartbeats of a leader. It accepts writes only if a majority has answered one within `ELECTION_MAX`
+/// and two round trips, so there are three in that time.
 pub(crate) const HEARTBEAT: Duration = Duration::from_millis(200);
 
-/// A reply to a heartbeat counts for as long as it can renew the leader's lease. Busy nodes need longer than [`HEARTBEAT`], and without
-/// their replies, no read is confirmed and the leader gives up.
-pub(crate) const HEARTBEAT_TIMEOUT: Duration = ELECTION_MAX;
-
-/// How long a leader without a lease tries to renew it, and how long it is then quiet. Its followers must begin an election in that time.
+/// How long a leader that no majority answers keeps trying, and how long it is then quiet, on a fast network. Its followers must begin an
+/// election in that time.
 pub(crate) const QUORUM_PROBE_TIME: Duration = ELECTION_MAX.saturating_mul(2);
 
 /// How often a node checks how long the leaders of its replicas have been silent.
@@ -517,6 +570,15 @@ pub(crate) const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 pub(crate) const ELECTION_MIN: Duration = Duration::from_millis(400);
 /// The end of that range, and the time for which a follower always waits.
 pub(crate) const ELECTION_MAX: Duration = Duration::from_millis(650);
+
+/// On a long line, a follower waits for so many round trips instead. A leader sends a heartbeat only when the last one is answered.
+pub(crate) const LEADER_SILENCE_ROUND_TRIPS: u32 = 3;
+
+/// Each election without a result gets twice as long as the one before, up to so many doublings.
+pub(crate) const ELECTION_DOUBLINGS_MAX: u32 = 4;
+
+/// openraft's lease, outside of which its leaders refuse writes. We time elections ourselves, so it only has to outlast two round trips.
+pub(crate) const OPENRAFT_LEASE: Duration = Duration::from_secs(6);
 
 // The outbox.
 
@@ -545,7 +607,7 @@ pub(crate) const DELIVERED_ROWS_MAX: usize = quorate_core::limits::DELIVERED_ROW
 /// Upper bound of the encoded size of a delivered row: three texts of 32 bytes, an id and numbers.
 pub(crate) const DELIVERED_ROW_BYTES: usize = 192;
 
-/// How long a shard may take to apply a delivery.
+/// How long a shard may take to apply a delivery, on a fast network.
 pub(crate) const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long its node may take to say so.
@@ -643,6 +705,9 @@ const _: () = assert!(
         .is_multiple_of(LEADER_CHECK_INTERVAL.as_millis())
 );
 const _: () = assert!(RECONNECT_PAUSE_MAX.as_millis() < NEWCOMER_TIME.as_millis());
+const _: () =
+    assert!(ELECTION_MAX.as_millis() + 2 * ROUND_TRIP_MAX.as_millis() < OPENRAFT_LEASE.as_millis());
+const _: () = assert!(PROBE_INTERVAL.as_millis() < CLOCK_SEND_INTERVAL.as_millis());
 const _: () = assert!(ELECTION_MIN.as_millis() < ELECTION_MAX.as_millis());
 const _: () = assert!(2 * CLOCK_SEND_INTERVAL.as_millis() < CLOCK_SAMPLE_HOLD.as_millis());
 const _: () = assert!(CLOCK_SAMPLE_HOLD.as_millis() < CLOCK_SAMPLE_AGE_MAX.as_millis());

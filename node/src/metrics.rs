@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use quorate_link::monitoring::{Histogram, Page, label};
 use quorate_link::rotation::CertificateState;
+use quorate_proto::admin::LinkStatus;
 use quorate_proto::ids::NodeId;
 
 use crate::health::HealthReport;
@@ -21,6 +22,11 @@ use crate::usage::Usage;
 /// Whole milliseconds.
 pub(crate) fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// A duration in whole microseconds.
+pub(crate) fn micros(duration: Duration) -> u64 {
+    u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
 /// The metrics of a node that has just started, from which `docs/reference/metrics.md` is generated.
@@ -57,6 +63,7 @@ pub(crate) struct Reading {
     pub(crate) clock_ahead_ms: i64,
     pub(crate) is_clock_wrong: bool,
     pub(crate) admission_limit: Option<u32>,
+    pub(crate) links: Vec<LinkStatus>,
     pub(crate) replicas: Vec<ShardHealth>,
     /// Of the shards that this node leads, as is the next field.
     pub(crate) outbox_pending: u64,
@@ -98,6 +105,7 @@ impl Metrics {
         add_process(&mut page, now);
         self.add_commands(&mut page, now);
         self.add_replicas(&mut page, &now.replicas);
+        add_links(&mut page, &now.links);
         add_cluster(&mut page, now.cluster.as_ref());
         self.add_outbox(&mut page, now);
         self.add_disk(&mut page, now);
@@ -108,7 +116,7 @@ impl Metrics {
     fn add_commands(&self, page: &mut Page, now: &Reading) {
         page.gauge(
             "gateways",
-            "Gateways for terminals that reach this node",
+            "Gateways for terminals that reach this node, and could sell",
             now.health.condition.gateways,
         );
         page.histogram(
@@ -165,7 +173,7 @@ impl Metrics {
         );
         page.gauges(
             "shard_replicas_missing",
-            "For each `shard` that this node leads: replicas that do not answer, do not vote yet, or are on a disk that hangs",
+            "For each `shard` that this node leads: replicas that do not answer, are behind, do not vote yet, or are on a disk that hangs",
             led().map(|it| (shard(it), it.replicas_missing)),
         );
         page.gauges(
@@ -260,6 +268,21 @@ fn add_process(page: &mut Page, now: &Reading) {
         "written_bytes_total",
         "What this process has written to disks",
         now.usage.map_or(0, |usage| usage.written_bytes),
+    );
+}
+
+fn add_links(page: &mut Page, links: &[LinkStatus]) {
+    let peer = |it: &LinkStatus| label("peer", it.node_id);
+    page.gauges(
+        "link_up",
+        "For each `peer` that shares a shard with this node: 1 if it answers this node, also to large messages",
+        links.iter().map(|it| (peer(it), it.up)),
+    );
+    let measured = links.iter().filter(|it| it.round_trip_us > 0);
+    page.gauges(
+        "link_round_trip_milliseconds",
+        "For each such `peer`: the shortest round trip of the last seconds",
+        measured.map(|it| (peer(it), it.round_trip_us / 1000)),
     );
 }
 

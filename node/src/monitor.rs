@@ -86,6 +86,7 @@ impl Monitor {
             outbox_oldest,
             engine: self.engine_stats.borrow().clone(),
             cluster: view.map(|map| cluster(&map, &replicas)),
+            links: system.links(),
             health,
             replicas,
             ..process

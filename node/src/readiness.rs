@@ -102,6 +102,7 @@ mod tests {
                     voters: Vec::new(),
                     answering: Vec::new(),
                     follower_lag_entries: 0,
+                    behind: Vec::new(),
                 },
                 has_leader: true,
                 replicas_missing: 0,

@@ -163,6 +163,7 @@ async fn run_until(
         config.cluster.cluster_id.clone(),
         Arc::clone(&addresses),
         certificates.client(),
+        env.clone(),
     );
     let node = RunningNode::start(NodeParts {
         cluster: config.cluster.clone(),

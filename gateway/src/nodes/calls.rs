@@ -144,6 +144,7 @@ impl Nodes {
         match self.contact(node) {
             Contact::Own(connection) => Ok(connection),
             Contact::Lost | Contact::Unproven(_) => Err(NodeCallError::NotConnected),
+            Contact::Refused => Err(NodeCallError::NotListening),
             Contact::Foreign => Err(NodeCallError::Refused(OTHER_FOUNDING.to_owned())),
         }
     }

@@ -64,6 +64,8 @@ enum ConnectionEnd {
 pub(super) enum Contact {
     #[default]
     Lost,
+    /// Its machine has refused the last connection.
+    Refused,
     /// It has not shown its founding yet, and is only asked for its status.
     Unproven(Arc<dyn NodeConnection>),
     Own(Arc<dyn NodeConnection>),
@@ -109,7 +111,7 @@ pub(super) async fn maintain(
     let mut backoff = Backoff::new();
     let mut logged = LoggedCauses::default();
     loop {
-        let end = match context.dial.dial(Some(node), &address).await {
+        let end = match dial(&context, node, &address, &connected).await {
             Ok(connection) => match introduce(&context, &connection, &connected).await {
                 Ok(events) => serve(&context, node, &*connection, events, &pipeline).await,
                 Err(end) => end,
@@ -123,10 +125,10 @@ pub(super) async fn maintain(
         }
         pipeline.close();
         let is_foreign = matches!(end, ConnectionEnd::OtherFounding);
-        connected.send_replace(if is_foreign {
-            Contact::Foreign
-        } else {
-            Contact::Lost
+        connected.send_replace(match &end {
+            ConnectionEnd::OtherFounding => Contact::Foreign,
+            ConnectionEnd::Connect(error) if error.is_refusal() => Contact::Refused,
+            _ => Contact::Lost,
         });
         let error = cause_of(&end);
         if logged.is_new(&error) {
@@ -139,6 +141,24 @@ pub(super) async fn maintain(
         }
         backoff.pause(&context.env).await;
     }
+}
+
+/// Connects to a node. An attempt that gets no quick answer says nothing about the process, whatever the last one has shown.
+async fn dial(
+    context: &Context,
+    node: NodeId,
+    address: &str,
+    connected: &Connected,
+) -> Result<Arc<dyn NodeConnection>, LinkError> {
+    let mut attempt = context.dial.dial(Some(node), address);
+    let quick = context
+        .env
+        .timeout(limits::NODE_CONNECT_TIMEOUT, &mut attempt);
+    if let Ok(dialled) = quick.await {
+        return dialled;
+    }
+    connected.send_replace(Contact::Lost);
+    attempt.await
 }
 
 /// Reads the node's events until they show that it is of this gateway's founding, and applies them.
@@ -164,7 +184,7 @@ async fn introduce(
 
 /// Runs both streams over one connection until either ends.
 async fn serve(
-    context: &Context,
+    context: &Arc<Context>,
     node: NodeId,
     connection: &dyn NodeConnection,
     events: Events,
@@ -205,16 +225,17 @@ async fn watch(context: &Context, mut events: Events) -> Result<Infallible, Conn
 }
 
 async fn exchange(
-    context: &Context,
+    context: &Arc<Context>,
     node: NodeId,
     connection: &dyn NodeConnection,
     pipeline: &Arc<Pipeline>,
 ) -> Result<Infallible, ConnectionEnd> {
     let generation = pipeline.attach(context.env.monotonic());
     let frames = frames(generation, pipeline.clone(), context.env.clone());
-    let activity = context.activity.clone();
+    let gateway = context.clone();
     let frames = frames.map(move |frame| CommandFrame {
-        is_behind: activity.as_ref().is_some_and(|it| it.is_behind()),
+        is_behind: gateway.activity.as_ref().is_some_and(|it| it.is_behind()),
+        cannot_sell: !gateway.could_sell(),
         ..frame
     });
     let accepted = connection.exchange(frames.boxed()).await;

@@ -1,6 +1,6 @@
 //! How the gateway reaches nodes. Production uses TLS and gRPC (`grpc`); the simulator has its own connections.
 
-use std::{sync::Arc, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use futures_util::stream::BoxStream;
 use quorate_link::env::BoxFuture;
@@ -26,6 +26,14 @@ impl LinkError {
     pub fn new(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> LinkError {
         LinkError(cause.into())
     }
+
+    /// Whether the machine has answered that nothing listens at the address.
+    pub(super) fn is_refusal(&self) -> bool {
+        let first: &(dyn std::error::Error + 'static) = &*self.0;
+        std::iter::successors(Some(first), |cause| cause.source())
+            .filter_map(|cause| cause.downcast_ref::<io::Error>())
+            .any(|cause| cause.kind() == io::ErrorKind::ConnectionRefused)
+    }
 }
 
 /// Why a node did not answer a call.
@@ -34,6 +42,9 @@ pub enum NodeCallError {
     /// There is no connection to it.
     #[error("not connected")]
     NotConnected,
+    /// Its machine refuses connections.
+    #[error("not connected: the connection is refused")]
+    NotListening,
     /// It did not answer in time.
     #[error("no answer in time")]
     TimedOut,
@@ -49,9 +60,10 @@ impl NodeCallError {
     /// Whether the node answered. If not, its state is unknown, not bad.
     pub(crate) fn was_answered(&self) -> bool {
         match self {
-            NodeCallError::NotConnected | NodeCallError::TimedOut | NodeCallError::Broken(_) => {
-                false
-            }
+            NodeCallError::NotConnected
+            | NodeCallError::NotListening
+            | NodeCallError::TimedOut
+            | NodeCallError::Broken(_) => false,
             NodeCallError::Refused(_) => true,
         }
     }

@@ -53,7 +53,7 @@ impl Dial for GrpcDial {
             ..ChannelOptions::default()
         };
         async move {
-            let connected = tls.connect(&address, &name, options).await;
+            let connected = tls.connect_persistently(&address, &name, options).await;
             let channel = connected.map_err(LinkError::new)?;
             Ok(Arc::new(GrpcConnection { channel }) as Arc<dyn NodeConnection>)
         }

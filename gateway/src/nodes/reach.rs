@@ -30,6 +30,7 @@ pub(crate) struct Reach {
     /// Until when the view counts as current, milliseconds of monotonic time.
     current_until_ms: AtomicU64,
     has_served: AtomicBool,
+    quorum_answers: AtomicBool,
 }
 
 impl Reach {
@@ -43,6 +44,15 @@ impl Reach {
     /// Whether the view has every change that is in force now.
     pub(super) fn is_current(&self, now: Duration) -> bool {
         millis(now) < self.current_until_ms.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_quorum_answers(&self, answers: bool) {
+        self.quorum_answers.store(answers, Ordering::Relaxed);
+    }
+
+    /// Whether the nodes that answer are a quorum, as of a moment ago.
+    pub(super) fn quorum_answers(&self) -> bool {
+        self.quorum_answers.load(Ordering::Relaxed)
     }
 
     /// Notes that the gateway may have passed on data of the founding that it follows.

@@ -2,6 +2,7 @@
 //! condition. A frame is checked here before any of its messages is handled.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{Envelope, NodeCondition, PeerFrame};
@@ -51,7 +52,8 @@ impl Headers {
                 gateways: condition.gateways,
                 disk_hangs: condition.disk_hangs,
                 disk_full: condition.disk_full,
-                ..NodeCondition::default()
+                sync_ms: short_millis(condition.sync),
+                slowness_ms: condition.slowness.map_or(0, |it| short_millis(it).max(1)),
             }),
         }
     }
@@ -98,4 +100,8 @@ impl Headers {
         system.contacts.heard(from, frame.condition, version, now);
         Ok(())
     }
+}
+
+fn short_millis(time: Duration) -> u32 {
+    u32::try_from(time.as_millis()).unwrap_or(u32::MAX)
 }

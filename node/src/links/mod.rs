@@ -7,6 +7,7 @@
 mod frames;
 mod headers;
 mod peers;
+mod probe;
 
 pub(crate) use frames::{coalesce, peer_frames};
 pub(crate) use headers::{Direction, Headers};

@@ -1,7 +1,8 @@
 //! Connections for Raft messages to the other nodes.
 //!
 //! There is one link per node, which reconnects in the background from its first use on. A session belongs to one
-//! connection and ends with it.
+//! connection and ends with it. Only the link decides that a node is gone, by its [probes](super::probe), so sessions can wait for
+//! slow answers.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,8 +21,11 @@ use tokio::sync::{Notify, mpsc, watch};
 
 use super::frames::peer_frames;
 use super::headers::{Direction, Headers};
+use super::probe::{self, Answers, Prober};
 use crate::limits;
-use crate::raft::{PeerNetwork, PeerSession, PeerUnreachable, Route, SessionSender, SessionUse};
+use crate::raft::{
+    PeerNetwork, PeerSession, PeerUnreachable, Route, SendWindow, SessionSender, SessionUse,
+};
 
 /// Links to every other node.
 pub(crate) struct PeerLinks {
@@ -39,6 +43,8 @@ struct Link {
     is_back: Notify,
     /// Ends the connection, or the attempt to make one.
     has_moved: Notify,
+    /// Notified when a connection has ended.
+    is_lost: Notify,
     /// Shared by all links.
     connected: Arc<Notify>,
 }
@@ -47,6 +53,7 @@ struct Connection {
     /// Monotonic time.
     opened_at: Duration,
     outgoing: mpsc::Sender<Envelope>,
+    window: Arc<SendWindow>,
     replies: BTreeMap<u64, mpsc::Sender<Envelope>>,
 }
 
@@ -76,25 +83,14 @@ impl PeerLinks {
                 if let Some(earlier) = &earlier {
                     self.leave_old_addresses(earlier, &map);
                 }
-                self.connect_neighbours(&map);
+                // A follower needs these links only when it asks for votes, and would lose that election if it had to connect first.
+                for node in self.headers.system.neighbours() {
+                    self.connect(node);
+                }
                 earlier = Some(map);
             }
             if views.changed().await.is_err() {
                 return;
-            }
-        }
-    }
-
-    /// Connects to all nodes that share a shard with this one. A follower needs them only when it asks for votes, and would lose
-    /// that election if it had to connect first.
-    fn connect_neighbours(&self, map: &ShardMap) {
-        let this = self.headers.system.this;
-        for info in &map.view().shards {
-            let hosts = || info.placed().map(|(_, node)| node);
-            if hosts().any(|node| node == this) {
-                hosts()
-                    .filter(|node| *node != this)
-                    .for_each(|node| self.connect(node));
             }
         }
     }
@@ -159,13 +155,13 @@ impl PeerNetwork for PeerLinks {
         let link = self.link(route.node);
         let session = link.sessions_opened.fetch_add(1, Ordering::Relaxed);
         let (sender, replies) = mpsc::channel(limits::SESSION_REPLIES);
-        let outgoing = {
+        let (outgoing, window) = {
             let mut connection = link.lock();
             let Some(connection) = connection.as_mut() else {
                 return Err(PeerUnreachable::new(route.node, "not connected"));
             };
             connection.replies.insert(session, sender);
-            connection.outgoing.clone()
+            (connection.outgoing.clone(), Arc::clone(&connection.window))
         };
         Ok(PeerSession {
             sender: SessionSender {
@@ -173,6 +169,7 @@ impl PeerNetwork for PeerLinks {
                 session,
                 seq: 0,
                 outgoing: outgoing.clone(),
+                window,
             },
             replies,
             guard: Box::new(OpenSession {
@@ -199,7 +196,17 @@ impl PeerNetwork for PeerLinks {
             }
             frame
         });
-        system.calls.install_snapshot(node, frames.boxed())
+        let (sent, link) = (
+            system.calls.install_snapshot(node, frames.boxed()),
+            self.link(node),
+        );
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                reply = sent => reply,
+                () = link.is_lost.notified() => Err(PeerUnreachable::new(node, "the link was lost")),
+            }
+        })
     }
 }
 
@@ -230,8 +237,8 @@ impl Drop for OpenSession {
             body: Some(envelope::Body::End(SessionEnd {})),
         };
         if let Err(mpsc::error::TrySendError::Full(end)) = self.outgoing.try_send(end) {
-            // Without this message, the receiver would keep the session until the connection ends. Each group opens a
-            // session every two seconds at most while the connection stands still, and keepalives end it soon.
+            // Without this message, the receiver would keep the session until the connection ends. If the queue
+            // stays full, the probes end the connection soon.
             let outgoing = self.outgoing.clone();
             self.env.spawn("end of a session", async move {
                 let _ = outgoing.send(end).await;
@@ -263,18 +270,44 @@ impl Link {
     }
 }
 
+const STALLED: &str =
+    "a node has stopped answering; reconnecting. If it runs, check the network to it, and its MTU";
+
+/// How a connection has ended.
+enum End {
+    Closed,
+    /// It has answered nothing for too long.
+    Stalled,
+}
+
 async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
     let system = &*headers.system;
     let mut pause = limits::RECONNECT_PAUSE_MIN;
     let mut logged = LoggedCauses::default();
+    // Connections in a row that have stalled. On a lossy or narrow line, the next one needs more patience.
+    let mut stalls = 0;
     loop {
+        let silence_max = limits::LINK_SILENCE_MAX * (1 << stalls);
         let ended = tokio::select! {
             biased;
-            () = link.has_moved.notified() => Ok(()),
-            ended = run_connection(&headers, node, &link) => ended,
+            () = link.has_moved.notified() => Ok(End::Closed),
+            ended = run_connection(&headers, node, &link, silence_max) => ended,
         };
+        // Dropping the connection closes the reply queues, which ends its sessions.
+        if let Some(connection) = link.lock().take() {
+            link.is_lost.notify_waiters();
+            if system.env.monotonic() > connection.opened_at + limits::LINK_STABLE_AFTER {
+                stalls = 0;
+            }
+        }
         match ended {
-            Ok(()) => {
+            Ok(End::Stalled) => {
+                stalls = limits::LINK_SILENCE_DOUBLINGS_MAX.min(stalls + 1);
+                if logged.is_new(STALLED) {
+                    tracing::warn!(%node, "{STALLED}");
+                }
+            }
+            Ok(End::Closed) => {
                 pause = limits::RECONNECT_PAUSE_MIN;
                 logged = LoggedCauses::default();
             }
@@ -285,8 +318,7 @@ async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
                 pause = (2 * pause).min(limits::RECONNECT_PAUSE_MAX);
             }
         }
-        // Dropping the connection closes the reply queues, which ends its sessions.
-        *link.lock() = None;
+        probe::record(system, node, None);
         system.contacts.set_dialled_run(node, None);
         // The shortest pause is always kept, so that two nodes cannot keep each other busy.
         let is_back = link.is_back.notified();
@@ -298,33 +330,52 @@ async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
     }
 }
 
-/// Connects and serves one connection to its end.
+/// Connects and serves one connection to its end. Sessions can use it once it has carried a large probe.
 async fn run_connection(
     headers: &Headers,
     node: NodeId,
     link: &Link,
-) -> Result<(), PeerUnreachable> {
+    silence_max: Duration,
+) -> Result<End, PeerUnreachable> {
+    let system = &*headers.system;
     let (outgoing, queue) = mpsc::channel(limits::PEER_QUEUE);
     let frames = peer_frames(queue, headers.clone(), node);
-    let mut replies = headers.system.calls.exchange(node, frames.boxed()).await?;
-    *link.lock() = Some(Connection {
-        opened_at: headers.system.env.monotonic(),
-        outgoing,
-        replies: BTreeMap::new(),
-    });
-    link.connected.notify_one();
-    let mut is_first = true;
-    while let Some(frame) = replies.next().await {
-        headers.accept(node, &frame, Direction::Dialled)?;
-        if std::mem::take(&mut is_first) {
-            tracing::info!(%node, "connected to a node");
+    let mut replies = system.calls.exchange(node, frames.boxed()).await?;
+    let window = Arc::<SendWindow>::default();
+    let prober = Prober {
+        system,
+        node,
+        outgoing: &outgoing,
+        window: &window,
+        silence_max,
+        answers: Answers::default(),
+    };
+    let on_up = || {
+        *link.lock() = Some(Connection {
+            opened_at: system.env.monotonic(),
+            outgoing: outgoing.clone(),
+            window: Arc::clone(&window),
+            replies: BTreeMap::new(),
+        });
+        link.connected.notify_one();
+        tracing::info!(%node, "connected to a node");
+    };
+    let receive = async {
+        while let Some(frame) = replies.next().await {
+            headers.accept(node, &frame, Direction::Dialled)?;
+            prober.note(&frame.envelopes);
+            for reply in frame.envelopes {
+                link.deliver(reply);
+            }
         }
-        for reply in frame.envelopes {
-            link.deliver(reply);
-        }
+        tracing::debug!(%node, "connection lost");
+        Ok(End::Closed)
+    };
+    tokio::select! {
+        biased;
+        ended = receive => ended,
+        () = prober.run(on_up) => Ok(End::Stalled),
     }
-    tracing::debug!(%node, "connection lost");
-    Ok(())
 }
 
 #[cfg(test)]

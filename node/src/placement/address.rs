@@ -76,7 +76,10 @@ fn is_needed(listed: &NodeInfo, node: &NodeInfo, view: &ClusterView) -> bool {
 async fn ask_witnesses(address: &str, round: usize, system: &System) -> Found {
     let ask = |witness: NodeId| async move {
         let asked = system.calls.call_back(witness, address.to_owned());
-        let answer = system.env.timeout(3 * limits::CONNECT_TIMEOUT, asked).await;
+        // The witness dials this node before it answers.
+        let delays = system.delays();
+        let time_limit = delays.for_call(delays.for_call(3 * limits::CONNECT_TIMEOUT));
+        let answer = system.env.timeout(time_limit, asked).await;
         let answer = answer.ok()?.ok()?;
         let why = || format!("node {witness}: {}", answer.detail);
         Some(judge(answer.found.ok_or_else(why), address, system))

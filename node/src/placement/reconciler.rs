@@ -316,7 +316,8 @@ pub(crate) async fn catch_up(group: Arc<Group>, system: Arc<System>) -> bool {
         Ok(None) => true,
         Ok(Some(proposal)) => {
             let proposed = async { group.submit(proposal).await.outcome().await };
-            let proposed = system.env.timeout(limits::LINEARIZE_TIMEOUT, proposed);
+            let time_limit = system.delays().for_write(limits::LINEARIZE_TIMEOUT);
+            let proposed = system.env.timeout(time_limit, proposed);
             matches!(proposed.await, Ok(Proposed::Applied { .. }))
         }
         Err(CannotPropose) => false,

@@ -1,7 +1,7 @@
 //! A leader that no majority answers falls quiet, so that followers which still hear it can elect another one.
 //!
-//! openraft can do this too, but it falls quiet as soon as the leader's lease ends. A node that has stalled for half a second would then
-//! lose all its shards, and under overload each such election causes the next stall. Here a leader first tries to renew its lease.
+//! A leader first keeps trying for a while. Otherwise a node that has stalled for half a second would lose all its shards, and under
+//! overload each such election causes the next stall.
 //!
 //! Safety does not depend on this: without a majority, a leader commits nothing and confirms no read.
 
@@ -16,30 +16,28 @@ use crate::limits;
 #[derive(Clone, Default)]
 pub(crate) struct CheckQuorum(watch::Sender<Option<Unconfirmed>>);
 
-/// A leader without a lease.
+/// A leader that no majority has answered lately.
 #[derive(Clone, Copy)]
 struct Unconfirmed {
     term: u64,
-    /// When it has noticed that, by the monotonic clock. So the time of its own stall does not count.
+    /// When it has noticed that, or has last begun to try or to be quiet, by the monotonic clock. So the time of its own stall does not count.
     since: Duration,
     is_quiet: bool,
 }
 
 impl CheckQuorum {
-    /// `unconfirmed_term`: the replica's term, if it leads without a lease.
-    pub(super) fn update(&self, unconfirmed_term: Option<u64>, now: Duration) {
+    /// `unconfirmed_term`: the replica's term, if it leads without a majority. `phase`: how long it tries, and is quiet.
+    pub(super) fn update(&self, unconfirmed_term: Option<u64>, phase: Duration, now: Duration) {
         self.0.send_if_modified(|state| {
             let before = *state;
-            *state = unconfirmed_term.map(|term| {
-                let same_term = before.filter(|it| it.term == term);
-                let since = same_term.map_or(now, |it| it.since);
+            *state = unconfirmed_term.map(|term| match before.filter(|it| it.term == term) {
+                Some(same) if now < same.since + phase => same,
                 // It tries and is quiet in turn: the majority may return, and have no other leader.
-                let phase = (now - since).as_millis() / limits::QUORUM_PROBE_TIME.as_millis();
-                Unconfirmed {
+                ended => Unconfirmed {
                     term,
-                    since,
-                    is_quiet: phase % 2 == 1,
-                }
+                    since: now,
+                    is_quiet: ended.is_some_and(|it| !it.is_quiet),
+                },
             });
             is_quiet(before) != is_quiet(*state)
         });
@@ -51,7 +49,7 @@ impl CheckQuorum {
     }
 
     /// Waits until the leader may begin to send entries or a snapshot. Streams that have begun end by themselves, because a leader
-    /// without a lease makes no new entries.
+    /// without a majority makes no new entries.
     pub(super) async fn until_sending(&self, env: &Env) {
         let mut states = self.0.subscribe();
         let sends = states.wait_for(|it| !is_quiet(*it));
@@ -76,14 +74,15 @@ mod tests {
             (Some(1), true),
             (Some(1), false),
             (Some(1), true),
-            // A lease and a new term each begin the count anew.
+            // A majority and a new term each begin the count anew.
             (None, false),
             (Some(1), false),
             (Some(2), false),
             (Some(2), true),
         ];
         for (phase, (term, is_quiet)) in (1..).zip(steps) {
-            check.update(term, phase * limits::QUORUM_PROBE_TIME);
+            let time = limits::QUORUM_PROBE_TIME;
+            check.update(term, time, phase * time);
             assert_eq!(check.is_quiet(), is_quiet, "phase {phase}");
         }
     }

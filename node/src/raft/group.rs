@@ -13,7 +13,8 @@ use futures_util::stream::BoxStream;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, Fatal, LinearizableReadError, RaftError};
 use openraft::impls::OneshotResponder;
-use openraft::raft::{ClientWriteResult, ReadPolicy, TransferLeaderRequest};
+use openraft::raft::linearizable_read::LinearizerOption;
+use openraft::raft::{ClientWriteResult, ReadPolicy};
 use openraft::type_config::alias::OneshotReceiverOf;
 use openraft::{ConfigError, Raft, ServerState};
 use quorate_core::version::{Logged, encode_for_log};
@@ -25,18 +26,19 @@ use tokio::sync::{Notify, Semaphore, watch};
 
 use super::check_quorum::CheckQuorum;
 use super::codec::AppliedPoint;
+use super::election::Candidacy;
 use super::log::{ForgedTerm, GroupLog};
 use super::network::GroupNetwork;
 use super::options;
 use super::peer::SharedNetwork;
 use super::replica_state::ReplicaState;
-use super::sleep::{Candidacy, silence_max};
 use super::snapshot::{
     ActiveSnapshots, SnapshotData, SnapshotSender, SnapshotThrottle, SpooledSnapshot, copy_rows,
     finish_interrupted_install, meta_of, owned_ranges,
 };
 use super::state_machine::StateMachine;
-use super::types::{Applied, Entry, LogId, MemberAddress, Proposal, Snapshot, TypeConfig, Vote};
+use super::types::{Applied, Entry, MemberAddress, Proposal, Snapshot, TypeConfig, Vote};
+use super::vitals::EntryAges;
 use crate::limits;
 use crate::storage::{Engine, KeyRange, LogQueue, StateView, StorageError};
 use crate::version::KnownVersion;
@@ -110,17 +112,17 @@ impl CheckedProposal {
 }
 
 /// A submitted proposal.
-pub(crate) struct Pending {
-    /// `None` if the replica has stopped.
-    outcome: Option<OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>>,
-}
+pub(crate) struct Pending(
+    /// An error is a result that was known at once.
+    Result<OneshotReceiverOf<TypeConfig, ClientWriteResult<TypeConfig>>, Proposed>,
+);
 
 impl Pending {
     /// Waits for the result.
     pub(crate) async fn outcome(self) -> Proposed {
-        match self.outcome {
-            Some(outcome) => outcome.await.map_or(Proposed::Unknown, proposed),
-            None => Proposed::Unknown,
+        match self.0 {
+            Ok(outcome) => outcome.await.map_or(Proposed::Unknown, proposed),
+            Err(known) => known,
         }
     }
 }
@@ -148,8 +150,7 @@ pub(crate) struct Group {
     closing: AtomicBool,
     pub(super) check_quorum: CheckQuorum,
     pub(super) candidacy: Mutex<Candidacy>,
-    /// How long the leader may be silent while this replica is asleep.
-    pub(super) silence_max: Duration,
+    pub(super) entry_ages: Mutex<EntryAges>,
     /// When this replica was opened. Monotonic time, as the next field.
     pub(super) opened_at: Duration,
     /// When the leader sent its last message, milliseconds; 0 if it sent none since then.
@@ -231,6 +232,7 @@ impl Group {
             tracing::warn!(%shard, %error, "a closed replica did not stop cleanly");
         }
         let leadership = watch_leadership(&raft, Arc::clone(&state), env);
+        let candidacy = Mutex::new(Candidacy::new(log.vote(), env));
         Ok(Self {
             shard,
             replica,
@@ -246,8 +248,8 @@ impl Group {
             version: Arc::clone(&parts.version),
             closing: AtomicBool::new(false),
             check_quorum,
-            candidacy: Mutex::default(),
-            silence_max: silence_max(env),
+            candidacy,
+            entry_ages: Mutex::default(),
             opened_at: env.monotonic(),
             led_at_ms: AtomicU64::new(0),
             leader_committed: AtomicU64::new(0),
@@ -297,33 +299,40 @@ impl Group {
 
     /// Submits a proposal. Proposals of one caller enter the log in the order of the calls.
     pub(crate) async fn submit(&self, proposal: CheckedProposal) -> Pending {
+        // A leader that is cut off refuses, so that the caller knows that nothing was recorded.
+        let leads = self.leadership.borrow().here;
+        if leads && !self.is_confirmed_within(limits::ELECTION_MAX) {
+            return Pending(Err(Proposed::NotLeader(None)));
+        }
         let (responder, outcome) = OneshotResponder::new_pair();
         let accepted = self.raft.client_write_ff(proposal.0, Some(responder)).await;
-        Pending {
-            outcome: accepted.is_ok().then_some(outcome),
-        }
+        Pending(accepted.map(|()| outcome).or(Err(Proposed::Unknown)))
     }
 
     /// Confirms that this replica leads, and waits until it has applied everything that was committed before the call.
     ///
     /// # Errors
-    /// This replica does not lead, or cannot confirm it within [`limits::LINEARIZE_TIMEOUT`].
+    /// This replica does not lead, or cannot confirm it in time.
     pub(crate) async fn linearize(&self) -> Result<(), ReadRefused> {
-        let confirmed = async {
-            let linearizer = self
-                .raft
-                .get_read_linearizer(ReadPolicy::ReadIndex)
-                .await
-                .map_err(|error| match error {
-                    RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
-                        ReadRefused(forward.leader_node.map(MemberAddress::node))
-                    }
-                    _ => ReadRefused(None),
-                })?;
-            let ready = linearizer.await_ready(&self.raft).await;
-            ready.map(|_| ()).map_err(|_| ReadRefused(None))
-        };
-        let timeout = limits::LINEARIZE_TIMEOUT;
+        let (round_trip, step) = self.delays();
+        // The heartbeat of this read may have to wait for the answer to an earlier one.
+        let read_index = LinearizerOption::from(ReadPolicy::ReadIndex)
+            .with_wait_timeout(limits::ELECTION_MAX + 2 * round_trip);
+        let confirmed =
+            async {
+                let linearizer = self.raft.get_read_linearizer(read_index).await.map_err(
+                    |error| match error {
+                        RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => {
+                            ReadRefused(forward.leader_node.map(MemberAddress::node))
+                        }
+                        _ => ReadRefused(None),
+                    },
+                )?;
+                let ready = linearizer.await_ready(&self.raft).await;
+                ready.map(|_| ()).map_err(|_| ReadRefused(None))
+            };
+        // A new leader first commits an entry.
+        let timeout = limits::LINEARIZE_TIMEOUT + 4 * step;
         let confirmed = self.env.timeout(timeout, confirmed).await;
         confirmed.unwrap_or(Err(ReadRefused(None)))
     }
@@ -370,24 +379,6 @@ impl Group {
     /// Elections cannot have reached its term.
     pub(super) fn check_term(&self, from: ReplicaId, vote: &Vote) -> Result<(), ForgedTerm> {
         self.log.check_term(from, vote)
-    }
-
-    /// Handles a request of the current leader to take over.
-    pub(super) async fn take_leadership(
-        &self,
-        from_leader: Vote,
-        to_replica: u64,
-        last_log_id: Option<LogId>,
-    ) -> Result<(), String> {
-        if !self.candidacy().may_lead {
-            return Err("this node is stopping, or its clock or disk has a fault".to_owned());
-        }
-        let request = TransferLeaderRequest::new(from_leader, to_replica, last_log_id);
-        match self.raft.handle_transfer_leader(request).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(refused)) => Err(refused.to_string()),
-            Err(fatal) => Err(fatal.to_string()),
-        }
     }
 
     /// Notes that the state is durable up to `point`. Purges old log entries, unless a snapshot is being sent.

@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
 use quorate_proto::ids::NodeId;
 
 use super::group::Group;
+use super::types::{LogId, Vote};
 use crate::limits;
 
 impl Group {
@@ -17,7 +19,7 @@ impl Group {
 
     /// Sets whether this replica may become the leader. It votes for others in any case.
     pub(crate) fn allow_leading(&self, allowed: bool) {
-        self.change_candidacy(|it| it.may_lead = allowed);
+        self.candidacy().may_lead = allowed;
     }
 
     /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
@@ -49,10 +51,40 @@ impl Group {
             return false;
         };
         tracing::info!(shard = %self.shard(), successor, "handing over leadership");
+        self.note_election();
+        let term = self.leadership().borrow().term;
+        self.candidacy().handed_over = Some(term);
         self.raft()
             .trigger()
             .transfer_leader(successor)
             .await
             .is_ok()
+    }
+
+    /// Handles the leader's message that `to_replica` is to take over. Every voter gets it.
+    pub(super) async fn take_leadership(
+        &self,
+        from_leader: Vote,
+        to_replica: u64,
+        last_log_id: Option<LogId>,
+    ) -> Result<(), String> {
+        if self.log.vote() == Some(from_leader) {
+            self.note_election();
+        }
+        if !self.candidacy().may_lead {
+            return Err("this node is stopping, or its clock or disk has a fault".to_owned());
+        }
+        let (_, step) = self.delays();
+        let synced_by = self.env.monotonic() + 2 * step;
+        loop {
+            let request = TransferLeaderRequest::new(from_leader, to_replica, last_log_id);
+            let handled = self.raft().handle_transfer_leader(request).await;
+            match handled.map_err(|fatal| fatal.to_string())? {
+                // openraft waits only a moment for the leader's last entries.
+                Err(TransferLeaderError::LogNotFlushed { .. })
+                    if self.env.monotonic() < synced_by => {}
+                handled => return handled.map_err(|refused| refused.to_string()),
+            }
+        }
     }
 }

@@ -229,7 +229,7 @@ fn refused(detail: impl ToString) -> envelope::Body {
     })
 }
 
-fn vote_reply<E: ToString>(reply: Result<VoteResponse<TypeConfig>, E>) -> envelope::Body {
+fn vote_reply(reply: Result<VoteResponse<TypeConfig>, String>) -> envelope::Body {
     match reply {
         Ok(reply) => envelope::Body::VoteReply(vote_reply_to_proto(&reply)),
         Err(error) => refused(error),
@@ -250,9 +250,13 @@ fn checked<Request>(
 }
 
 async fn heartbeat(group: &Group, request: AppendEntriesRequest<TypeConfig>) -> envelope::Body {
+    let leader = request.vote;
     let request = stream::once(std::future::ready(request));
     let mut results = Box::pin(group.raft().stream_append(request));
-    match results.next().await {
+    let result = results.next().await;
+    // The leader sends no other heartbeat before this answer, so the time until now is not its silence.
+    group.note_leader(&leader);
+    match result {
         Some(Ok(result)) => envelope::Body::AppendReply(append_result_to_proto(&result)),
         Some(Err(fatal)) => refused(fatal),
         None => refused("the replica has stopped"),
@@ -266,17 +270,11 @@ async fn call(group: &Group, from: ReplicaId, body: envelope::Body) -> envelope:
     };
     match body {
         envelope::Body::Vote(request) => match read(&request) {
-            Ok(request) => match group.refuse_asleep(&request) {
-                Some(reply) => envelope::Body::VoteReply(vote_reply_to_proto(&reply)),
-                None => vote_reply(group.raft().vote(request).await),
-            },
+            Ok(request) => vote_reply(group.answer_vote(request).await),
             Err(detail) => refused(detail),
         },
         envelope::Body::PreVote(request) => match read(&request) {
-            Ok(request) => match group.refuse_asleep(&request) {
-                Some(reply) => envelope::Body::VoteReply(vote_reply_to_proto(&reply)),
-                None => vote_reply(group.raft().pre_vote(request).await),
-            },
+            Ok(request) => vote_reply(Ok(group.answer_pre_vote(&request))),
             Err(detail) => refused(detail),
         },
         envelope::Body::TransferLeader(request) => {

@@ -39,7 +39,9 @@ struct Shared {
 /// The part of the log that is kept in memory.
 #[derive(Default)]
 struct Tail {
+    /// The last one that is durable.
     vote: Option<Vote>,
+    is_saving_vote: bool,
     committed: Option<LogId>,
     /// Whether `committed` is newer than on disk.
     committed_changed: bool,
@@ -237,6 +239,11 @@ impl GroupLog {
     /// The last vote that is durable. Others learn of no later one.
     pub(super) fn vote(&self) -> Option<Vote> {
         self.tail().vote
+    }
+
+    /// Whether a later vote waits for its sync.
+    pub(super) fn is_saving_vote(&self) -> bool {
+        self.tail().is_saving_vote
     }
 
     /// The last entry; if there is none, the last purged one.
@@ -445,7 +452,7 @@ impl RaftLogReader<TypeConfig> for GroupLog {
         start: u64,
         end: u64,
     ) -> Result<Vec<Entry>, io::Error> {
-        Ok(self.read(start, end, limits::LOG_READ_BYTES)?)
+        Ok(self.read(start, end, limits::APPEND_BYTES)?)
     }
 }
 
@@ -484,8 +491,10 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             codec::seal(&vote_to_proto(vote)),
         );
         let queue = &self.shared.queue;
+        self.tail().is_saving_vote = true;
         queue.write_synced("saving a vote", row).await?;
-        self.tail().vote = Some(*vote);
+        let mut tail = self.tail();
+        (tail.vote, tail.is_saving_vote) = (Some(*vote), false);
         Ok(())
     }
 

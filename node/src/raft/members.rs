@@ -128,11 +128,10 @@ impl Group {
             }
             Some(())
         };
+        let (round_trip, _) = self.delays();
+        let time_limit = limits::ROLL_CALL_TIME_MAX + 2 * round_trip;
         // Those that have answered by then may be enough.
-        let _ = self
-            .env
-            .timeout(limits::ROLL_CALL_TIME_MAX, enough_answer)
-            .await;
+        let _ = self.env.timeout(time_limit, enough_answer).await;
         let answering = answering(&self.raft().metrics().borrow_watched());
         Members {
             answering,
@@ -140,8 +139,10 @@ impl Group {
         }
     }
 
-    /// Whether this replica leads, and a majority has confirmed it within this time.
+    /// Whether this replica leads, and a majority has confirmed it within this time and two round trips. A confirmation counts from
+    /// the sending of its heartbeat, and the next one is sent only after the answer.
     pub(crate) fn is_confirmed_within(&self, time: Duration) -> bool {
+        let (round_trip, _) = self.delays();
         let metrics = self.raft().metrics();
         let metrics = metrics.borrow_watched();
         // The only voter of a repaired shard gets no answers, and needs none.
@@ -150,7 +151,7 @@ impl Group {
         leads_alone
             || metrics
                 .last_quorum_acked
-                .is_some_and(|at| at.elapsed() < time)
+                .is_some_and(|at| at.elapsed() < time + 2 * round_trip)
     }
 
     /// Changes the members and waits until the change is committed. `seen`: the members on which the decision is based.

@@ -1,8 +1,8 @@
 //! openraft's network, on top of sessions between replicas.
 //!
 //! Appends are pipelined: a session may have several requests in flight, and replies arrive in the order of the
-//! requests. openraft waits for every reply as long as it takes, so all time limits are here. A session without a reply for
-//! [`limits::APPEND_SILENCE_MAX`] is closed.
+//! requests. openraft waits for every reply as long as it takes, and so do we while the link is up: a late vote or append still
+//! counts, and a repeated one would only take as long again.
 
 use std::collections::BTreeSet;
 use std::future::Future;
@@ -102,14 +102,18 @@ pub(crate) struct ReplicaClient {
 
 impl ReplicaClient {
     /// Sends one request on a new session and waits for the reply.
-    async fn call(&self, body: envelope::Body, time: Duration) -> Result<envelope::Body, RpcError> {
+    async fn call(&self, body: envelope::Body) -> Result<envelope::Body, RpcError> {
         let exchange = async {
             let session = self.peers.open(self.route, SessionUse::Call);
             let mut session = session.map_err(unreachable)?;
             session.sender.send(body).await.map_err(unreachable)?;
             reply_body(self.route.node, session.replies.recv().await)
         };
-        match self.env.timeout(time, exchange).await {
+        match self
+            .env
+            .timeout(limits::SESSION_SILENCE_MAX, exchange)
+            .await
+        {
             Ok(result) => result,
             Err(_) => Err(failed(self.route.node, NO_REPLY)),
         }
@@ -128,7 +132,7 @@ impl ReplicaClient {
             ));
         }
         let body = envelope::Body::Heartbeat(append_to_proto(request));
-        match self.call(body, limits::HEARTBEAT_TIMEOUT).await? {
+        match self.call(body).await? {
             envelope::Body::AppendReply(reply) => append_result(&self.log, self.route, &reply),
             _ => Err(failed(node, "unexpected reply to a heartbeat")),
         }
@@ -271,7 +275,7 @@ impl AppendStream {
                     Ok(()) => self.pump = None,
                     Err(error) => return Some(Err(error)),
                 },
-                () = self.env.sleep(limits::APPEND_SILENCE_MAX) => {
+                () = self.env.sleep(limits::SESSION_SILENCE_MAX) => {
                     if self.outstanding() {
                         return Some(Err(failed(self.route.node, NO_REPLY)));
                     }
@@ -394,30 +398,26 @@ impl NetVote<TypeConfig> for ReplicaClient {
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let body = envelope::Body::Vote(vote_request_to_proto(&rpc));
-        self.vote_call(body, &option).await
+        self.vote_call(body).await
     }
 
     async fn pre_vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let body = envelope::Body::PreVote(vote_request_to_proto(&rpc));
-        self.vote_call(body, &option).await
+        self.vote_call(body).await
     }
 }
 
 impl ReplicaClient {
-    async fn vote_call(
-        &self,
-        body: envelope::Body,
-        option: &RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RpcError> {
+    async fn vote_call(&self, body: envelope::Body) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let node = self.route.node;
-        match self.call(body, option.hard_ttl()).await? {
+        match self.call(body).await? {
             envelope::Body::VoteReply(reply) => {
                 let reply = vote_reply_from_proto(&reply).map_err(|e| failed(node, e))?;
                 let checked = self.log.check_term(self.route.to, &reply.vote);
@@ -433,7 +433,7 @@ impl NetTransferLeader<TypeConfig> for ReplicaClient {
     async fn transfer_leader(
         &mut self,
         request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
         let node = self.route.node;
         let body = envelope::Body::TransferLeader(TransferLeader {
@@ -441,7 +441,7 @@ impl NetTransferLeader<TypeConfig> for ReplicaClient {
             to_replica: *request.to_node_id(),
             last_log_id: request.last_log_id().map(log_id_to_proto),
         });
-        match self.call(body, option.hard_ttl()).await? {
+        match self.call(body).await? {
             envelope::Body::TransferLeaderReply(reply) if reply.accepted => Ok(Ok(())),
             envelope::Body::TransferLeaderReply(reply) => Err(failed(node, reply.detail)),
             _ => Err(failed(node, "unexpected reply to a leadership transfer")),

@@ -13,8 +13,9 @@ pub(super) fn raft_config(cluster_id: &str, shard: ShardId, log_keep_entries: u6
     let config = Config {
         cluster_name: format!("{cluster_id}/{shard}"),
         heartbeat_interval: ms(limits::HEARTBEAT),
+        // `election` times elections. The second number is the lease, and the first the wait for a leader's last entries in a handover.
         election_timeout_min: ms(limits::ELECTION_MIN),
-        election_timeout_max: ms(limits::ELECTION_MAX),
+        election_timeout_max: ms(limits::OPENRAFT_LEASE),
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: log_keep_entries,
         install_snapshot_timeout: ms(limits::SNAPSHOT_PURGE_HOLD),
@@ -24,7 +25,6 @@ pub(super) fn raft_config(cluster_id: &str, shard: ShardId, log_keep_entries: u6
         broadcast_submitted_on_append: Some(true),
         // The node sends the heartbeats of all groups together.
         enable_heartbeat: false,
-        // Until the node has decided that the replica may lead.
         enable_elect: false,
         enable_pre_vote: Some(true),
         // `check_quorum` does this, and gives a busy leader more time.

@@ -4,9 +4,15 @@ use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use prost::Message as _;
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::{Envelope, SnapshotFrame, SnapshotReply, envelope};
 use tokio::sync::mpsc;
+
+use super::send_window::SendWindow;
+
+/// An id that no replica has.
+pub(crate) const NO_REPLICA: u64 = u64::MAX;
 
 /// Sender and receiver of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,10 +81,11 @@ pub(crate) struct SessionSender {
     pub(crate) session: u64,
     pub(crate) seq: u64,
     pub(crate) outgoing: mpsc::Sender<Envelope>,
+    pub(crate) window: Arc<SendWindow>,
 }
 
 impl SessionSender {
-    /// Queues a message. Waits while the connection's queue is full.
+    /// Queues a message. Waits while the connection's queue or window is full.
     ///
     /// # Errors
     /// The connection is lost.
@@ -92,8 +99,13 @@ impl SessionSender {
             body: Some(body),
         };
         self.seq += 1;
-        let sent = self.outgoing.send(message).await;
-        sent.map_err(|_| PeerUnreachable::new(self.route.node, "the connection was lost"))
+        let lost = || PeerUnreachable::new(self.route.node, "the connection was lost");
+        tokio::select! {
+            biased;
+            () = self.window.reserve(message.encoded_len()) => {}
+            () = self.outgoing.closed() => return Err(lost()),
+        }
+        self.outgoing.send(message).await.map_err(|_| lost())
     }
 }
 

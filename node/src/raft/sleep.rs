@@ -7,55 +7,17 @@
 //!
 //! A group has the same guarantees as with awake replicas. A heartbeat is answered only by a replica that has voted for no
 //! later leader, which confirms the leadership for reads and writes. A replica that has heard from its leader a moment ago
-//! votes for nobody else. When the leader is silent, the replica wakes, and openraft holds an election.
+//! votes for nobody else. When the leader is silent, the replica wakes, and begins an [election](super::election).
 
-use std::sync::MutexGuard;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use openraft::raft::{AppendEntriesRequest, AppendResult, VoteRequest, VoteResponse};
-use quorate_link::env::Env;
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 
 use super::group::Group;
 use super::types::{TypeConfig, Vote};
-use crate::limits;
-
-/// What decides whether openraft may start an election for a replica.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Candidacy {
-    /// See [`Group::allow_leading`].
-    pub(super) may_lead: bool,
-    /// Whether the replica leads, or hears from its leader; see [`Group::check_leader`].
-    is_asleep: bool,
-    leads: bool,
-}
-
-impl Candidacy {
-    /// openraft does not see the heartbeats to a sleeping follower, and would take its leader for dead. A leader starts an election
-    /// only after a handover that failed.
-    fn may_elect(self) -> bool {
-        self.may_lead && (self.leads || !self.is_asleep)
-    }
-}
 
 impl Group {
-    pub(super) fn candidacy(&self) -> MutexGuard<'_, Candidacy> {
-        self.candidacy
-            .lock()
-            .expect("no thread panics while it holds this lock")
-    }
-
-    /// Changes the candidacy and tells openraft, under one lock.
-    pub(super) fn change_candidacy(&self, change: impl FnOnce(&mut Candidacy)) {
-        let mut candidacy = self.candidacy();
-        let before = candidacy.may_elect();
-        change(&mut candidacy);
-        // Every call wakes openraft.
-        if candidacy.may_elect() != before {
-            self.raft().runtime_config().elect(!before);
-        }
-    }
-
     /// Notes a message of a leader, unless this replica has voted for a later one.
     pub(super) fn note_leader(&self, vote: &Vote) {
         if self.log.vote().is_none_or(|own| own <= *vote) {
@@ -80,22 +42,6 @@ impl Group {
     /// Whether this replica leads, or hears from its leader.
     pub(crate) fn is_asleep(&self) -> bool {
         self.candidacy().is_asleep
-    }
-
-    /// Lets this replica sleep while its group has a leader, and wakes it when the leader is silent. Returns whether this
-    /// replica leads and has to send heartbeats.
-    pub(crate) fn check_leader(&self) -> bool {
-        let (leads, has_leader, term) = {
-            let leadership = self.leadership();
-            let known = leadership.borrow();
-            (known.here, known.leader.is_some(), known.term)
-        };
-        let lacks_lease = leads && !self.is_confirmed_within(limits::ELECTION_MAX);
-        self.check_quorum
-            .update(lacks_lease.then_some(term), self.env.monotonic());
-        let is_asleep = leads || (has_leader && self.was_led_within(self.silence_max));
-        self.change_candidacy(|it| (it.is_asleep, it.leads) = (is_asleep, leads));
-        leads
     }
 
     /// Sends a heartbeat to every other replica, if this one leads.
@@ -125,23 +71,4 @@ impl Group {
             && self.state().applied_index() >= committed;
         changes_nothing.then_some(Ok(heartbeat.prev_log_id))
     }
-
-    /// Refuses a candidate while this replica is asleep and its leader alive. Awake replicas refuse by openraft's own lease,
-    /// which heartbeats to sleeping ones do not renew.
-    pub(super) fn refuse_asleep(
-        &self,
-        request: &VoteRequest<TypeConfig>,
-    ) -> Option<VoteResponse<TypeConfig>> {
-        let is_refused = self.is_asleep()
-            && request.leadership_transfer_from.is_none()
-            && self.was_led_within(limits::ELECTION_MAX);
-        let vote = self.log.vote().filter(|_| is_refused)?;
-        Some(VoteResponse::new(vote, self.log.last(), false))
-    }
-}
-
-/// How long the leader may be silent until this replica wakes. Random, so that usually one replica wakes before the others.
-pub(super) fn silence_max(env: &Env) -> Duration {
-    let range = limits::ELECTION_MAX - limits::ELECTION_MIN - limits::LEADER_CHECK_INTERVAL;
-    limits::ELECTION_MAX + limits::ELECTION_MIN + env.random_up_to(range)
 }

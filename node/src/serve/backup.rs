@@ -43,8 +43,8 @@ impl RunningNode {
         let group = self.replicas.group(shard).ok_or(CopyRefused::NotHere)?;
         let permit = Arc::clone(&self.backups).try_acquire_owned();
         let permit = permit.map_err(|_| CopyRefused::Busy)?;
-        let (state, wait) = (group.state(), limits::COPY_WAIT_MAX);
-        if !state.applies_within(log_index, wait).await {
+        let wait = self.system.delays().for_write(limits::COPY_WAIT_MAX);
+        if !group.state().applies_within(log_index, wait).await {
             return Err(CopyRefused::Behind(log_index));
         }
         let frames = group.copy_rows(log_index, standalone)?;

@@ -45,7 +45,7 @@ impl RunningNode {
                 if frame.cluster_id != system.cluster_id {
                     return;
                 }
-                stream.received_frame();
+                stream.received_frame(!frame.cannot_sell);
                 let received_at = system.env.monotonic();
                 let needed = frame.commands.iter().map(|it| it.policy_version).max();
                 if let Some(needed) = needed.filter(|needed| *needed > awaited) {

@@ -57,7 +57,10 @@ impl RunningNode {
     ) -> Result<SystemOutcome, SystemError> {
         let command = SystemCommand::ChangeSetting(change);
         let proposed = self.system.propose_locally(&command);
-        let time_limit = limits::SYSTEM_PROPOSAL_TIMEOUT;
+        let time_limit = self
+            .system
+            .delays()
+            .for_write(limits::SYSTEM_PROPOSAL_TIMEOUT);
         let decided = self.env.timeout(time_limit, proposed).await;
         decided.unwrap_or(Err(SystemError::OutcomeUnknown))
     }

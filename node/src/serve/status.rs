@@ -9,7 +9,7 @@ use quorate_proto::internal::{ClockReport, ReplicaReport, StatusResponse};
 
 use crate::clock::{ClockState, shard_clock_fault};
 use crate::limits;
-use crate::metrics::millis;
+use crate::metrics::{micros, millis};
 use crate::raft::{Group, LogPosition};
 use crate::running::RunningNode;
 
@@ -35,6 +35,8 @@ impl RunningNode {
             disk_full: health.condition().disk_full,
             disk_free_bytes: health.free_bytes().unwrap_or(0),
             disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
+            links: system.links(),
+            sync_us: micros(health.lasting_sync()),
             ..StatusResponse::default()
         }
     }
@@ -106,6 +108,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         outbox_lag_ms: millis(lag),
         clock_fault: clock_fault(group, now_ms).unwrap_or_default(),
         records_set_aside: crate::shard::records_set_aside(group).unwrap_or(0),
-        ..ReplicaReport::default()
+        is_led: !leadership.here && group.is_asleep(),
+        nodes_behind: group.vitals().behind.iter().map(|it| it.get()).collect(),
     }
 }

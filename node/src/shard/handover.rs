@@ -38,10 +38,8 @@ pub(crate) async fn run_leadership_guard(replicas: Arc<ReplicaSet>) {
         if !successors.is_empty() {
             let handovers = join_all(groups.iter().map(|group| group.hand_over(&successors)));
             // A group that waits for the disk must not delay the next round.
-            let _ = system
-                .env
-                .timeout(limits::CLOCK_CHECK_INTERVAL, handovers)
-                .await;
+            let time_limit = system.delays().for_call(limits::CLOCK_CHECK_INTERVAL);
+            let _ = system.env.timeout(time_limit, handovers).await;
         }
         system.env.sleep(limits::CLOCK_CHECK_INTERVAL).await;
     }

@@ -31,9 +31,11 @@ impl ShardHealth {
         let judge = |vitals: Vitals| {
             let info = view.as_ref().and_then(|map| map.shard(vitals.shard));
             let wanted = info.map_or(vitals.voters.len(), |info| info.replicas.len());
+            let mut replicating = vitals.answering.clone();
+            replicating.retain(|node| !vitals.behind.contains(node));
             Self {
                 has_leader: vitals.is_led && 2 * writing(&vitals.voters) > vitals.voters.len(),
-                replicas_missing: wanted.saturating_sub(writing(&vitals.answering)),
+                replicas_missing: wanted.saturating_sub(writing(&replicating)),
                 vitals,
             }
         };

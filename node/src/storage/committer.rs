@@ -7,11 +7,13 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use parking_lot::Mutex;
 use quorate_link::env::Env;
 use tokio::sync::{mpsc, oneshot};
 
 use super::engine::{Engine, RowOp, StorageError};
 use super::rollback::RollbackDetector;
+use crate::latency::Samples;
 use crate::limits;
 use crate::metrics::Metrics;
 
@@ -33,9 +35,15 @@ pub(crate) struct LogQueue {
     ops: mpsc::Sender<Option<LogOp>>,
     /// Rises by one when a write begins, and when it ends.
     steps: Arc<AtomicU64>,
+    syncs: Arc<Mutex<Samples>>,
 }
 
 impl LogQueue {
+    /// How long the last syncs have taken.
+    pub(crate) fn syncs(&self) -> Samples {
+        self.syncs.lock().clone()
+    }
+
     /// A number for the write that is in progress; `None` between two writes.
     pub(crate) fn write_in_progress(&self) -> Option<u64> {
         let steps = self.steps.load(Ordering::Relaxed);
@@ -109,6 +117,7 @@ pub(crate) struct LogCommitter {
     rollback: Arc<RollbackDetector>,
     ops: mpsc::Receiver<Option<LogOp>>,
     steps: Arc<AtomicU64>,
+    syncs: Arc<Mutex<Samples>>,
     /// Where the duration of each sync goes, and the clock for it.
     timer: Option<(Arc<Metrics>, Env)>,
 }
@@ -120,16 +129,19 @@ impl LogCommitter {
     ) -> (LogQueue, Self) {
         let (sender, receiver) = mpsc::channel(limits::LOG_QUEUE_OPS_MAX);
         let steps = Arc::<AtomicU64>::default();
+        let syncs = Arc::<Mutex<Samples>>::default();
         (
             LogQueue {
                 ops: sender,
                 steps: Arc::clone(&steps),
+                syncs: Arc::clone(&syncs),
             },
             Self {
                 engine,
                 rollback,
                 ops: receiver,
                 steps,
+                syncs,
                 timer: None,
             },
         )
@@ -196,9 +208,9 @@ impl LogCommitter {
         let written = self.engine.write_log(rows, synced).await;
         self.steps.fetch_add(1, Ordering::Relaxed);
         if let Some((metrics, env, at)) = started {
-            metrics
-                .log_syncs
-                .observe(env.monotonic().saturating_sub(at));
+            let took = env.monotonic().saturating_sub(at);
+            metrics.log_syncs.observe(took);
+            self.syncs.lock().push(took);
         }
         if let (Ok(()), Some(count)) = (&written, commits) {
             self.rollback.committed(count);

@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_link::env::Env;
+use quorate_proto::admin::LinkStatus;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::NodeProcess;
 use quorate_proto::shard_map::ShardMap;
@@ -23,8 +24,9 @@ use crate::clock::NodeClock;
 use crate::contacts::Contacts;
 use crate::failure::Failure;
 use crate::health::Health;
+use crate::latency::Delays;
 use crate::limits;
-use crate::metrics::Metrics;
+use crate::metrics::{Metrics, micros};
 use crate::raft::Group;
 use crate::version::KnownVersion;
 
@@ -108,6 +110,33 @@ impl System {
         nodes
     }
 
+    /// The delays to expect now.
+    pub(crate) fn delays(&self) -> Delays {
+        self.contacts.delays(self.health.condition().sync)
+    }
+
+    /// The other nodes that share a shard with this one, by the newest view.
+    pub(crate) fn neighbours(&self) -> BTreeSet<NodeId> {
+        let known = self.views.borrow();
+        let shards = known.iter().flat_map(|map| &map.view().shards);
+        let shared = shards.filter(|info| info.placed().any(|(_, node)| node == self.this));
+        let hosts = shared.flat_map(|info| info.placed().map(|(_, node)| node));
+        hosts.filter(|node| *node != self.this).collect()
+    }
+
+    /// The links to those nodes.
+    pub(crate) fn links(&self) -> Vec<LinkStatus> {
+        let status = |node: NodeId| {
+            let round_trips = self.contacts.round_trips(node);
+            LinkStatus {
+                node_id: node.get(),
+                up: round_trips.is_some(),
+                round_trip_us: round_trips.map_or(0, |it| micros(it.lasting())),
+            }
+        };
+        self.neighbours().into_iter().map(status).collect()
+    }
+
     /// Which process of a node answers at an address, or why none does.
     pub(crate) async fn identify(
         &self,
@@ -115,7 +144,8 @@ impl System {
         address: String,
     ) -> Result<NodeProcess, String> {
         let asked = self.calls.identify(node, address);
-        match self.env.timeout(2 * limits::CONNECT_TIMEOUT, asked).await {
+        let time_limit = self.delays().for_call(2 * limits::CONNECT_TIMEOUT);
+        match self.env.timeout(time_limit, asked).await {
             Ok(answer) => answer.map_err(|error| error.detail),
             Err(_) => Err("no answer in time".to_owned()),
         }

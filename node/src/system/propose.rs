@@ -32,7 +32,9 @@ impl System {
                 self.propose_through(node, is_first, &command).boxed()
             });
             let first = select_all(attempts).map(|(decided, ..)| decided);
-            let decided = self.env.timeout(limits::SYSTEM_PROPOSAL_TIMEOUT, first);
+            let delays = self.delays();
+            let time_limit = delays.for_call(delays.for_write(limits::SYSTEM_PROPOSAL_TIMEOUT));
+            let decided = self.env.timeout(time_limit, first);
             decided.await.unwrap_or(Err(SystemError::OutcomeUnknown))
         }
         .boxed()

@@ -123,7 +123,8 @@ impl System {
                 Err(_) => false,
             }
         };
-        self.env.timeout(limits::VIEW_PROBE_MAX, fetched).await == Ok(true)
+        let time_limit = self.delays().for_call(limits::VIEW_PROBE_MAX);
+        self.env.timeout(time_limit, fetched).await == Ok(true)
     }
 
     /// Waits for the next view of a node, and publishes it. Returns false if the stream has ended or is of no use.

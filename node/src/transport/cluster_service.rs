@@ -37,8 +37,12 @@ impl Services {
         let Some(group) = self.node.replicas.group(shard) else {
             return Err(Status::not_found("this node has no replica of the shard"));
         };
-        let (state, wait) = (group.state(), limits::CHECKPOINT_WAIT_MAX);
-        if !state.applies_within(log_index, wait).await {
+        let wait = self
+            .node
+            .system
+            .delays()
+            .for_write(limits::CHECKPOINT_WAIT_MAX);
+        if !group.state().applies_within(log_index, wait).await {
             let detail = format!("the replica has not reached entry {log_index}: verify again");
             return Err(Status::aborted(detail));
         }

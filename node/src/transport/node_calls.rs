@@ -10,11 +10,12 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures_util::future::BoxFuture;
-use futures_util::stream::BoxStream;
-use futures_util::{FutureExt as _, Stream};
+use futures_util::stream::{BoxStream, FuturesUnordered};
+use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use parking_lot::Mutex;
 use quorate_link::certs::node_server_name;
 use quorate_link::client::{ChannelOptions, TlsClient, cause_of};
+use quorate_link::env::{Elapsed, Env};
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
@@ -44,17 +45,24 @@ struct Shared {
     cluster_id: String,
     addresses: Arc<AddressBook>,
     tls: TlsClient,
-    /// By node: its addresses, and a connection that reconnects by itself.
+    env: Env,
+    /// By node: its addresses, and a connection that has answered every call so far.
     deliveries: Mutex<BTreeMap<NodeId, (Vec<String>, Channel)>>,
 }
 
 impl NodeCalls {
-    pub(crate) fn new(cluster_id: String, addresses: Arc<AddressBook>, tls: TlsClient) -> Self {
+    pub(crate) fn new(
+        cluster_id: String,
+        addresses: Arc<AddressBook>,
+        tls: TlsClient,
+        env: Env,
+    ) -> Self {
         Self {
             shared: Arc::new(Shared {
                 cluster_id,
                 addresses,
                 tls,
+                env,
                 deliveries: Mutex::default(),
             }),
         }
@@ -62,39 +70,47 @@ impl NodeCalls {
 }
 
 impl Shared {
-    async fn dial(&self, node: NodeId) -> Result<Channel, PeerUnreachable> {
-        self.dial_first(node, &self.addresses.of(node)).await
+    async fn dial(
+        &self,
+        node: NodeId,
+        options: ChannelOptions,
+    ) -> Result<Channel, PeerUnreachable> {
+        self.dial_first(node, &self.addresses.of(node), options)
+            .await
     }
 
-    /// Connects to the first of these addresses that answers.
+    /// Connects to the first of these addresses that answers. Each is dialled once the one before has failed or is late.
     async fn dial_first(
         &self,
         node: NodeId,
         addresses: &[String],
+        options: ChannelOptions,
     ) -> Result<Channel, PeerUnreachable> {
+        let name = node_server_name(node);
         let mut failed = PeerUnreachable::new(node, "its address is unknown");
-        for address in addresses {
-            let options = ChannelOptions {
-                connect_timeout: limits::CONNECT_TIMEOUT,
-                ..ChannelOptions::default()
-            };
-            let name = node_server_name(node);
-            match self.tls.connect(address, &name, options).await {
-                Ok(channel) => return Ok(channel),
-                Err(error) => failed = PeerUnreachable::new(node, cause_of(&error)),
+        let (mut addresses, mut attempts) = (addresses.iter(), FuturesUnordered::new());
+        loop {
+            if let Some(address) = addresses.next() {
+                attempts.push(self.tls.connect_persistently(address, &name, options));
+            }
+            let ended = self.env.timeout(limits::CONNECT_TIMEOUT, attempts.next());
+            match ended.await {
+                Ok(Some(Ok(channel))) => return Ok(channel),
+                Ok(Some(Err(error))) => failed = PeerUnreachable::new(node, cause_of(&error)),
+                Ok(None) => return Err(failed),
+                Err(Elapsed) => {}
             }
         }
-        Err(failed)
     }
 
     async fn dial_peer(&self, node: NodeId) -> Result<PeerClient<Channel>, PeerUnreachable> {
-        Ok(PeerClient::new(self.dial(node).await?)
+        Ok(PeerClient::new(self.dial(node, for_bulk()).await?)
             .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
             .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX))
     }
 
     async fn dial_cluster(&self, node: NodeId) -> Result<ClusterClient<Channel>, SystemError> {
-        let channel = self.dial(node).await.map_err(|error| {
+        let channel = self.dial(node, for_calls()).await.map_err(|error| {
             tracing::debug!(%error, "cannot connect to a node");
             SystemError::Unavailable
         })?;
@@ -110,9 +126,34 @@ impl Shared {
         {
             return Ok(channel.clone());
         }
-        let channel = self.dial_first(node, &addresses).await?;
+        let channel = self.dial_first(node, &addresses, for_bulk()).await?;
         connections().insert(node, (addresses, channel.clone()));
         Ok(channel)
+    }
+}
+
+fn for_calls() -> ChannelOptions {
+    ChannelOptions {
+        connect_timeout: limits::CONNECT_TIMEOUT,
+        ..ChannelOptions::default()
+    }
+}
+
+/// For connections on which a ping may wait behind much data.
+fn for_bulk() -> ChannelOptions {
+    ChannelOptions {
+        keepalive_interval: Some(limits::KEEPALIVE_INTERVAL),
+        keepalive_timeout: limits::KEEPALIVE_TIMEOUT,
+        ..for_calls()
+    }
+}
+
+/// Forgets the connection for deliveries when it is dropped, because a call has failed or its caller has given up.
+struct Unanswered<'s>(&'s Shared, NodeId);
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        self.0.deliveries.lock().remove(&self.1);
     }
 }
 
@@ -173,7 +214,8 @@ impl Calls for NodeCalls {
     ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
         let shared = Arc::clone(&self.shared);
         async move {
-            let mut client = PeerClient::new(shared.dial_first(node, &[address]).await?);
+            let mut client =
+                PeerClient::new(shared.dial_first(node, &[address], for_calls()).await?);
             let answer = client.identify(IdentifyRequest {}).await;
             answer.map(Response::into_inner).map_err(refused(node))
         }
@@ -267,8 +309,10 @@ impl Calls for NodeCalls {
         let shared = Arc::clone(&self.shared);
         async move {
             let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
-            let sent = client.deliver_stock(request).await;
-            sent.map(Response::into_inner).map_err(refused(node))
+            let unanswered = Unanswered(&shared, node);
+            let sent = client.deliver_stock(request).await.map_err(refused(node))?;
+            std::mem::forget(unanswered);
+            Ok(sent.into_inner())
         }
         .boxed()
     }

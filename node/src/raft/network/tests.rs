@@ -37,6 +37,7 @@ impl Peers {
                 session: 1,
                 seq: 0,
                 outgoing,
+                window: Arc::default(),
             },
             replies: received,
             guard: Box::new(()),
@@ -193,10 +194,11 @@ async fn the_stream_to_a_replica_that_is_too_far_behind_ends() {
 
 /// openraft would wait for ever, and send this replica no further heartbeat.
 #[tokio::test]
-async fn a_heartbeat_without_a_reply_ends() {
+async fn a_heartbeat_ends_with_its_connection() {
     let mut setup = setup().await;
     let mut client = setup.network.new_heartbeat_client(2, &RECEIVER).await;
-    let _silent = setup.peers.connect(client.route);
+    let (_requests, replies) = setup.peers.connect(client.route);
+    drop(replies);
     let request = heartbeat();
     let option = RPCOption::new(Duration::from_millis(1));
     let results = client.stream_append(stream::iter([request]), option).await;

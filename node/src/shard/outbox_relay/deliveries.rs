@@ -125,12 +125,10 @@ async fn send(system: &System, node: NodeId, queued: Vec<Queued>) -> bool {
         founding: system.founding(),
     };
     let call = system.calls.deliver_stock(node, request);
-    // The receiver stops after [`limits::DELIVERY_TIMEOUT`]. A delivery may still be applied after that.
-    match system
-        .env
-        .timeout(limits::DELIVERY_CALL_TIMEOUT, call)
-        .await
-    {
+    // The receiver gives up a little earlier. A delivery may still be applied after that.
+    let delays = system.delays();
+    let time_limit = delays.for_call(delays.for_write(limits::DELIVERY_CALL_TIMEOUT));
+    match system.env.timeout(time_limit, call).await {
         Ok(Ok(response)) => {
             for (queued, applied) in queued.into_iter().zip(response.applied) {
                 // The outbox relay may have restarted and no longer wait.

@@ -84,14 +84,15 @@ pub(super) async fn apply(
         return false;
     };
     let env = &replicas.system.env;
+    let time_limit = replicas.system.delays().for_write(limits::DELIVERY_TIMEOUT);
     let (waiting, reply) = oneshot::channel();
     requests.submit_command(PendingCommand {
         command,
         bytes: limits::DELIVERED_ROW_BYTES * (rows + 1),
-        deadline: env.monotonic() + limits::DELIVERY_TIMEOUT,
+        deadline: env.monotonic() + time_limit,
         reply: ReplyTo::Local(waiting),
     });
-    match env.timeout(limits::DELIVERY_TIMEOUT, reply).await {
+    match env.timeout(time_limit, reply).await {
         Ok(Ok(shard_reply::Body::Write(reply))) => {
             encoding::decode("outcome", &reply.outcome) == Ok(Outcome::Done)
         }

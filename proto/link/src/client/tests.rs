@@ -139,6 +139,33 @@ async fn a_silent_address_hides_no_other_and_is_dialled_once() {
 }
 
 #[tokio::test]
+async fn a_persistent_client_uses_a_late_handshake_and_does_not_wait_for_a_lost_one() {
+    // The first connection is delayed beyond the limit, or for ever. The others then hang, or work.
+    for (first, others) in [(2 * SHORT, 10 * LONG), (10 * LONG, Duration::ZERO)] {
+        let (env, material) = (Env::system(), any_material());
+        let (server, (line, address)) = (serve(&material).await, listener().await);
+        let tasks = env.clone();
+        let _line = env.spawn("line", async move {
+            for delay in std::iter::once(first).chain(std::iter::repeat(others)) {
+                let (delayed, (mut near, _)) = (tasks.sleep(delay), line.accept().await.unwrap());
+                tasks.spawn("connection", async move {
+                    delayed.await;
+                    let mut far = tokio::net::TcpStream::connect(server).await.unwrap();
+                    let _ = tokio::io::copy_bidirectional(&mut near, &mut far).await;
+                });
+            }
+        });
+        let client = client_with(&material, Arc::new(move |_| Ok(vec![address])));
+        let options = ChannelOptions {
+            connect_timeout: SHORT,
+            ..ChannelOptions::default()
+        };
+        let connected = client.connect_persistently(NAME, NODE_SERVER_NAME, options);
+        env.timeout(LONG, connected).await.unwrap().unwrap();
+    }
+}
+
+#[tokio::test]
 async fn an_error_says_whose_certificate_is_refused_and_why() {
     const THEIRS: &str = "the peer's certificate is refused here";
     const OURS: &str = "the peer refuses the certificate of this process";

@@ -195,6 +195,25 @@ groups:
           summary: 'Node {{ $labels.node }} does not answer the other nodes.'
           runbook: docs/operating/runbooks.md#quoratenodeunresponsive
 
+      # A peer that no node reaches has the alerts above.
+      - alert: QuorateLinkDown
+        expr: quorate_node_link_up == 0 and on (cluster, peer) quorate_node_link_up == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} does not reach node {{ $labels.peer }}, which other nodes reach.'
+          runbook: docs/operating/runbooks.md#quoratelinkdown
+
+      - alert: QuorateLinkSlow
+        expr: quorate_node_link_round_trip_milliseconds >= 400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A round trip from {{ $labels.instance }} to node {{ $labels.peer }} takes {{ $value }} ms.'
+          runbook: docs/operating/runbooks.md#quoratelinkslow
+
       - alert: QuorateNodeAddressWrong
         expr: quorate_node_address_wrong == 1
         for: 1m

@@ -15,6 +15,7 @@ const SALE_AGE_MAX = 60_000;
  * @property {Problem[]} problems
  * @property {number} [last_sale_age_ms]
  * @property {boolean} being_restored
+ * @property {boolean} [gateway_cut_off]
  * @property {{ shard: number, leader_node: number }[]} shards
  */
 
@@ -58,6 +59,7 @@ function headlineOf(status, problems) {
   const selling = problems[0]?.selling ?? "SELLING_YES";
   if (selling === "SELLING_NO") return ["stopped", "stopped"];
   if (selling === "SELLING_PARTLY") return ["stopped", "partly"];
+  if (status.gateway_cut_off) return ["stopped", "unknown"];
   if (selling !== "SELLING_YES") return ["stopped", "probablyNot"];
   if (status.selling === "SELLING_UNSPECIFIED") return ["warning", "probably"];
   const hasSold = (status.last_sale_age_ms ?? Number.POSITIVE_INFINITY) <= SALE_AGE_MAX;

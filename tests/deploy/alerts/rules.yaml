@@ -268,6 +268,36 @@ tests:
         exp_samples:
           - {labels: '{node="3"}', value: 1}
 
+  - name: a link that is down fires, and the links to a dead node do not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_node_link_up{instance="a", peer="3"}', values: 1x9}
+      - {series: 'quorate_node_link_up{instance="b", peer="3"}', values: 0x9}
+      - {series: 'quorate_node_link_up{instance="a", peer="4"}', values: 0x9}
+      - {series: 'quorate_node_link_up{instance="b", peer="4"}', values: 0x9}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateLinkDown", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: []
+      - expr: count by (instance, peer) (ALERTS{alertname="QuorateLinkDown", alertstate="firing"})
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{instance="b", peer="3"}', value: 1}
+
+  - name: a slow link fires, and a distant zone does not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_node_link_round_trip_milliseconds{instance="a", peer="2"}', values: 300x15}
+      - {series: 'quorate_node_link_round_trip_milliseconds{instance="a", peer="3"}', values: 490x15}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateLinkSlow", alertstate="firing"}
+        eval_time: 9m
+        exp_samples: []
+      - expr: count by (peer) (ALERTS{alertname="QuorateLinkSlow", alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{peer="3"}', value: 1}
+
   - name: a wrong address fires
     interval: 1m
     input_series:

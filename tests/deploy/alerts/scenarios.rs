@@ -52,14 +52,14 @@ pub(crate) const SCENARIOS: [Scenario; 13] = [
         description: "a node's packets are dropped; Prometheus still reaches it",
         fault: Fault::Chaos(Kind::SilentNode),
         expected: &["QuorateNodeUnresponsive", "QuorateReplicasMissing"],
-        tolerated: &[NODE_LOST, FAILOVER],
+        tolerated: &[NODE_LOST, FAILOVER, &["QuorateLinkDown"]],
     },
     Scenario {
         name: "silent-zone",
         description: "the same for both nodes of a zone",
         fault: Fault::SilentZone,
         expected: &["QuorateNodeUnresponsive", "QuorateReplicasMissing"],
-        tolerated: &[NODE_LOST, FAILOVER],
+        tolerated: &[NODE_LOST, FAILOVER, &["QuorateLinkDown"]],
     },
     Scenario {
         name: "hung-disk",

@@ -45,6 +45,10 @@ pub(super) async fn current_advice(context: &CliContext) -> Option<String> {
 
 /// `None` if a majority of every shard can vote.
 pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
+    if status.gateway_cut_off {
+        let advice = "this gateway reaches no majority: check the network and the nodes, or ask a gateway in another zone";
+        return Some(advice.to_owned());
+    }
     let (mut shards, mut silent, mut faulty) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     let is_stopped = |shard: &&ShardStatus| {
         shard.leader_node == 0 || status.shards_without_leader.contains(&shard.shard)
@@ -67,6 +71,13 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
         [0, ..] => format!("{} shards, among them the system shard, have", shards.len()),
         _ => format!("{} shards have", shards.len()),
     };
+    // A silent node may be selling behind a broken network, and a repair would then lose those sales.
+    let mut nodes = status.nodes.iter();
+    let last_resort = if nodes.any(|it| silent.contains(&it.node_id) && !it.stopped) {
+        "they may be selling behind a broken network; only if they are lost for good, follow docs/operating/repair.md"
+    } else {
+        "if the disks are lost, run `quorate admin shard repair`"
+    };
     let steps = [("start", silent), ("check the disk of", faulty)].into_iter();
     let steps = steps
         .filter(|(_, nodes)| !nodes.is_empty())
@@ -75,19 +86,21 @@ pub(super) fn advice(status: &GetStatusResponse) -> Option<String> {
             format!("{step} {}", nodes.join(", "))
         });
     let steps = steps.collect::<Vec<_>>().join(" and ");
-    Some(format!(
-        "{shards} no majority: {steps} (if the disks are lost, run `quorate admin shard repair`)"
-    ))
+    Some(format!("{shards} no majority: {steps} ({last_resort})"))
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::admin::ReplicaStatus;
+    use quorate_proto::admin::{NodeStatus, ReplicaStatus};
 
     use super::*;
 
-    /// Shard 0 is on nodes 1 to 3, shard 1 on nodes 2 to 4. Neither has a leader.
     fn advice_without(down: &[u64]) -> String {
+        advice(&status_without(down)).unwrap_or_default()
+    }
+
+    /// Shard 0 is on nodes 1 to 3, shard 1 on nodes 2 to 4. Neither has a leader.
+    fn status_without(down: &[u64]) -> GetStatusResponse {
         let replica = |node_id| ReplicaStatus {
             node_id,
             health: match down.contains(&node_id) {
@@ -102,11 +115,29 @@ mod tests {
             replicas: (u64::from(shard) + 1..).take(3).map(replica).collect(),
             ..ShardStatus::default()
         };
-        let status = GetStatusResponse {
+        let node = |node_id: &u64| NodeStatus {
+            node_id: *node_id,
+            stopped: true,
+            ..NodeStatus::default()
+        };
+        GetStatusResponse {
+            nodes: down.iter().map(node).collect(),
             shards: vec![shard(0), shard(1)],
             ..GetStatusResponse::default()
+        }
+    }
+
+    #[test]
+    fn the_repair_is_named_only_if_the_silent_nodes_are_known_not_to_run() {
+        let names_repair = |status: &GetStatusResponse| {
+            advice(status).is_some_and(|advice| advice.contains("shard repair"))
         };
-        advice(&status).unwrap_or_default()
+        let mut status = status_without(&[1, 2]);
+        assert!(names_repair(&status));
+        status.gateway_cut_off = true;
+        assert!(!names_repair(&status));
+        (status.gateway_cut_off, status.nodes[1].stopped) = (false, false);
+        assert!(!names_repair(&status));
     }
 
     #[test]

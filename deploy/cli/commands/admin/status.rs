@@ -20,8 +20,8 @@ use super::majority;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 only if all is well; with 6 if every shard sells, but a node, a shard or the archive is not well, a certificate ends
-    /// within 30 days, or a server has older keys; with 5 if a shard does not sell or no gateway answers
+    /// Exit with 0 only if all is well, so that any one node may be stopped; with 6 if every shard sells, but a node, a link, a shard or the archive is not well, a certificate ends
+    /// within 30 days, or a server has older keys; with 5 if a shard does not sell, or no gateway that reaches most nodes answers
     #[arg(long)]
     check: bool,
 }
@@ -50,7 +50,7 @@ fn verdict(status: &GetStatusResponse) -> Exit {
         shard.leader().is_none() || status.shards_without_leader.contains(&shard.shard)
     };
     let mut data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
-    if status.being_restored || data_shards.any(is_stopped) {
+    if status.being_restored || status.gateway_cut_off || data_shards.any(is_stopped) {
         Exit::Unavailable
     } else if status.health() == Health::Ok && !status.problems.iter().any(fails_check) {
         Exit::Ok
@@ -110,6 +110,10 @@ fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
         Selling::Yes if status.problems.is_empty() => (Style::Good, "people can buy"),
         Selling::Yes => (Style::Warning, "people can buy, but:"),
         Selling::Partly => (Style::Bad, "some people cannot buy:"),
+        Selling::Unknown if status.gateway_cut_off => (
+            Style::Bad,
+            "this gateway cannot sell, and cannot tell whether others can:",
+        ),
         Selling::Unknown => (Style::Bad, "people probably cannot buy:"),
         Selling::No => (Style::Bad, "nobody can buy:"),
     };

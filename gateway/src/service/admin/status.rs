@@ -1,11 +1,15 @@
 //! The state of every node, shard and program, from what the nodes report. A node that does not answer is unknown, and
-//! so is everything that only it could report. A shard that has lost its majority is bad, unless no node answers at all: then
-//! the fault may be this gateway's.
+//! so is everything that only it could report. A shard is well only if it could spare any one replica. One that has lost its
+//! majority is bad, unless this gateway is cut off: the shard may then be selling without it.
 
 mod gateways;
+mod network;
 mod problems;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -46,13 +50,15 @@ pub(crate) async fn cluster_status(
 ) -> GetStatusResponse {
     let nodes = map.nodes().map(|info| info.id);
     let reports = reports(shards, nodes, deadline).await;
-    let mut status = assemble(map, &reports);
+    let mut gateways = Gateways::of(own, &reports, shards.env.unix_ms());
+    let mut status = assemble(map, &reports, &gateways);
+    if status.gateway_cut_off {
+        gateways.forget_the_unseen();
+    }
     if shards.directory.awaits_restore(map) {
         status.being_restored = true;
         status.set_health(Health::Bad);
     }
-    let now_ms = shards.env.unix_ms();
-    let gateways = Gateways::of(own, &reports, now_ms);
     status.problems = problems::find(&problems::Evidence {
         map,
         reports: &reports,
@@ -77,7 +83,7 @@ pub(crate) async fn cluster_status(
 pub(super) async fn of_system(shared: &Shared, map: &ShardMap, deadline: Duration) -> ShardStatus {
     let hosts = map.system().placed().map(|(_, node)| node);
     let reports = reports(&shared.shards, hosts, deadline).await;
-    shard_status(map.view(), map.system(), &reports)
+    shard_status(map.view(), map.system(), &reports, &Overview::of(&reports))
 }
 
 /// False as long as some sites are not known.
@@ -121,22 +127,44 @@ pub(super) fn worst(healths: impl IntoIterator<Item = Health>) -> Health {
     healths.into_iter().max_by_key(rank).unwrap_or(Health::Ok)
 }
 
-fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
+/// What the reports of all nodes say about each shard's surroundings.
+struct Overview {
+    broken_links: BTreeSet<(NodeId, NodeId)>,
+    /// Whether a majority that does not answer this gateway is taken for lost.
+    is_complete: bool,
+}
+
+impl Overview {
+    fn of(reports: &Reports) -> Self {
+        Self {
+            broken_links: network::broken_links(reports),
+            is_complete: reports.values().any(Result::is_ok),
+        }
+    }
+}
+
+fn assemble(map: &ShardMap, reports: &Reports, gateways: &Gateways) -> GetStatusResponse {
     let view = map.view();
-    let all = std::iter::once(map.system()).chain(map.shards());
-    let shards = all.clone().map(|shard| shard_status(view, shard, reports));
-    let shards: Vec<ShardStatus> = shards.collect();
-    let stopped = all.filter(|shard| !can_commit(shard, reports));
     let nodes: Vec<NodeStatus> = map
         .nodes()
         .map(|info| NodeStatus {
             address: info.address.clone(),
             zone: info.zone.clone(),
             drained: view.drained.contains(&info.id),
+            stopped: network::is_stopped(info.id, reports, gateways),
             trust: reports[&info.id].iter().find_map(|it| it.trust.clone()),
             ..with_findings(node_status(map, info.id, &reports[&info.id]), view)
         })
         .collect();
+    let gateway_cut_off = network::is_cut_off(map, &nodes);
+    let mut overview = Overview::of(reports);
+    overview.is_complete &= !gateway_cut_off;
+    let all = std::iter::once(map.system()).chain(map.shards());
+    let shards = all
+        .clone()
+        .map(|shard| shard_status(view, shard, reports, &overview));
+    let shards: Vec<ShardStatus> = shards.collect();
+    let stopped = all.filter(|shard| !can_commit(shard, reports));
     let healths = nodes.iter().map(NodeStatus::health);
     let healths = healths.chain(shards.iter().map(ShardStatus::health));
     let healths = healths.chain(view.is_being_restored().then_some(Health::Bad));
@@ -150,7 +178,8 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
             .map_or_else(String::new, |id| format!("{:016x}", id.get())),
         health: worst(healths).into(),
         programs: programs(map, reports),
-        detail: summary(map, &nodes, &stopped),
+        detail: summary(map, &nodes, &stopped, gateway_cut_off),
+        gateway_cut_off,
         being_restored: view.is_being_restored(),
         restored_backup_id: view.restored.map_or_else(Bytes::new, |restored| {
             Bytes::copy_from_slice(restored.backup.bytes())
@@ -163,7 +192,7 @@ fn assemble(map: &ShardMap, reports: &Reports) -> GetStatusResponse {
 }
 
 /// What is wrong with the cluster, the worst first. `stopped`: the shards without a leader.
-fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32]) -> String {
+fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32], is_cut_off: bool) -> String {
     let mut parts = Vec::new();
     if map.view().is_being_restored() {
         parts.push(
@@ -172,6 +201,10 @@ fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32]) -> String {
     }
     if nodes.iter().all(|node| node.health() == Health::Unknown) {
         parts.push("no node answers this gateway".to_owned());
+        return parts.join("; ");
+    }
+    if is_cut_off {
+        parts.push("this gateway is cut off from most nodes".to_owned());
         return parts.join("; ");
     }
     let is_system = |shard: &&u32| **shard == ShardId::SYSTEM.get();
@@ -259,13 +292,20 @@ fn node_status(
         disk_free_bytes: report.disk_free_bytes,
         disk_capacity_bytes: report.disk_capacity_bytes,
         release: report.release.clone(),
+        links: report.links.clone(),
+        sync_us: report.sync_us,
         certificate_expires_at: certificate.map(|it| timestamp(it.expires_ms)),
         authority_expires_at: certificate.map(|it| timestamp(it.authority_expires_ms)),
         ..status
     }
 }
 
-fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> ShardStatus {
+fn shard_status(
+    view: &ClusterView,
+    shard: &ShardInfo,
+    reports: &Reports,
+    overview: &Overview,
+) -> ShardStatus {
     let leader = leader(shard.shard, reports);
     let last_index = leader.map(|(_, replica)| replica.last_index);
     let replicas: Vec<ReplicaStatus> = shard
@@ -276,6 +316,11 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
             if status.health() == Health::Bad && view.is_absent(shard.shard, replica) {
                 "it is on a disk that the node has started without".clone_into(&mut status.detail);
             }
+            let is_behind = leader.is_some_and(|(_, it)| it.nodes_behind.contains(&node.get()));
+            if status.health() == Health::Ok && is_behind {
+                status.set_health(Health::Bad);
+                "it does not keep up with the leader".clone_into(&mut status.detail);
+            }
             status
         })
         .collect();
@@ -283,7 +328,12 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
     let members = &replicas[..shard.replicas.len()];
     let is_usable = |replica: &&ReplicaStatus| replica.voter && replica.health() == Health::Ok;
     let (usable, all) = (members.iter().filter(is_usable).count(), members.len());
-    let is_stopped = !can_commit(shard, reports) && reports.values().any(Result::is_ok);
+    let is_stopped = !can_commit(shard, reports) && overview.is_complete;
+    let hosts = |node: NodeId| members.iter().any(|it| it.node_id == node.get());
+    let mut broken_links = overview.broken_links.iter();
+    let broken_link = broken_links.find(|(one, other)| hosts(*one) && hosts(*other));
+    let leader_node = leader.map(|(node, _)| node);
+    let leader_node = leader_node.or_else(|| silent_leader(shard.shard, reports));
     let (health, detail) = match leader {
         _ if is_stopped && 2 * usable <= all => (
             Health::Bad,
@@ -300,7 +350,11 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
             Health::Bad,
             format!("was repaired, and has only {all} of {} replicas so far", all + shard.replicas_lacking()),
         ),
-        _ => shard_health(leader.is_some(), voters(shard.shard, reports), members),
+        Some(_) if let Some((one, other)) = broken_link => (
+            Health::Bad,
+            format!("has a leader, but node {one} and node {other} cannot reach each other"),
+        ),
+        _ => shard_health(leader_node.is_some(), voters(shard.shard, reports), members),
     };
     ShardStatus {
         shard: shard.shard.get(),
@@ -309,7 +363,7 @@ fn shard_status(view: &ClusterView, shard: &ShardInfo, reports: &Reports) -> Sha
         epoch: shard.epoch.get(),
         health: health.into(),
         detail,
-        leader_node: leader.map_or(0, |(node, _)| node.get()),
+        leader_node: leader_node.map_or(0, NodeId::get),
         term: leader.map_or(0, |(_, replica)| replica.term),
         replicas,
         outbox_pending: leader.map_or(0, |(_, replica)| replica.outbox_pending),
@@ -335,11 +389,20 @@ fn leader(shard: ShardId, reports: &Reports) -> Option<(NodeId, &ReplicaReport)>
         .max_by_key(|(_, replica)| (replica.term, replica.replica_id))
 }
 
+/// A leader that does not answer this gateway, but from which a follower hears.
+fn silent_leader(shard: ShardId, reports: &Reports) -> Option<NodeId> {
+    let replicas = reports.values().flatten();
+    let led = replicas.filter_map(|report| replica_of(report, shard).filter(|it| it.is_led));
+    let mut leaders = led.map(|replica| NodeId(replica.leader_node));
+    leaders.find(|node| network::answers_only_nodes(*node, reports))
+}
+
 /// Whether the shard has a leader that can write, and a majority that can. A node whose disk hangs may still confirm its leader.
 fn can_commit(shard: &ShardInfo, reports: &Reports) -> bool {
     let can_write = |node| !matches!(reports.get(&node), Some(Ok(report)) if report.disk_hangs);
-    leader(shard.shard, reports).is_some_and(|(node, _)| can_write(node))
-        && shard.has_majority(can_write)
+    let leader = leader(shard.shard, reports).map(|(node, _)| node);
+    let leader = leader.or_else(|| silent_leader(shard.shard, reports));
+    leader.is_some_and(can_write) && shard.has_majority(can_write)
 }
 
 /// Includes a replica that is being moved away: it votes until its successor does.

@@ -50,6 +50,12 @@ impl Gateways {
             last_sale_age_ms: sold_ms.max().map(|at_ms| now_ms.max(at_ms).abs_diff(at_ms)),
         }
     }
+
+    /// Leaves out the gateways that only seem gone, because they are on the other side of a partition.
+    pub(super) fn forget_the_unseen(&mut self) {
+        self.list.retain(|it| it.state() != GatewayState::Gone);
+        self.others_unknown = true;
+    }
 }
 
 fn process(sighting: &GatewaySighting) -> Option<u64> {

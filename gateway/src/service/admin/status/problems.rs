@@ -1,6 +1,7 @@
 //! Whether the cluster sells, and the problems that an operator should act on, each with its runbook.
 
 mod kept_sales;
+mod network;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -48,10 +49,16 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
             .remedy("check that the nodes run, and the network between them and the gateway");
         return found.0;
     }
+    if evidence.status.gateway_cut_off {
+        found.in_cut_off_gateway(evidence.status);
+        return found.0;
+    }
     found.in_content(evidence);
     found.in_stopped_shards(evidence);
     found.in_calls(evidence.gateways);
-    found.in_silent_nodes(evidence.status);
+    found.in_silent_nodes(evidence);
+    found.in_links(evidence);
+    found.in_slow_disks(evidence.status);
     for (id, report) in evidence.reports {
         if let Ok(report) = report {
             found.in_node(*id, report, evidence.map.view());
@@ -382,37 +389,17 @@ impl Found {
         }
     }
 
-    fn in_silent_nodes(&mut self, status: &GetStatusResponse) {
-        let silent = status
-            .nodes
-            .iter()
-            .filter(|node| node.health() == Health::Unknown);
-        // One that was drained may be switched off.
-        let silent: Vec<_> = silent
-            .filter(|node| !node.drained || node.replicas > 0)
-            .collect();
-        // A shard also has no leader during an ordinary election.
-        let lacks_majority = status.shards.iter().any(|it| {
-            status.shards_without_leader.contains(&it.shard)
-                && !it.missing_for_majority().is_empty()
-        });
-        let remedy = match silent[..] {
-            [] => return,
-            // A new disk cannot join a shard without a majority.
-            _ if lacks_majority => {
-                "start each with its own disk; if the disks are lost, run `quorate admin shard repair`".to_owned()
+    fn in_slow_disks(&mut self, status: &GetStatusResponse) {
+        for node in &status.nodes {
+            let sync = Duration::from_micros(node.sync_us);
+            if sync >= limits::SLOW_SYNC {
+                let (id, ms) = (node.node_id, sync.as_millis());
+                let detail =
+                    format!("the disk of node {id} is slow: every sync takes {ms} ms or more");
+                self.add(Kind::DiskSlow, "QuorateDiskSlow", detail)
+                    .remedy("check the disk, and its limits if it is a cloud volume");
             }
-            [_] => {
-                "start it, and stop no other node; if its machine is lost, deploy its bundle to a new one, or use `quorate admin node replace`".to_owned()
-            }
-            _ => "start them, and stop no other node".to_owned(),
-        };
-        let names = silent
-            .iter()
-            .map(|node| format!("node {} ({})", node.node_id, node.address));
-        let detail = format!("no answer from {}", listed(names));
-        self.add(Kind::NodeSilent, "QuorateNodeDown", detail)
-            .remedy(remedy);
+        }
     }
 
     fn in_node(&mut self, id: NodeId, report: &StatusResponse, view: &ClusterView) {
@@ -464,13 +451,14 @@ impl Found {
             shard.health() == Health::Bad && !ahead.iter().any(|it| it.shard == shard.shard)
         });
         if let Some(first) = short.next() {
-            let detail = match short.count() {
-                0 => format!("shard {} {}", first.shard, first.detail),
-                more => format!(
-                    "shard {} {}; {more} more lack a replica",
-                    first.shard, first.detail
-                ),
-            };
+            let mut detail = format!("shard {} {}", first.shard, first.detail);
+            if let Some(bad) = first.replicas.iter().find(|it| it.health() == Health::Bad) {
+                detail += &format!(" (node {}: {})", bad.node_id, bad.detail);
+            }
+            match short.count() {
+                0 => {}
+                more => detail += &format!("; {more} more lack a replica"),
+            }
             self.add(Kind::ReplicasMissing, "QuorateReplicasMissing", detail)
                 .remedy("stop no node until the replicas are complete");
         }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::directory::tests::{program, view_with_programs};
 use quorate_proto::{
+    admin::LinkStatus,
     cluster::AbsentReplica,
     ids::FoundingId,
     internal::{CertificateReport, ClockReport},
@@ -46,7 +47,11 @@ pub(super) fn replica(reports: &mut Reports, node: u64, shard: u32) -> &mut Repl
 
 fn status(reports: &Reports) -> GetStatusResponse {
     let program = program("mask", "UTC", &["mask"]).with_version(2);
-    assemble(&view_with_programs(7, "demo", 2, vec![program]), reports)
+    assemble(
+        &view_with_programs(7, "demo", 2, vec![program]),
+        reports,
+        &Gateways::default(),
+    )
 }
 
 #[test]
@@ -109,7 +114,7 @@ fn a_lost_majority_is_bad_unless_no_node_answers() {
         (Health::Unknown, "no node answers this gateway"),
     ];
     for (node, (health, detail)) in (1..).zip(expected) {
-        reports.insert(NodeId(node), Err(NodeCallError::NotConnected));
+        reports.insert(NodeId(node), Err(NodeCallError::NotListening));
         let status = status(&reports);
         assert_eq!(
             (status.health(), status.shards[1].health()),
@@ -118,6 +123,56 @@ fn a_lost_majority_is_bad_unless_no_node_answers() {
         assert_eq!(status.shards_without_leader, [0, 1, 2]);
         assert!(status.detail.starts_with(detail), "{}", status.detail);
     }
+}
+
+/// Lets a node report its link to another.
+pub(super) fn link(reports: &mut Reports, node: u64, node_id: u64, up: bool, round_trip_ms: u64) {
+    report(reports, node).links.push(LinkStatus {
+        node_id,
+        up,
+        round_trip_us: 1000 * round_trip_ms,
+    });
+}
+
+#[test]
+fn a_shard_is_bad_while_two_followers_cannot_reach_each_other_or_one_is_behind() {
+    let mut reports = healthy();
+    link(&mut reports, 3, 2, false, 0);
+    let cut = status(&reports);
+    assert_eq!(cut.health(), Health::Bad);
+    assert!(cut.shards[1].detail.contains("node 2 and node 3"));
+    assert!(cut.shards_without_leader.is_empty());
+
+    let mut reports = healthy();
+    replica(&mut reports, 1, 2).nodes_behind = vec![3];
+    let behind = status(&reports);
+    let healths: Vec<_> = behind.shards.iter().map(ShardStatus::health).collect();
+    assert_eq!(healths, [Health::Ok, Health::Ok, Health::Bad]);
+    assert_eq!(behind.shards[2].replicas[2].health(), Health::Bad);
+}
+
+#[test]
+fn a_gateway_that_is_cut_off_calls_no_shard_lost() {
+    let mut reports = healthy();
+    for node in [1, 2] {
+        reports.insert(NodeId(node), Err(NodeCallError::TimedOut));
+    }
+    let status = status(&reports);
+    assert!(status.gateway_cut_off);
+    assert_eq!(status.health(), Health::Unknown);
+    assert_eq!(status.detail, "this gateway is cut off from most nodes");
+}
+
+#[test]
+fn a_leader_that_only_this_gateway_misses_still_leads() {
+    let mut reports = healthy();
+    reports.insert(NodeId(1), Err(NodeCallError::NotConnected));
+    link(&mut reports, 2, 1, true, 1);
+    let follower = replica(&mut reports, 2, 2);
+    (follower.is_led, follower.leader_node) = (true, 1);
+    let status = status(&reports);
+    assert_eq!(status.shards_without_leader, [0, 1]);
+    assert_eq!(status.shards[2].leader_node, 1);
 }
 
 pub(super) fn report(reports: &mut Reports, node: u64) -> &mut StatusResponse {
@@ -169,7 +224,11 @@ fn what_the_cluster_knows_about_a_node_is_shown() {
     }];
     let mut reports = healthy();
     report(&mut reports, 3).replicas.pop();
-    let status = assemble(&ShardMap::new(&view).unwrap(), &reports);
+    let status = assemble(
+        &ShardMap::new(&view).unwrap(),
+        &reports,
+        &Gateways::default(),
+    );
     assert_eq!(status.founding, "00000000000000ab");
     assert_eq!(status.nodes[1].health(), Health::Bad);
     assert!(status.nodes[1].detail.contains("unresponsive"));

@@ -10,7 +10,7 @@ use quorate_proto::{
 use super::{
     super::{
         assemble,
-        tests::{healthy, replica, report},
+        tests::{healthy, link, replica, report},
     },
     *,
 };
@@ -27,6 +27,11 @@ struct Case {
 
 impl Case {
     fn kill(&mut self, node: u64) {
+        self.reports
+            .insert(NodeId(node), Err(NodeCallError::NotListening));
+    }
+
+    fn cut_off(&mut self, node: u64) {
         self.reports
             .insert(NodeId(node), Err(NodeCallError::NotConnected));
     }
@@ -63,7 +68,7 @@ fn problems_after(change: fn(&mut Case)) -> Vec<Problem> {
     change(&mut case);
     let program = Program::new(sample::draft(vec![case.rule])).unwrap();
     let map = view_with_programs(7, "demo", 2, vec![program]);
-    let mut status = assemble(&map, &case.reports);
+    let mut status = assemble(&map, &case.reports, &case.gateways);
     status.being_restored = case.is_being_restored;
     find(&Evidence {
         map: &map,
@@ -100,8 +105,46 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
     use Kind::*;
     use Selling::{No, Partly, Unknown, Yes};
     type Row = (fn(&mut Case), Selling, &'static [Kind]);
-    let rows: [Row; 25] = [
+    let rows: [Row; 32] = [
         (|_| {}, Yes, &[]),
+        (
+            |it| (1..=2).for_each(|node| it.cut_off(node)),
+            Unknown,
+            &[GatewayCutOff],
+        ),
+        (
+            // A firewall may refuse connections, and the missing gateway may be selling behind it.
+            |it| {
+                (1..=2).for_each(|node| it.kill(node));
+                it.add_gateway(GatewayState::Gone, 0);
+            },
+            Unknown,
+            &[GatewayCutOff],
+        ),
+        (
+            |it| {
+                it.cut_off(3);
+                link(&mut it.reports, 1, 3, true, 1);
+            },
+            Yes,
+            &[LinkDown],
+        ),
+        (
+            |it| link(&mut it.reports, 2, 3, false, 0),
+            Yes,
+            &[LinkDown, ReplicasMissing],
+        ),
+        (|it| link(&mut it.reports, 2, 3, true, 300), Yes, &[]),
+        (
+            |it| link(&mut it.reports, 2, 3, true, 490),
+            Yes,
+            &[LinkSlow],
+        ),
+        (
+            |it| report(&mut it.reports, 2).sync_us = 450_000,
+            Yes,
+            &[DiskSlow],
+        ),
         (|it| it.kill(3), Yes, &[NodeSilent]),
         (
             |it| (1..=2).for_each(|node| it.kill(node)),

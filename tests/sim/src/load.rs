@@ -292,7 +292,7 @@ impl Load {
         }
     }
 
-    /// Has a client sell in a range and then check, each with a single call to this gateway.
+    /// Has a client sell in a range and then check, each with a single call to this gateway. Returns the longer of their times.
     ///
     /// # Errors
     /// A call gets no verdict within the time limit.
@@ -301,8 +301,8 @@ impl Load {
         range: RingRange,
         (client, gateway): (u32, u64),
         time_limit: Duration,
-    ) -> Result<(), String> {
-        let citizen = citizen_in(range)?;
+    ) -> Result<Duration, String> {
+        let (citizen, mut longest) = (citizen_in(range)?, Duration::ZERO);
         let (request, quantity) = (request_id(self.env.unix_ms(), citizen), 1);
         for call in [Call::Sell { request, quantity }, Call::Check { quantity }] {
             let open = Open {
@@ -310,14 +310,16 @@ impl Load {
                 citizen,
                 call,
             };
+            let began = self.env.monotonic();
             let reply = self.call_within(open, gateway, time_limit).await;
+            longest = longest.max(self.env.monotonic() - began);
             if !matches!(reply, Reply::Verdict(_)) {
                 return Err(format!(
                     "{call:?} in {range} has no verdict within {time_limit:?}: {reply:?}"
                 ));
             }
         }
-        Ok(())
+        Ok(longest)
     }
 
     /// Repeats each call until it is answered. Returns the last reply.

@@ -14,6 +14,8 @@ use quorate_proto::admin::{GetStatusResponse, Health, Selling};
 use quorate_proto::cluster::ShardInfo;
 use quorate_proto::command::GatewayCommand;
 use quorate_proto::encoding;
+use quorate_proto::ids::ShardId;
+use quorate_proto::ring::RingRange;
 
 use super::{Driver, HEAL_TIME_MAX, PAUSE, RECOVERS, site_profile};
 use crate::coverage::Event;
@@ -28,9 +30,9 @@ pub(super) const FOLLOWER_CATCHES_UP: &str = "a follower catches up at the speed
 pub(super) const GREEN_IS_SAFE: &str = "green means safe";
 pub(super) const ADVICE_IS_HARMLESS: &str = "advice does no harm";
 
-/// A shard with a leader answers within this time and so many steps.
+/// A shard that keeps its leader answers within this time and so many steps.
 const ANSWER: (Duration, u32) = (Duration::from_secs(2), 6);
-/// The same after its leader was stopped or cut off.
+/// The same if it gets another one, and while the conditions are new.
 const FAILOVER: (Duration, u32) = (Duration::from_secs(6), 15);
 /// The status shows a link that is cut or drops large frames after this time.
 const NOTICE_TIME: Duration = Duration::from_secs(10);
@@ -81,7 +83,7 @@ impl Driver {
         served.await.map_err(violated(MAJORITY_SELLS))
     }
 
-    /// Sells and checks in all shards at once, except those for which there is no gateway.
+    /// Sells and checks in all shards at once, except those for which there is no gateway. `limit`: for those that keep their leaders.
     async fn serve(
         &self,
         gateway_for: impl Fn(&ShardInfo) -> Option<ProcessId>,
@@ -90,12 +92,32 @@ impl Driver {
         let shards = self.cluster.shards();
         let targets = shards
             .iter()
-            .filter_map(|shard| Some((shard.range?, gateway_for(shard)?)));
-        let calls = (FIRST_CLIENT..).zip(targets).map(|(client, (range, via))| {
-            let caller = (client, via - FIRST_GATEWAY);
-            self.load.serve_once(range, caller, self.time_limit(limit))
-        });
+            .filter_map(|shard| Some((shard.shard, shard.range?, gateway_for(shard)?)));
+        let serve = async |(client, (shard, range, via)): (
+            u32,
+            (ShardId, RingRange, ProcessId),
+        )| {
+            let (caller, leaders) = ((client, via - FIRST_GATEWAY), self.leaders_of(shard));
+            let took = self
+                .load
+                .serve_once(range, caller, self.time_limit(FAILOVER));
+            let (took, time_limit) = (took.await?, self.time_limit(limit));
+            if took > time_limit && self.leaders_of(shard) == leaders {
+                return Err(format!(
+                    "shard {shard} has kept its leader, and answers after {took:?} instead of {time_limit:?}"
+                ));
+            }
+            Ok(())
+        };
+        let calls = (FIRST_CLIENT..).zip(targets).map(serve);
         try_join_all(calls).await.map(drop)
+    }
+
+    /// The nodes that consider themselves the leader of a shard, with their terms.
+    fn leaders_of(&self, shard: ShardId) -> Vec<(ProcessId, u64)> {
+        let replicas = self.cluster.replicas().into_iter();
+        let leaders = replicas.filter(|(_, seen)| seen.shard == shard && seen.leads);
+        leaders.map(|(node, seen)| (node, seen.term)).collect()
     }
 
     fn connects(&self, one: ProcessId, other: ProcessId) -> bool {

@@ -5,6 +5,7 @@ mod disk_views;
 mod driver;
 mod elections;
 mod extended;
+mod lasting;
 mod outages;
 mod pepper;
 mod repairs;

@@ -338,9 +338,11 @@ pub(crate) const WATCHES_PER_CERTIFICATE_MAX: usize = 32;
 
 /// A connection that was idle for this long is pinged, so that the streams of a machine that has disappeared end.
 pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
-/// A connection that does not answer a ping within this time is closed. A ping may wait behind a megabyte on a narrow line, and links
-/// and calls notice a lost node much earlier.
-pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(60);
+/// A connection that does not answer a ping within this time is closed. Callers give up much earlier.
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The same at the sender of entries, snapshots or deliveries, whose ping may wait behind a megabyte on a narrow line. Links and calls
+/// notice a lost node much earlier.
+pub(crate) const BULK_KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Largest request that only names a cluster, a shard or a log entry, bytes.
 pub(crate) const QUESTION_BYTES_MAX: usize = 1024;

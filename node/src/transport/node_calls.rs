@@ -143,7 +143,7 @@ fn for_calls() -> ChannelOptions {
 fn for_bulk() -> ChannelOptions {
     ChannelOptions {
         keepalive_interval: Some(limits::KEEPALIVE_INTERVAL),
-        keepalive_timeout: limits::KEEPALIVE_TIMEOUT,
+        keepalive_timeout: limits::BULK_KEEPALIVE_TIMEOUT,
         ..for_calls()
     }
 }

@@ -199,6 +199,13 @@ fn reports() -> Vec<Vec<u8>> {
         disk_free_bytes: 1 << 34,
         disk_capacity_bytes: 1 << 36,
         gateways: Vec::new(),
+        links: vec![quorate_proto::admin::LinkStatus {
+            node_id: 3,
+            up: true,
+            round_trip_us: 80_000,
+        }],
+        sync_us: 900,
+        kept_sales: 7,
         written_bytes: 1 << 40,
         replicas: vec![internal::ReplicaReport {
             shard: 1,

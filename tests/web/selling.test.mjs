@@ -91,12 +91,17 @@ test("a problem that stops sales is red, and an earlier release is never green",
     Object.assign(status, { selling: "SELLING_UNSPECIFIED", problems: [], gateways: [], recent: undefined });
     status.shards[1].leader_node = leader;
   };
+  const cutOff = (status) => {
+    reported("GATEWAY_CUT_OFF", "SELLING_UNKNOWN")(status);
+    status.gateway_cut_off = true;
+  };
   const cases = [
     [reported("RESTORING", "SELLING_NO"), "stopped", "We are not selling", "A backup is being restored"],
     [reported("NO_PROGRAM_IN_FORCE", "SELLING_NO"), "stopped", "We are not selling", "No program is in force"],
     [reported("CALLS_FAILING", "SELLING_NO"), "stopped", "We are not selling", "Calls are failing"],
     [reported("SHARD_WITHOUT_LEADER", "SELLING_PARTLY"), "stopped", "Some people cannot buy", "Shards have no leader"],
     [reported("OF_A_LATER_RELEASE", "SELLING_UNKNOWN"), "stopped", "Probably not selling", "Another problem · <b>text</b>"],
+    [cutOff, "stopped", "Cannot tell whether we are selling", "This gateway is cut off"],
     [earlier(1), "warning", "Probably selling", "earlier release"],
     [earlier(0), "stopped", "Some people cannot buy", "Shards have no leader"],
   ];

@@ -32,14 +32,24 @@ pub(crate) struct ReplicaSummary {
 }
 
 impl Nodes {
-    /// The state of a node.
+    /// The state of a node. One that does not answer this gateway's probes counts as silent, because a sale would not reach it.
     pub(crate) async fn status(&self, node: NodeId) -> Result<StatusResponse, NodeCallError> {
         let time_limit = limits::NODE_STATUS_TIMEOUT;
-        let connection = match self.contact(node) {
-            Contact::Unproven(connection) => connection,
-            _ => self.connected(node)?,
+        let (connection, is_probed) = match self.contact(node) {
+            Contact::Unproven(connection) => (connection, false),
+            _ => (self.connected(node)?, self.context.sends_commands),
         };
-        let status = connection.status(StatusRequest {}, time_limit);
+        let status = async {
+            let status = connection.status(StatusRequest {}, time_limit).await?;
+            // The first probe of a new connection may still be on its way.
+            loop {
+                let seen = self.context.directory.revision();
+                if !is_probed || self.answers(node) {
+                    return Ok(status);
+                }
+                self.context.directory.changed_since(seen).await;
+            }
+        };
         let status = self.in_time(time_limit, status).await?;
         if !status.disk_hangs {
             self.set_silent(node, None);

@@ -201,6 +201,10 @@ impl PeerNetwork for PeerLinks {
             self.link(node),
         );
         Box::pin(async move {
+            // On a line that drops large frames, the snapshot would only occupy its receiver.
+            if link.lock().is_none() {
+                return Err(PeerUnreachable::new(node, "not connected"));
+            }
             tokio::select! {
                 biased;
                 reply = sent => reply,

@@ -410,7 +410,10 @@ impl Network {
         to: ProcessId,
     ) -> Result<(), Broken> {
         self.shared.env.sleep(self.delay(from, to)).await;
-        if self.is_cut(from, to) || !self.is_alive(connection) {
+        // A call shares its TCP connection with the streams, so it waits behind a frame that is stuck.
+        let is_stuck = self.line(from, to).drops == Drops::LargeFrames
+            && self.lock().pipes(from, to).iter().any(|it| it.is_held());
+        if is_stuck || self.is_cut(from, to) || !self.is_alive(connection) {
             let noticed = self.lock().notice_after();
             self.shared.env.sleep(noticed).await;
             return Err(Broken("the connection was lost"));

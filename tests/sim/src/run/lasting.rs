@@ -10,6 +10,7 @@
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_node::seams::ObservedReplica;
 use quorate_proto::admin::{GetStatusResponse, Health, Selling};
 use quorate_proto::cluster::ShardInfo;
 use quorate_proto::command::GatewayCommand;
@@ -34,6 +35,8 @@ pub(super) const ADVICE_IS_HARMLESS: &str = "advice does no harm";
 const ANSWER: (Duration, u32) = (Duration::from_secs(2), 6);
 /// The same if it gets another one, and while the conditions are new.
 const FAILOVER: (Duration, u32) = (Duration::from_secs(6), 15);
+/// A replica that is too far behind for the log may first need a snapshot. A node gets one at a time, and syncs each of its tables.
+const SNAPSHOT_STEPS: u32 = 30;
 /// The status shows a link that is cut or drops large frames after this time.
 const NOTICE_TIME: Duration = Duration::from_secs(10);
 /// For one call of the operator.
@@ -79,8 +82,13 @@ impl Driver {
 
     /// Sells and checks in every shard whose majority a gateway reaches.
     async fn serve_majorities(&self, limit: (Duration, u32)) -> Result<(), Violation> {
-        let served = self.serve(|shard| self.gateway_to_majority(shard), limit);
-        served.await.map_err(violated(MAJORITY_SELLS))
+        let gateway_for = |shard: &ShardInfo| {
+            let needed = self.shards_of_a_sale(shard);
+            let mut gateways = self.plan.gateway_ids();
+            gateways.find(|it| needed.iter().all(|shard| self.reaches_majority(*it, shard)))
+        };
+        let served = self.serve(gateway_for, limit).await;
+        served.map_err(violated(MAJORITY_SELLS))
     }
 
     /// Sells and checks in all shards at once, except those for which there is no gateway. `limit`: for those that keep their leaders.
@@ -92,32 +100,55 @@ impl Driver {
         let shards = self.cluster.shards();
         let targets = shards
             .iter()
-            .filter_map(|shard| Some((shard.shard, shard.range?, gateway_for(shard)?)));
+            .filter_map(|shard| Some((shard, shard.range?, gateway_for(shard)?)));
+        let refills = self.plan.lasting.step(&self.plan) * SNAPSHOT_STEPS * self.snapshots_due();
         let serve = async |(client, (shard, range, via)): (
             u32,
-            (ShardId, RingRange, ProcessId),
+            (&ShardInfo, RingRange, ProcessId),
         )| {
-            let (caller, leaders) = ((client, via - FIRST_GATEWAY), self.leaders_of(shard));
-            let took = self
-                .load
-                .serve_once(range, caller, self.time_limit(FAILOVER));
-            let (took, time_limit) = (took.await?, self.time_limit(limit));
-            if took > time_limit && self.leaders_of(shard) == leaders {
+            let (caller, leaders) = ((client, via - FIRST_GATEWAY), self.leaders_for(shard));
+            let at_most = self.time_limit(FAILOVER) + refills;
+            let took = self.load.serve_once(range, caller, at_most).await?;
+            let time_limit = self.time_limit(limit) + refills;
+            if took > time_limit && self.leaders_for(shard) == leaders {
                 return Err(format!(
-                    "shard {shard} has kept its leader, and answers after {took:?} instead of {time_limit:?}"
+                    "the shard of {range} has kept its leader, and answers after {took:?} instead of {time_limit:?}"
                 ));
             }
             Ok(())
         };
-        let calls = (FIRST_CLIENT..).zip(targets).map(serve);
+        let calls: Vec<_> = (FIRST_CLIENT..).zip(targets).map(serve).collect();
         try_join_all(calls).await.map(drop)
     }
 
-    /// The nodes that consider themselves the leader of a shard, with their terms.
-    fn leaders_of(&self, shard: ShardId) -> Vec<(ProcessId, u64)> {
-        let replicas = self.cluster.replicas().into_iter();
-        let leaders = replicas.filter(|(_, seen)| seen.shard == shard && seen.leads);
-        leaders.map(|(node, seen)| (node, seen.term)).collect()
+    /// The shards that a sale needs whose citizen had a key in this one. Under a new pepper, the other key may be in any shard.
+    fn shards_of_a_sale(&self, shard: &ShardInfo) -> Vec<ShardInfo> {
+        let (mut shards, is_any) = (self.cluster.shards(), self.has_replaced_pepper());
+        shards.retain(|it| it.shard == shard.shard || is_any && it.range.is_some());
+        shards
+    }
+
+    /// The replicas that consider themselves the leaders of those shards, with their terms.
+    fn leaders_for(&self, shard: &ShardInfo) -> Vec<(ShardId, ProcessId, u64)> {
+        let (needed, replicas) = (self.shards_of_a_sale(shard), self.cluster.replicas());
+        let is_needed = |shard: ShardId| needed.iter().any(|it| it.shard == shard);
+        let leaders = replicas
+            .iter()
+            .filter(|(_, it)| it.leads && is_needed(it.shard));
+        leaders
+            .map(|(node, it)| (it.shard, *node, it.term))
+            .collect()
+    }
+
+    /// The replicas that lack entries which another replica of their shard no longer has to keep.
+    fn snapshots_due(&self) -> u32 {
+        let (replicas, kept) = (self.cluster.replicas(), self.plan.upkeep.log_keep_entries);
+        let is_due = |seen: &ObservedReplica| {
+            let of_shard = replicas.iter().filter(|(_, it)| it.shard == seen.shard);
+            let mut committed = of_shard.filter_map(|(_, it)| it.committed);
+            committed.any(|at| seen.last_index.unwrap_or(0) + kept < at.index)
+        };
+        replicas.iter().map(|(_, it)| u32::from(is_due(it))).sum()
     }
 
     fn connects(&self, one: ProcessId, other: ProcessId) -> bool {
@@ -131,8 +162,8 @@ impl Driver {
         2 * self.plan.node_ids().filter(is_reached).count() as u64 > self.plan.nodes
     }
 
-    /// A gateway that can exchange messages with most replicas of a shard, as these can with each other.
-    fn gateway_to_majority(&self, shard: &ShardInfo) -> Option<ProcessId> {
+    /// Whether a gateway may sell, and can exchange messages with most replicas of a shard, as these can with each other.
+    fn reaches_majority(&self, gateway: ProcessId, shard: &ShardInfo) -> bool {
         // While a replica is moved, both the old and the new voters are needed.
         let mut voters: Vec<Vec<ProcessId>> =
             vec![shard.replicas.iter().map(|(_, it)| it.get()).collect()];
@@ -141,7 +172,7 @@ impl Driver {
             let nodes = |set: &Vec<u64>| set.iter().map(|it| seen.members[it].get()).collect();
             voters.extend(sets.filter(|set| !set.is_empty()).map(nodes));
         }
-        let could_lead = |leader: ProcessId, gateway: ProcessId| {
+        let could_lead = |leader: ProcessId| {
             let follows = |node: &&ProcessId| {
                 self.cluster.is_up(**node)
                     && self.connects(leader, **node)
@@ -152,8 +183,7 @@ impl Driver {
             };
             follows(&&leader) && voters.iter().all(has_majority)
         };
-        let mut gateways = self.plan.gateway_ids().filter(|it| self.reaches_most(*it));
-        gateways.find(|gateway| voters[0].iter().any(|it| could_lead(*it, *gateway)))
+        self.reaches_most(gateway) && voters[0].iter().copied().any(could_lead)
     }
 
     /// Writes more than the lines of a node carry at once, and waits until it has applied that.
@@ -244,7 +274,10 @@ impl Driver {
         status: &GetStatusResponse,
     ) -> Result<(), String> {
         let mut selling = self.cluster.shards();
-        selling.retain(|shard| shard.range.is_some() && self.gateway_to_majority(shard).is_some());
+        selling.retain(|shard| {
+            let mut gateways = self.plan.gateway_ids();
+            shard.range.is_some() && gateways.any(|it| self.reaches_majority(it, shard))
+        });
         let mut remedies = status.problems.iter().map(|problem| &problem.remedy);
         if remedies.any(|remedy| remedy.contains("shard repair"))
             && let Some((dispatch, _)) = self.cluster.gateway(gateway - FIRST_GATEWAY)

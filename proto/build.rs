@@ -47,6 +47,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .btree_map(".quorate.v1.ListPurchasesResponse")
         // A derived `Debug` would print the national ID.
         .skip_debug(["quorate.v1.CitizenId"])
+        // Callers rely on these traits, and prost derives them for no message with a list of messages.
+        .message_attribute(".quorate.admin.v1.NodeStatus", "#[derive(Eq, Hash)]")
         .compile_fds_with_config(descriptors, config)?;
     Ok(())
 }

@@ -140,13 +140,17 @@ impl Driver {
             .collect()
     }
 
-    /// The replicas that lack entries which another replica of their shard no longer has to keep.
+    /// The replicas that lack entries which another replica of their shard no longer has to keep: they are durable in its state, so
+    /// that they expire, or there are too many after them.
     fn snapshots_due(&self) -> u32 {
         let (replicas, kept) = (self.cluster.replicas(), self.plan.upkeep.log_keep_entries);
+        let expendable = |seen: &ObservedReplica| {
+            let surplus = seen.committed.map(|at| at.index.saturating_sub(kept));
+            surplus.max(seen.durable.map(|at| at.index)).unwrap_or(0)
+        };
         let is_due = |seen: &ObservedReplica| {
-            let of_shard = replicas.iter().filter(|(_, it)| it.shard == seen.shard);
-            let mut committed = of_shard.filter_map(|(_, it)| it.committed);
-            committed.any(|at| seen.last_index.unwrap_or(0) + kept < at.index)
+            let mut of_shard = replicas.iter().filter(|(_, it)| it.shard == seen.shard);
+            of_shard.any(|(_, it)| seen.last_index.unwrap_or(0) < expendable(it))
         };
         replicas.iter().map(|(_, it)| u32::from(is_due(it))).sum()
     }

@@ -1,5 +1,5 @@
 //! How long round trips to other nodes and syncs of their disks take. Time limits between nodes grow with these, so that a long line
-//! or a slow disk delays work but does not discard it (`docs/internals/adr/0045`).
+//! or a slow disk delays work but does not discard it (`docs/internals/adr/0044`).
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

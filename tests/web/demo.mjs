@@ -30,8 +30,8 @@ export function startDemo(options = []) {
       }
       throw new Error("the demo has not started");
     },
-    /** Kills one of its processes, such as "node-2". */
-    kill: (name) => process.kill(processes[name], "SIGKILL"),
+    /** Kills one of its processes, such as "node-2", or sends it another signal. */
+    kill: (name, signal = "SIGKILL") => process.kill(processes[name], signal),
     /** Writes a context that names only one gateway, from 1, and returns its path. */
     contextAt(gateway) {
       const path = join(data, `gateway-${gateway}.toml`);

@@ -152,10 +152,14 @@ test("with one dead node we sell, with a warning and its runbook", async () => {
 
 test("a gateway that is gone stays listed, and its sales stay in the history", async () => {
   await until(async () => (await chartedSales()) >= SALES + 1, "the last sale is not in the history");
-  demo.kill("gateway-2");
-  await shows("#gateways ~ .scrolls tr", /gone/);
-  await shows(".problems", "A gateway is gone");
-  assert.ok((await chartedSales()) >= SALES + 1);
+  demo.kill("gateway-2", "SIGSTOP");
+  try {
+    await shows("#gateways ~ .scrolls tr", /gone/);
+    await shows(".problems", "A gateway is gone");
+    assert.ok((await chartedSales()) >= SALES + 1);
+  } finally {
+    demo.kill("gateway-2", "SIGCONT");
+  }
 });
 
 test("with two dead nodes we do not sell", async () => {
@@ -165,6 +169,12 @@ test("with two dead nodes we do not sell", async () => {
   await shows(".figures > div", new RegExp(`^Sales today${SALES + 1} `));
   await page.emulateMedia({ colorScheme: "dark" });
   assert.deepEqual(await barriers(page), []);
+});
+
+test("once a gateway is gone too, it may be selling with those nodes", async () => {
+  demo.kill("gateway-2");
+  await says("stopped", "Cannot tell whether we are selling");
+  await opensRunbook("This gateway is cut off", "GatewayCutOff");
 });
 
 test("without a gateway nothing is green, and the runbook is still there", async () => {

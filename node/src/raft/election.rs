@@ -1,4 +1,4 @@
-//! When a replica asks for votes, and whom it refuses its own (`docs/internals/adr/0045`).
+//! When a replica asks for votes, and whom it refuses its own (`docs/internals/adr/0044`).
 //!
 //! openraft's timers are fixed, and one number is both the leader's lease and the followers' wait. So we set that number high, start
 //! elections ourselves, and wait as long as the measured round trips and syncs need. openraft still counts the votes.

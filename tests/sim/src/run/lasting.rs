@@ -244,7 +244,11 @@ impl Driver {
     async fn consult_every_gateway(&self) -> Result<Option<ProcessId>, Violation> {
         let ask = async |gateway: ProcessId| {
             let (dispatch, env) = self.cluster.gateway(gateway - FIRST_GATEWAY)?;
-            let status = dispatch.status(env.monotonic() + OPERATOR_TIME_MAX).await?;
+            let mut status = dispatch.status(env.monotonic() + OPERATOR_TIME_MAX).await?;
+            if advises_to_wait(&status) {
+                env.sleep(self.time_limit(ANSWER)).await;
+                status = dispatch.status(env.monotonic() + OPERATOR_TIME_MAX).await?;
+            }
             Some((gateway, status))
         };
         let mut green = None;
@@ -282,8 +286,7 @@ impl Driver {
             let mut gateways = self.plan.gateway_ids();
             shard.range.is_some() && gateways.any(|it| self.reaches_majority(it, shard))
         });
-        let mut remedies = status.problems.iter().map(|problem| &problem.remedy);
-        if remedies.any(|remedy| remedy.contains("shard repair"))
+        if advises_a_repair(status)
             && let Some((dispatch, _)) = self.cluster.gateway(gateway - FIRST_GATEWAY)
             && let Ok(planned) = dispatch.plan_repair().await
             && let Some(lost) = planned
@@ -315,6 +318,17 @@ impl Driver {
         let served = self.serve(|_| green, FAILOVER).await;
         served.map_err(violated(GREEN_IS_SAFE))
     }
+}
+
+fn advises_a_repair(status: &GetStatusResponse) -> bool {
+    let mut remedies = status.problems.iter().map(|problem| &problem.remedy);
+    remedies.any(|remedy| remedy.contains("shard repair"))
+}
+
+/// Whether the status has met an election, as when a leader hands over, and says so.
+fn advises_to_wait(status: &GetStatusResponse) -> bool {
+    let worst = status.problems.first();
+    worst.is_some_and(|it| it.remedy.starts_with("wait a few seconds")) && !advises_a_repair(status)
 }
 
 fn violated(invariant: &'static str) -> impl Fn(String) -> Violation {

@@ -79,7 +79,9 @@ fn render(status: &GetStatusResponse, zone: &TimeZone) -> String {
         ]
     });
     let gateways = table(head, &[5, 6, 7, 8], rows);
-    if status.other_gateways_unknown {
+    if status.gateway_cut_off {
+        format!("{gateways}\n\nthere may be other gateways: this one is cut off from most nodes")
+    } else if status.other_gateways_unknown {
         format!(
             "{gateways}\n\nother gateways are unknown: no node answers, or all are of an earlier release"
         )

@@ -52,9 +52,6 @@ pub(crate) async fn cluster_status(
     let reports = reports(shards, nodes, deadline).await;
     let mut gateways = Gateways::of(own, &reports, shards.env.unix_ms());
     let mut status = assemble(map, &reports, &gateways);
-    if status.gateway_cut_off {
-        gateways.forget_the_unseen();
-    }
     if shards.directory.awaits_restore(map) {
         status.being_restored = true;
         status.set_health(Health::Bad);
@@ -67,6 +64,9 @@ pub(crate) async fn cluster_status(
         has_no_open_site: has_no_open_site(snapshot, map),
         ledger_ms: snapshot.now_ms(),
     });
+    if status.gateway_cut_off {
+        gateways.forget_the_unseen();
+    }
     status.set_selling(problems::selling(&status.problems));
     status.recent = Some(gateways.recent.counts());
     status.last_sale_age_ms = gateways.last_sale_age_ms;

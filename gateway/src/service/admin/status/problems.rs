@@ -50,7 +50,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
         return found.0;
     }
     if evidence.status.gateway_cut_off {
-        found.in_cut_off_gateway(evidence.status);
+        found.in_cut_off_gateway(evidence);
         return found.0;
     }
     found.in_content(evidence);
@@ -457,7 +457,7 @@ impl Found {
             }
             match short.count() {
                 0 => {}
-                more => detail += &format!("; {more} more lack a replica"),
+                more => detail += &format!("; other shards that lack a replica: {more}"),
             }
             self.add(Kind::ReplicasMissing, "QuorateReplicasMissing", detail)
                 .remedy("stop no node until the replicas are complete");

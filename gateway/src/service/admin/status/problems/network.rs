@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_proto::{
-    admin::{GetStatusResponse, Health, NodeStatus, ProblemKind as Kind, Selling},
+    admin::{GatewayState, Health, NodeStatus, ProblemKind as Kind, Selling},
     ids::NodeId,
 };
 
@@ -19,12 +19,18 @@ use crate::limits;
 const LINKS_NAMED_MAX: usize = 6;
 
 impl Found {
-    pub(super) fn in_cut_off_gateway(&mut self, status: &GetStatusResponse) {
-        let silent = status.nodes.iter().filter(|it| is_silent(it));
-        let detail = format!(
+    pub(super) fn in_cut_off_gateway(&mut self, evidence: &Evidence) {
+        let silent = evidence.status.nodes.iter().filter(|it| is_silent(it));
+        let mut detail = format!(
             "this gateway gets no answer from {}: they are down, or they sell behind a broken network",
             listed(silent.map(name))
         );
+        let gateways = evidence.gateways.list.iter();
+        let missing = gateways.filter(|it| !it.public && it.state() == GatewayState::Gone);
+        let missing = listed(missing.map(|it| it.name.as_str()));
+        if !missing.is_empty() {
+            detail += &format!(", with the missing {missing}");
+        }
         self.add(Kind::GatewayCutOff, "GatewayCutOff", detail)
             .limits(Selling::Unknown)
             .remedy("ask a gateway in another zone, and check the network and those machines; change nothing until you know that they are down");

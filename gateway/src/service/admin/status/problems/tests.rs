@@ -233,6 +233,17 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
 }
 
 #[test]
+fn a_cut_off_gateway_names_the_gateway_that_may_be_selling() {
+    let problems = problems_after(|it| {
+        (1..=2).for_each(|node| it.kill(node));
+        it.add_gateway(GatewayState::Gone, 0);
+        it.gateways.list[1].name = "gateway-2".to_owned();
+    });
+    let detail = &problems[0].detail;
+    assert!(detail.ends_with("with the missing gateway-2"), "{detail}");
+}
+
+#[test]
 fn a_lost_shard_says_how_many_people_cannot_buy() {
     let problems = problems_after(|it| replica(&mut it.reports, 1, 2).is_leader = false);
     assert_eq!(

@@ -110,13 +110,7 @@ impl Driver {
             let at_most = self.time_limit(FAILOVER) + refills;
             let took = self.load.serve_once(range, caller, at_most).await?;
             let time_limit = self.time_limit(limit) + refills;
-            // A split gives half of the range to a new shard, which elects a leader.
-            let has_range = self
-                .cluster
-                .shards()
-                .iter()
-                .any(|it| it.range == Some(range));
-            if took > time_limit && has_range && self.leaders_for(shard) == leaders {
+            if took > time_limit && self.leaders_for(shard) == leaders {
                 return Err(format!(
                     "the shard of {range} has kept its leader, and answers after {took:?} instead of {time_limit:?}"
                 ));

@@ -216,16 +216,7 @@ pub async fn inject(
         Kind::WrongAddress => identity::advertise_wrongly(testbed, fault_mut).await,
         Kind::MissingVolume => identity::start_without_volume(testbed, fault_mut, rng).await,
         Kind::Repair => repair::lose_and_repair(testbed, fault_mut, rng).await,
-        Kind::FarZone
-        | Kind::NarrowLine
-        | Kind::LossyLine
-        | Kind::MtuNode
-        | Kind::MtuGateway
-        | Kind::CutLink
-        | Kind::CutZone
-        | Kind::CutOneWay
-        | Kind::SlowDisk
-        | Kind::SlowDisks => Err(anyhow!("it needs the profile `zones`")),
+        Kind::Lasting(_) => Err(anyhow!("it needs the profile `zones`")),
     }
     .context(done)?;
     fault.impaired.extend(&fault.nodes);
@@ -307,16 +298,7 @@ pub async fn heal(
         Kind::Clone => identity::check_original(testbed, fault).await,
         Kind::MissingVolume => identity::check_old_disk(testbed, fault),
         Kind::Repair => repair::bring_back(testbed, fault, rng),
-        Kind::FarZone
-        | Kind::NarrowLine
-        | Kind::LossyLine
-        | Kind::MtuNode
-        | Kind::MtuGateway
-        | Kind::CutLink
-        | Kind::CutZone
-        | Kind::CutOneWay
-        | Kind::SlowDisk
-        | Kind::SlowDisks => Err(anyhow!("it needs the profile `zones`")),
+        Kind::Lasting(_) => Err(anyhow!("it needs the profile `zones`")),
     };
     healed.with_context(|| format!("healing {kind} on nodes {nodes:?}"))?;
     Ok(Healed {

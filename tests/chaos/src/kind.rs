@@ -1,10 +1,14 @@
 //! The kinds of faults: their names, what they do, what they need from the machine, and which can be combined.
 
+mod lasting;
+
 use std::{fmt, str::FromStr, time::Duration};
 
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
+
+pub use lasting::Lasting;
 
 /// One kind of fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -89,26 +93,8 @@ pub enum Kind {
     MissingVolume,
     /// Two nodes of some shards are lost, and an operator repairs these shards.
     Repair,
-    /// Round trips to one zone take up to 600 ms.
-    FarZone,
-    /// The line of one zone carries 2 to 4 Mbit/s, and its node has missed an import.
-    NarrowLine,
-    /// The line of one zone loses 1 to 5 % of its packets, and its node has missed an import.
-    LossyLine,
-    /// The line of a node drops large packets, during an import.
-    MtuNode,
-    /// The line of a gateway drops large packets, during an import.
-    MtuGateway,
-    /// No packet passes between two nodes.
-    CutLink,
-    /// A zone is cut off with its gateway, and an operator follows the advice of the status.
-    CutZone,
-    /// All packets from one zone to another are lost.
-    CutOneWay,
-    /// Every sync of one node takes up to 2.8 s.
-    SlowDisk,
-    /// Every sync of every node takes up to 2.8 s.
-    SlowDisks,
+    /// A lasting fault of [`Profile::Zones`].
+    Lasting(Lasting),
 }
 
 /// Where the cluster runs, which decides the kinds of its faults.
@@ -217,16 +203,16 @@ impl Kind {
     /// All kinds of [`Profile::Zones`].
     pub const IN_ZONES: [Self; 11] = [
         Self::KillNode,
-        Self::FarZone,
-        Self::NarrowLine,
-        Self::LossyLine,
-        Self::MtuNode,
-        Self::MtuGateway,
-        Self::CutLink,
-        Self::CutZone,
-        Self::CutOneWay,
-        Self::SlowDisk,
-        Self::SlowDisks,
+        Self::Lasting(Lasting::FarZone),
+        Self::Lasting(Lasting::NarrowLine),
+        Self::Lasting(Lasting::LossyLine),
+        Self::Lasting(Lasting::MtuNode),
+        Self::Lasting(Lasting::MtuGateway),
+        Self::Lasting(Lasting::CutLink),
+        Self::Lasting(Lasting::CutZone),
+        Self::Lasting(Lasting::CutOneWay),
+        Self::Lasting(Lasting::SlowDisk),
+        Self::Lasting(Lasting::SlowDisks),
     ];
 
     /// The name on the command line and in reports.
@@ -273,16 +259,7 @@ impl Kind {
             Self::WrongAddress => "wrong-address",
             Self::MissingVolume => "missing-volume",
             Self::Repair => "repair",
-            Self::FarZone => "far-zone",
-            Self::NarrowLine => "narrow-line",
-            Self::LossyLine => "lossy-line",
-            Self::MtuNode => "mtu-node",
-            Self::MtuGateway => "mtu-gateway",
-            Self::CutLink => "cut-link",
-            Self::CutZone => "cut-zone",
-            Self::CutOneWay => "cut-one-way",
-            Self::SlowDisk => "slow-disk",
-            Self::SlowDisks => "slow-disks",
+            Self::Lasting(kind) => kind.name(),
         }
     }
 
@@ -346,22 +323,7 @@ impl Kind {
             Self::Repair => {
                 "two nodes of some shards are lost, and an operator repairs these shards"
             }
-            Self::FarZone => "round trips to one zone take up to 600 ms",
-            Self::NarrowLine => {
-                "the line of one zone carries 2 to 4 Mbit/s, and its node has missed an import"
-            }
-            Self::LossyLine => {
-                "the line of one zone loses 1 to 5 % of its packets, and its node has missed an import"
-            }
-            Self::MtuNode => "the line of a node drops large packets, during an import",
-            Self::MtuGateway => "the line of a gateway drops large packets, during an import",
-            Self::CutLink => "no packet passes between two nodes",
-            Self::CutZone => {
-                "a zone is cut off with its gateway, and an operator follows the advice of the status"
-            }
-            Self::CutOneWay => "all packets from one zone to another are lost",
-            Self::SlowDisk => "every sync of one node takes up to 2.8 s",
-            Self::SlowDisks => "every sync of every node takes up to 2.8 s",
+            Self::Lasting(kind) => kind.description(),
         }
     }
 
@@ -381,7 +343,7 @@ impl Kind {
             Self::DiskFull | Self::DiskNearlyFull | Self::PowerCut | Self::PowerCutAll => {
                 Needs::Volumes
             }
-            _ if matches!(self.target(), Target::Zones) => Needs::Hosts,
+            Self::Lasting(_) => Needs::Hosts,
             _ => Needs::Nothing,
         }
     }
@@ -424,16 +386,7 @@ impl Kind {
             | Self::WrongAddress
             | Self::MissingVolume
             | Self::Repair => Target::Cluster,
-            Self::FarZone
-            | Self::NarrowLine
-            | Self::LossyLine
-            | Self::MtuNode
-            | Self::MtuGateway
-            | Self::CutLink
-            | Self::CutZone
-            | Self::CutOneWay
-            | Self::SlowDisk
-            | Self::SlowDisks => Target::Zones,
+            Self::Lasting(_) => Target::Zones,
         }
     }
 

@@ -191,8 +191,10 @@ fn plan(
     seed: u64,
     rng: &mut StdRng,
 ) -> anyhow::Result<Plan> {
-    let is_kill =
-        kind == Kind::KillNode || (seed % 2 + kind as u64 + earlier as u64).is_multiple_of(2);
+    let is_kill = match kind {
+        Kind::Lasting(kind) => (seed % 2 + kind as u64 + earlier as u64).is_multiple_of(2),
+        _ => true,
+    };
     Ok(Plan {
         condition: Condition::draw(kind, earlier == 0, rng)?,
         stop: if is_kill { Stop::Kill } else { Stop::Orderly },
@@ -244,6 +246,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+    use crate::kind::Lasting;
 
     #[test]
     fn every_kind_comes_up_once_before_any_is_repeated() {
@@ -256,8 +259,16 @@ mod tests {
     #[test]
     fn the_first_step_of_a_kind_is_the_worst_and_the_next_stops_a_node_the_other_way() {
         let mut rng = StdRng::seed_from_u64(1);
-        let [first, second] =
-            [0, 1].map(|earlier| plan(Kind::SlowDisks, earlier, true, 7, &mut rng).unwrap());
+        let [first, second] = [0, 1].map(|earlier| {
+            plan(
+                Kind::Lasting(Lasting::SlowDisks),
+                earlier,
+                true,
+                7,
+                &mut rng,
+            )
+            .unwrap()
+        });
         assert_eq!(first.condition, Condition::SlowDisks { sync_ms: 2_800 });
         assert_ne!(first.condition, second.condition);
         assert_ne!(first.stop, second.stop);

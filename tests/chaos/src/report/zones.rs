@@ -208,6 +208,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+    use crate::kind::Lasting;
     use crate::{kind::Profile, report::StepReport};
 
     fn step(kind: Kind, stop: Stop, gap_ms: u64) -> StepReport {
@@ -235,9 +236,9 @@ mod tests {
             profile: Profile::Zones,
             steps: vec![
                 step(Kind::KillNode, Stop::Kill, 2_100),
-                step(Kind::CutLink, Stop::Kill, 15_000),
-                step(Kind::CutLink, Stop::Kill, 3_000),
-                step(Kind::CutLink, Stop::Orderly, 900),
+                step(Kind::Lasting(Lasting::CutLink), Stop::Kill, 15_000),
+                step(Kind::Lasting(Lasting::CutLink), Stop::Kill, 3_000),
+                step(Kind::Lasting(Lasting::CutLink), Stop::Orderly, 900),
             ],
             ..RunReport::default()
         });

@@ -7,7 +7,10 @@ use std::{fmt, ops::RangeInclusive, time::Duration};
 use anyhow::bail;
 use rand::{RngExt as _, rngs::StdRng};
 
-use crate::{kind::Kind, links::Endpoint};
+use crate::{
+    kind::{Kind, Lasting},
+    links::Endpoint,
+};
 
 /// Number of zones.
 pub(super) const ZONES: u16 = 3;
@@ -91,31 +94,31 @@ impl Condition {
         };
         Ok(match kind {
             Kind::KillNode => Self::Sound,
-            Kind::FarZone => Self::Far {
+            Kind::Lasting(Lasting::FarZone) => Self::Far {
                 zone,
                 round_trip_ms: value(*FAR_ROUND_TRIP_MS.end(), FAR_ROUND_TRIP_MS),
             },
-            Kind::NarrowLine => Self::Narrow {
+            Kind::Lasting(Lasting::NarrowLine) => Self::Narrow {
                 zone,
                 kbit: value(*NARROW_KBIT.start(), NARROW_KBIT),
             },
-            Kind::LossyLine => Self::Lossy {
+            Kind::Lasting(Lasting::LossyLine) => Self::Lossy {
                 zone,
                 percent: value(*LOSS_PERCENT.end(), LOSS_PERCENT),
             },
-            Kind::MtuNode => Self::Tunnel(Endpoint::Node(zone)),
-            Kind::MtuGateway => Self::Tunnel(Endpoint::Gateway(zone)),
-            Kind::CutLink => Self::CutLink([zone, other]),
-            Kind::CutZone => Self::CutZone(zone),
-            Kind::CutOneWay => Self::CutOneWay {
+            Kind::Lasting(Lasting::MtuNode) => Self::Tunnel(Endpoint::Node(zone)),
+            Kind::Lasting(Lasting::MtuGateway) => Self::Tunnel(Endpoint::Gateway(zone)),
+            Kind::Lasting(Lasting::CutLink) => Self::CutLink([zone, other]),
+            Kind::Lasting(Lasting::CutZone) => Self::CutZone(zone),
+            Kind::Lasting(Lasting::CutOneWay) => Self::CutOneWay {
                 from: zone,
                 to: other,
             },
-            Kind::SlowDisk => Self::SlowDisk {
+            Kind::Lasting(Lasting::SlowDisk) => Self::SlowDisk {
                 node: zone,
                 sync_ms: value(*SYNC_MS.end(), SYNC_MS),
             },
-            Kind::SlowDisks => Self::SlowDisks {
+            Kind::Lasting(Lasting::SlowDisks) => Self::SlowDisks {
                 sync_ms: value(*SYNC_MS.end(), SYNC_MS),
             },
             _ => bail!("{kind} is no kind of the profile `zones`"),
@@ -325,7 +328,10 @@ mod tests {
             );
             assert_eq!(
                 stopped.is_empty(),
-                matches!(kind, Kind::CutZone | Kind::MtuNode),
+                matches!(
+                    kind,
+                    Kind::Lasting(Lasting::CutZone) | Kind::Lasting(Lasting::MtuNode)
+                ),
                 "{condition}"
             );
             assert!(!condition.nodes_to_stop(true).is_empty(), "{condition}");

@@ -613,10 +613,6 @@ pub(crate) const REACH_INTERVAL: Duration = Duration::from_millis(500);
 /// slow line, or for a new connection.
 pub(crate) const SILENT_CHECKS_MAX: u32 = 10;
 
-/// The size of a large probe, bytes: more than a jumbo frame, so that it fills a packet on every path.
-pub(crate) const LARGE_PROBE_BYTES: usize = 10 << 10;
-/// How often a connection gets one after its first. That takes 16 kbit/s in each direction.
-pub(crate) const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(5);
 /// The deadline of a probe. It is long, because a late answer counts too.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_secs(20);
 /// So many large probes in a row must be lost for a warning. A node that stops loses one.

@@ -249,12 +249,6 @@ pub(crate) const COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(100);
 /// Time between two probes of a link. Shorter than [`CLOCK_SEND_INTERVAL`], so that an idle link needs no other frames.
 pub(crate) const PROBE_INTERVAL: Duration = Duration::from_millis(900);
 
-/// Size of a large probe, bytes: more than a jumbo frame, so that it fills a packet on any network.
-pub(crate) const LARGE_PROBE_BYTES: usize = 9_500;
-
-/// Time between two large probes: 17 kbit/s on each link.
-pub(crate) const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(4);
-
 /// A link is down when a probe has had no answer for this long, and nothing else has. Longer than a busy machine stalls.
 pub(crate) const LINK_SILENCE_MAX: Duration = Duration::from_secs(4);
 

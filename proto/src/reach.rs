@@ -1,6 +1,14 @@
-//! How a gateway finds out which nodes it reaches, and how an operator's client learns that.
+//! How a server finds out which nodes it reaches, and how an operator's client learns that.
+
+use std::time::Duration;
 
 use crate::ids::ShardId;
+
+/// The size of a large probe between two servers, bytes: more than a jumbo frame, so that it fills a packet on every path.
+pub const LARGE_PROBE_BYTES: usize = 9_500;
+
+/// How often a connection between two servers gets one after its first. That takes 19 kbit/s.
+pub const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
 /// No cluster has this shard. A query for it is a probe, which the node sends back as the answer. Nodes of 1.1.0 refuse it.
 pub const PROBE_SHARD: ShardId = ShardId(u32::MAX);

@@ -17,7 +17,7 @@ use parking_lot::Mutex;
 use quorate_proto::{
     ids::{Epoch, NodeId},
     internal::shard_command,
-    reach::PROBE_SHARD,
+    reach::{LARGE_PROBE_BYTES, LARGE_PROBE_INTERVAL, PROBE_SHARD},
 };
 
 use super::{
@@ -26,7 +26,7 @@ use super::{
 };
 use crate::limits;
 
-static PADDING: [u8; limits::LARGE_PROBE_BYTES] = [0; limits::LARGE_PROBE_BYTES];
+static PADDING: [u8; LARGE_PROBE_BYTES] = [0; LARGE_PROBE_BYTES];
 
 /// What the probes of one node have shown.
 pub(super) struct Prober {
@@ -65,7 +65,7 @@ impl Prober {
             match pipeline.last_reply() {
                 Some((stream, _)) if !self.is_proven(stream) || now >= large_due_at => {
                     if probe(pipeline, &PADDING, now).await {
-                        (large_due_at, failures) = (now + limits::LARGE_PROBE_INTERVAL, 0);
+                        (large_due_at, failures) = (now + LARGE_PROBE_INTERVAL, 0);
                         *self.proven.lock() = Some(stream);
                         self.note_answer(context);
                     } else {

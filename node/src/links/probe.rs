@@ -8,6 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{AppendRequest, Envelope, envelope};
+use quorate_proto::reach::{LARGE_PROBE_BYTES, LARGE_PROBE_INTERVAL};
 use tokio::sync::{Notify, mpsc};
 
 use crate::limits;
@@ -52,7 +53,7 @@ impl Prober<'_> {
             let (sent_at, bytes) = (env.monotonic(), self.window.unconfirmed_bytes());
             let is_large = sent_at >= large_at;
             if is_large {
-                large_at = sent_at + limits::LARGE_PROBE_INTERVAL;
+                large_at = sent_at + LARGE_PROBE_INTERVAL;
             }
             tokio::select! {
                 biased;
@@ -71,7 +72,7 @@ impl Prober<'_> {
     }
 
     async fn probe(&self, is_large: bool) {
-        let padding = is_large.then(|| vec![0; limits::LARGE_PROBE_BYTES].into());
+        let padding = is_large.then(|| vec![0; LARGE_PROBE_BYTES].into());
         let probe = Envelope {
             to_replica: NO_REPLICA,
             session: u64::MAX,

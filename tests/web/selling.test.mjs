@@ -102,6 +102,7 @@ test("a problem that stops sales is red, and an earlier release is never green",
     [reported("SHARD_WITHOUT_LEADER", "SELLING_PARTLY"), "stopped", "Some people cannot buy", "Shards have no leader"],
     [reported("OF_A_LATER_RELEASE", "SELLING_UNKNOWN"), "stopped", "Probably not selling", "Another problem · <b>text</b>"],
     [cutOff, "stopped", "Cannot tell whether we are selling", "This gateway is cut off"],
+    [reported("CALLS_FAILING", "SELLING_UNKNOWN"), "warning", "Cannot tell whether we are selling", "Calls are failing"],
     [earlier(1), "warning", "Probably selling", "earlier release"],
     [earlier(0), "stopped", "Some people cannot buy", "Shards have no leader"],
   ];

@@ -60,6 +60,7 @@ function headlineOf(status, problems) {
   if (selling === "SELLING_NO") return ["stopped", "stopped"];
   if (selling === "SELLING_PARTLY") return ["stopped", "partly"];
   if (status.gateway_cut_off) return ["stopped", "unknown"];
+  if (selling === "SELLING_UNKNOWN" && problems[0].kind === "PROBLEM_KIND_CALLS_FAILING") return ["warning", "unknown"];
   if (selling !== "SELLING_YES") return ["stopped", "probablyNot"];
   if (status.selling === "SELLING_UNSPECIFIED") return ["warning", "probably"];
   const hasSold = (status.last_sale_age_ms ?? Number.POSITIVE_INFINITY) <= SALE_AGE_MAX;

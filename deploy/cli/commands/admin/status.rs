@@ -114,16 +114,26 @@ fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
             Style::Bad,
             "this gateway cannot sell, and cannot tell whether others can:",
         ),
+        Selling::Unknown if awaits_a_call(status) => (
+            Style::Warning,
+            "the next call will show whether people can buy:",
+        ),
         Selling::Unknown => (Style::Bad, "people probably cannot buy:"),
         Selling::No => (Style::Bad, "nobody can buy:"),
     };
-    let lines = [painter.paint(style, verdict)].into_iter();
-    Some(
-        lines
-            .chain(status.problems.iter().map(problem))
-            .collect::<Vec<_>>()
-            .join("\n"),
-    )
+    let mut lines = vec![painter.paint(style, verdict)];
+    lines.extend(status.problems.iter().map(problem));
+    let answering = status.gateways.iter().find(|it| it.answering);
+    if let Some(gateway) = answering.filter(|_| !status.problems.is_empty()) {
+        lines.push(format!("answered by {}", gateway.name));
+    }
+    Some(lines.join("\n"))
+}
+
+/// Whether the worst problem is that earlier calls have failed.
+fn awaits_a_call(status: &GetStatusResponse) -> bool {
+    let worst = status.problems.first();
+    worst.is_some_and(|it| it.kind() == ProblemKind::CallsFailing)
 }
 
 fn problem(problem: &Problem) -> String {

@@ -247,8 +247,14 @@ impl Found {
                 "the last {} calls have failed, and none has succeeded since",
                 gateways.failures_in_a_row
             );
+            // Their cause may be over. Only the next call shows that.
+            let selling = if calls.failed == 0 {
+                worst.min(Selling::Unknown)
+            } else {
+                worst
+            };
             self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
-                .limits(worst)
+                .limits(selling)
                 .remedy("try a check at a till, or with `quorate check`");
         }
         let overload = if are_many(calls.rejected) {

@@ -223,7 +223,19 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
         (|it| it.calls([40, 80, 0, 20, 0]), Partly, &[CallsFailing]),
         (|it| it.calls([40, 80, 20, 0, 0]), Partly, &[CallsRejected]),
         (|it| it.calls([0, 0, 0, 0, 20]), Partly, &[CallsInvalid]),
-        (|it| it.gateways.failures_in_a_row = 3, No, &[CallsFailing]),
+        (
+            |it| it.gateways.failures_in_a_row = 3,
+            Selling::Unknown,
+            &[CallsFailing],
+        ),
+        (
+            |it| {
+                it.calls([0, 0, 0, 1, 0]);
+                it.gateways.failures_in_a_row = 3;
+            },
+            No,
+            &[CallsFailing],
+        ),
     ];
     for (row, (change, sells, kinds)) in rows.into_iter().enumerate() {
         let problems = problems_after(change);

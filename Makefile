@@ -150,7 +150,7 @@ years: deps ## run the ledger for years beside a model: SEEDS=0..1000 runs 2,000
 	@exec $(CARGO_TARGET_DIR)/release/quorate-years $(or $(SEED),$(SEEDS)) $(YEARS_FLAGS)
 
 mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read SEED=53 replays one
-	@program=$$(tests/mutants/build.sh quorate-sim) && exec $$program \
+	@program=$$(tests/faults/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
 .PHONY: test-month
@@ -163,7 +163,7 @@ test-terminals: deps ## play hundreds of random scenarios at the three terminals
 
 .PHONY: test-locales
 test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
-	@python3 -B tests/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
+	@python3 -B tests/deploy/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
 
 .PHONY: test-proxies
 test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProxy and nginx, which must be installed
@@ -188,7 +188,7 @@ record-release: deps ## record what this build offers to other programs, for the
 		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release
 
 fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each (20)
-	@tests/fuzz/run.sh
+	@tests/faults/fuzz/run.sh
 
 bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
@@ -205,7 +205,7 @@ bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(RESULTS) && tests/bench/stamp.sh $(RESULTS)/pages.md
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(RESULTS) && tests/load/bench/stamp.sh $(RESULTS)/pages.md
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
 	@cargo bench --locked --profile release --workspace --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
@@ -226,7 +226,7 @@ bench-statements: build ## read a month's statements of 27,000 sites beside sale
 	@cargo bench --locked --profile release --workspace --bench statements -- $(STATEMENTS_FLAGS)
 
 bench-peers: $(BUILD_BINARY) ## compare with PostgreSQL, Redis and etcd; PGO=yes measures the binary of a package; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
-	@cargo build --quiet --locked --release --manifest-path tests/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
+	@cargo build --quiet --locked --release --manifest-path tests/load/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
 ifndef PROGRAM
 	@cargo build --release --locked --workspace --bin quorate --features system-allocator \
 		--config profile.release.package.quorate.opt-level=0 && cp $(QUORATE) $(QUORATE)-counted
@@ -237,20 +237,20 @@ endif
 
 storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/internals/results/
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
-	@control=$(if $(CONTROL),$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
+	@control=$(if $(CONTROL),$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
 		$${control:+--control $$control} $(STORM_FLAGS)
 
 storm-mutant: deps ## show that the short storm of `make test` fails without admission control
-	@tests/mutants/storm.sh
+	@tests/faults/mutants/storm.sh
 
 morning: deps ## play 11 March 2020 with 60,000 terminals; MORNING_FLAGS='--scale 0.1' is smaller, CONTROL=0 omits the control
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
-	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning \
+	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning \
 		$${control:+--control $$control} $(MORNING_FLAGS)
 
 morning-curves: deps ## as root: draw sales against load for each limit; CURVES_FLAGS='--limits nodes --runs 1' is shorter, CONTROL=0 omits the control
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
-	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning curves \
+	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning curves \
 		$${control:+--control $$control} $(CURVES_FLAGS)
 
 chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m', or '--profile zones'
@@ -264,7 +264,7 @@ test-alerts: $(if $(PROGRAM),,build) ## inject faults under a real Prometheus an
 
 chaos-mutants: deps ## show that chaos runs find deliberate bugs; BUG=double-apply runs one
 	@cargo build --release --locked --workspace --bin quorate-chaos
-	@program=$$(tests/mutants/build.sh quorate) && exec $(CARGO_TARGET_DIR)/release/quorate-chaos \
+	@program=$$(tests/faults/mutants/build.sh quorate) && exec $(CARGO_TARGET_DIR)/release/quorate-chaos \
 		--program $$program --mutants $(or $(BUG),all) $(CHAOS_FLAGS)
 
 chaos-clean: ## remove the mounts and files of chaos runs that were killed

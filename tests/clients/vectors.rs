@@ -13,12 +13,12 @@ use quorate_link::{Env, Random, SealingSecret};
 use quorate_proto::{ids::RequestId, quantity::Amount, slip::signed_bytes, v1::ProgramSummary};
 use serde_json::Value;
 
-const CARDS: &str = include_str!("../proto/vectors/cards.json");
-const EXTENDED_SLIPS: &str = include_str!("../proto/vectors/extended-slips.json");
-const LIST_IDS: &str = include_str!("../proto/vectors/list-ids.json");
-const LOGIN: &str = include_str!("../proto/vectors/login.json");
-const SEALING: &str = include_str!("../proto/vectors/sealing.json");
-const SLIPS: &str = include_str!("../proto/vectors/slips.json");
+const CARDS: &str = include_str!("../../proto/vectors/cards.json");
+const EXTENDED_SLIPS: &str = include_str!("../../proto/vectors/extended-slips.json");
+const LIST_IDS: &str = include_str!("../../proto/vectors/list-ids.json");
+const LOGIN: &str = include_str!("../../proto/vectors/login.json");
+const SEALING: &str = include_str!("../../proto/vectors/sealing.json");
+const SLIPS: &str = include_str!("../../proto/vectors/slips.json");
 
 #[test]
 fn logins_are_signed_as_in_the_vectors() {

@@ -9,7 +9,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_backup::{Archive, Directory};
+use quorate_backup_format::{Archive, Directory};
 use quorate_harness::{cli::Cli, cluster::ClusterOptions, with_cluster};
 use serde_json::Value;
 use tempfile::TempDir;

@@ -17,9 +17,12 @@ use crate::{
     demo::{Demo, free_port_base},
 };
 
-const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/terminal.py");
-const CONNECT_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/connect");
-const PACKAGE_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/python/package");
+const SCRIPT: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tests/clients/python/terminal.py"
+);
+const CONNECT_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/connect");
+const PACKAGE_TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients/python/package");
 
 fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
     let output = Command::new(python)

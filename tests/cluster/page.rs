@@ -1,4 +1,4 @@
-//! The public page, the console and the till. Each file of tests in `tests/web` is one test here, and shares nothing with
+//! The public page, the console and the till. Each file of tests in `tests/clients/web` is one test here, and shares nothing with
 //! the others, so they can run side by side.
 
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
@@ -49,7 +49,7 @@ web_tests! {
 #[test]
 fn every_file_is_listed() -> anyhow::Result<()> {
     let mut found = BTreeSet::new();
-    for file in fs::read_dir(Path::new(REPOSITORY).join("tests/web"))? {
+    for file in fs::read_dir(Path::new(REPOSITORY).join("tests/clients/web"))? {
         found.insert(file?.file_name().to_string_lossy().into_owned());
     }
     found.retain(|name| name.ends_with(".test.mjs"));

@@ -1,4 +1,4 @@
-//! Every terminal of this project lives through the same scenarios; see `tests/terminals/README.md`.
+//! Every terminal of this project lives through the same scenarios; see `tests/clients/terminals/README.md`.
 
 use std::{env, process::Command};
 

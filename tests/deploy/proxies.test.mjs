@@ -13,7 +13,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
 
-// A copy of tests/web, which has its packages.
+// A copy of tests/clients/web, which has its packages.
 const web = process.env.QUORATE_WEB;
 const { executable, quietFlags, quorate, until } = await import(`${web}/browser.mjs`);
 const { startDemo } = await import(`${web}/demo.mjs`);

@@ -44,7 +44,7 @@ fn foreign_crates_are_used_in_their_own_modules() {
     check(
         rules::foreign_crates,
         &["rs"],
-        "Only the modules listed in tests/tidy/rules.rs may use this crate. Move the code there, or use the \
+        "Only the modules listed in tests/repo/tidy/rules.rs may use this crate. Move the code there, or use the \
          types that those modules export.",
     );
 }
@@ -154,7 +154,7 @@ fn crates_depend_on_lower_layers_only() {
     });
     report(
         manifests.iter().flat_map(layers::dependencies).collect(),
-        "The layers and their allowed dependencies are listed in tests/tidy/layers.rs.",
+        "The layers and their allowed dependencies are listed in tests/repo/tidy/layers.rs.",
     );
 }
 

@@ -32,12 +32,12 @@ mod verify;
 mod voucher;
 
 use clap::Subcommand;
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::output::Output,
 };
+use quorate_link::Env;
 
 use crate::counter::args::PersonArgs;
 

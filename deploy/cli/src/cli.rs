@@ -4,28 +4,19 @@ use std::ffi::OsString;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, parser::ValueSource};
 use quorate_archive::restore::RestoreArgs;
+use quorate_common::{
+    context::CommonOptions, exit::EXIT_CODES_HELP, log_format::LogFormat, process,
+    ui::output::Format,
+};
 use quorate_setup::{
     deploy::DeployArgs, init::InitArgs, install::InstallArgs, open::OpenArgs, pki::PkiArgs,
     recover::RecoverArgs,
 };
-use quorate_shell::{
-    context::CommonOptions, exit::EXIT_CODES_HELP, log_format::LogFormat, process,
-    ui::output::Format,
-};
 use quorate_trial::{demo::DemoArgs, load::LoadArgs, replay::ReplayArgs, sandbox::SandboxArgs};
 
 use crate::{
-    commands::{
-        admin::AdminCommand,
-        archiver::ArchiverArgs,
-        console::ConsoleArgs,
-        doctor::DoctorArgs,
-        gateway::GatewayArgs,
-        language::LanguageArgs,
-        manual::{CompletionsArgs, ManArgs},
-        migrate::MigrateCommand,
-        node::NodeArgs,
-    },
+    admin::AdminCommand,
+    console::ConsoleArgs,
     counter::{
         args::{PersonArgs, SaleArgs},
         sale::{SellArgs, VoidArgs},
@@ -33,7 +24,13 @@ use crate::{
         stock::StockCommand,
         terminal::TerminalCommand,
     },
-    help, usage_error,
+    doctor::DoctorArgs,
+    help,
+    language::LanguageArgs,
+    manual::{CompletionsArgs, ManArgs},
+    migrate::MigrateCommand,
+    serve::{archiver::ArchiverArgs, gateway::GatewayArgs, node::NodeArgs},
+    usage_error,
 };
 
 /// A ration ledger: may this person take N more of this today, here?

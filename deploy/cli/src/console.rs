@@ -24,9 +24,7 @@ use clap::Args;
 use futures_util::FutureExt as _;
 use prost::Name;
 use quorate_client::{AdminClient, Operator, Rpc};
-use quorate_gateway::console::{Calls, Console};
-use quorate_link::{Env, Role, Staff, TlsMaterial, certs::Certificate};
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     process,
@@ -35,6 +33,8 @@ use quorate_shell::{
         output::{Output, Style},
     },
 };
+use quorate_gateway::console::{Calls, Console};
+use quorate_link::{Env, Role, Staff, TlsMaterial, certs::Certificate};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;

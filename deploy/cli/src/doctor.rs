@@ -3,14 +3,14 @@
 use std::{path::PathBuf, process::Command};
 
 use clap::Args;
+use quorate_common::{
+    exit::{Exit, Failure},
+    ui::output::{Output, Painter, Style},
+};
 use quorate_link::Env;
 use quorate_setup::{
     config::server::named_or_installed,
     doctor::{self, Examination, Finding, Verdict},
-};
-use quorate_shell::{
-    exit::{Exit, Failure},
-    ui::output::{Output, Painter, Style},
 };
 use rustix::{
     process::{Gid, Uid, geteuid},

@@ -1,11 +1,11 @@
 //! `quorate language`: the texts of the public page and the till, as a file for a translator.
 
 use clap::Args;
-use quorate_gateway::Languages;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::Output,
 };
+use quorate_gateway::Languages;
 
 #[derive(Args, Debug)]
 pub(crate) struct LanguageArgs {

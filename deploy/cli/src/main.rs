@@ -1,43 +1,48 @@
 //! `quorate`: runs nodes and gateways, and is the command line of clerks, operators and testers.
 //!
-//! [`cli`] parses the arguments. [`counter`] has the commands of clerks, and [`commands`] starts servers and operates a running
-//! cluster. All other commands are in the libraries `quorate-setup`, `quorate-archive` and `quorate-trial`.
+//! [`cli`] parses the arguments. [`counter`] has the commands of clerks, [`admin`] those of operators, [`console`] the calls of the
+//! console's page, and [`serve`] starts servers. Most other commands are in the crates `setup`, `archive` and `trial` beside this one.
 
 #![forbid(unsafe_code)]
 
+mod admin;
 mod audit_chain;
 mod cli;
-mod commands;
+mod console;
 mod counter;
+mod doctor;
 mod help;
+mod language;
+mod manual;
+mod migrate;
 #[cfg(test)]
-#[path = "../../tests/reference/mod.rs"]
+#[path = "../../../tests/repo/reference/mod.rs"]
 mod reference;
 mod rows;
+mod serve;
 mod statement;
 mod traces;
 mod usage_error;
+mod version;
 
 use clap::CommandFactory as _;
 use futures_util::FutureExt as _;
 use quorate_archive::restore;
 use quorate_client::with_traceparent;
-use quorate_link::Env;
-use quorate_setup::{deploy, init, install, open, pki, recover};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     log_format, process, streams,
     ui::output::Output,
 };
+use quorate_link::Env;
+use quorate_setup::{deploy, init, install, open, pki, recover};
 use quorate_trial::{demo, load, replay, sandbox};
 
 use crate::{
     cli::{Cli, Command},
-    commands::{
-        admin, archiver, console, doctor, gateway, language, manual, migrate, node, version,
-    },
     counter::{sale, settle, stock, terminal},
+    serve::{archiver, gateway, node},
 };
 
 /// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.

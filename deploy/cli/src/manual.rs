@@ -4,7 +4,7 @@ use std::{fs, path::PathBuf};
 
 use clap::{Args, Command};
 use clap_complete::Shell;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::Output,
 };

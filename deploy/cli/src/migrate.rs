@@ -3,6 +3,10 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use quorate_common::{
+    exit::{Exit, Failure},
+    ui::output::{Output, Painter, Style, table, thousands},
+};
 use quorate_link::OperatorRole;
 use quorate_node::{
     DISK_FORMAT,
@@ -11,10 +15,6 @@ use quorate_node::{
 use quorate_setup::{
     migration::{self, Authority},
     pki::role_parser,
-};
-use quorate_shell::{
-    exit::{Exit, Failure},
-    ui::output::{Output, Painter, Style, table, thousands},
 };
 use serde_json::json;
 

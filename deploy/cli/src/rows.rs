@@ -6,7 +6,7 @@ use std::io::{self, Write};
 
 use jiff::tz::TimeZone;
 use prost::Name;
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     ui::{
         json,
@@ -300,8 +300,8 @@ fn line(columns: &[Column], cells: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use quorate_common::ui::output::Format;
     use quorate_proto::admin::DenialCount;
-    use quorate_shell::ui::output::Format;
 
     use super::*;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
+use quorate_common::{context::CliContext, ui::time::parse_date};
 use quorate_proto::{
     ids::ProgramId,
     v1::{GetStatementRequest, StatementLine},
 };
-use quorate_shell::{context::CliContext, ui::time::parse_date};
 
 use crate::rows::{Column, Row, RowFormat, Rows, number, text};
 

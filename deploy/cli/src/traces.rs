@@ -17,12 +17,12 @@ use opentelemetry_sdk::{
     Resource,
     trace::{SpanData, SpanEvents, SpanExporter as _, SpanLinks},
 };
+use quorate_common::{exit::Failure, process};
 use quorate_link::{
     Env, limits,
     trace::{EndedSpans, SpanKind, SpanRecord, Tracer, Value},
 };
 use quorate_setup::config::traces::TracesConfig;
-use quorate_shell::{exit::Failure, process};
 use tonic::transport::{Certificate, ClientTlsConfig, Endpoint};
 
 /// The process that spans come from.

@@ -1,7 +1,7 @@
 //! The version and the commit of this build: `quorate version`, and the line that each server logs when it starts.
 
 use clap::Command;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::Output,
 };

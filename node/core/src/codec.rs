@@ -2,7 +2,7 @@
 //!
 //! Values of the ledger are encoded by `quorate_proto::encoding`; Raft's own records are protobuf messages, because
 //! they are also sent between nodes. Both are read strictly: an unknown field is an error, except in
-//! `decode_for_query`. The bytes are fixed by `tests/golden`.
+//! `decode_for_query`. The bytes are fixed by `tests/released/golden`.
 
 use bytes::Bytes;
 use minicbor::{Decode, Encode};

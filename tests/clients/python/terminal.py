@@ -22,7 +22,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 from google.rpc.error_details_pb2 import ErrorInfo, RetryInfo
 from grpc_status import rpc_status
 
-sys.path.append(str(Path(__file__).parents[2] / "proto"))
+sys.path.append(str(Path(__file__).parents[3] / "proto"))
 ration, services = grpc.protos_and_services("quorate/v1/ration.proto")
 slips, slip_services = grpc.protos_and_services("quorate/v1/slips.proto")
 

@@ -1,4 +1,4 @@
-// What a till does with its settled slips, without a browser or a cluster: node tests/web/kept.test.mjs
+// What a till does with its settled slips, without a browser or a cluster: node tests/clients/web/kept.test.mjs
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
-const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
+const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
 const { afterUpload, expired, expiredCorrections, inDoubt, isVoid, keptCorrection, undoneAmong } = await import(
   join(repository, "gateway/web/till/kept.js")
 );

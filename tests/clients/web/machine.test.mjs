@@ -1,4 +1,4 @@
-// The till's state machine, without a browser or a cluster: node tests/web/machine.test.mjs
+// The till's state machine, without a browser or a cluster: node tests/clients/web/machine.test.mjs
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
-const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
+const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
 const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text", "pace", "rule"];
 const [machine, counter, tasks, books, entry, offers, ids, texts, pace, rules] = await Promise.all(
   names.map((name) => import(join(repository, `gateway/web/till/${name}.js`))),

@@ -1,4 +1,4 @@
-// The till under programs that take lines, without a browser or a cluster: node tests/web/ration.test.mjs
+// The till under programs that take lines, without a browser or a cluster: node tests/clients/web/ration.test.mjs
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
-const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
+const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
 const folder = join(repository, "gateway/web/till");
 const names = ["machine", "counter", "basket", "settling", "books", "ration", "quantity", "id", "card", "language", "entry"];
 const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(

@@ -1,4 +1,4 @@
-// Visits and scans at the till, without a browser or a cluster: node tests/web/visit.test.mjs
+// Visits and scans at the till, without a browser or a cluster: node tests/clients/web/visit.test.mjs
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
-const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../..");
+const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
 const names = ["machine", "counter", "basket", "tasks", "scanner", "ration", "receipt", "closing", "licence"];
 const [machine, counter, basket, tasks, scanner, ration, receipt, closing, licence] = await Promise.all(
   names.map((name) => import(join(repository, `gateway/web/till/${name}.js`))),

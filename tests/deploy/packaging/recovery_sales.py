@@ -27,7 +27,7 @@ class Sale:
 
 
 class Tills:
-    """Pages that stay open; see tests/web/open-tills.mjs."""
+    """Pages that stay open; see tests/clients/web/open-tills.mjs."""
 
     def __init__(self, process: subprocess.Popen[str]) -> None:
         self.process = process

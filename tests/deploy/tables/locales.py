@@ -3,7 +3,7 @@
 The program is in Peru and has no other language, so that it says nothing about most of the files. A refusal must name an
 option, which is then answered as the author of the file would. All holders and shops are invented.
 
-Usage: python3 tests/tables/locales.py PROGRAM [--port-base PORT] [--locales de-DE,th-TH] [--forms CSV,xlsx]
+Usage: python3 tests/deploy/tables/locales.py PROGRAM [--port-base PORT] [--locales de-DE,th-TH] [--forms CSV,xlsx]
 """
 
 import argparse

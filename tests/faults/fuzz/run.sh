@@ -3,7 +3,7 @@
 #
 # FUZZ_ONLY=name selects one decoder. Works with stable Rust: the crate libfuzzer-sys compiles libFuzzer, and LLVM
 # inserts the coverage counters. There is no address sanitizer, because the code under test is safe Rust.
-# Inputs that crash a decoder are saved in tests/fuzz/regressions; `make test` runs them from then on.
+# Inputs that crash a decoder are saved in tests/faults/fuzz/regressions; `make test` runs them from then on.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -36,6 +36,6 @@ for name in $(FUZZ_CORPUS=$target/corpus "$bin/decode" 2>/dev/null); do
 done
 
 if ((${#failed[@]})); then
-  echo "the failing inputs are in tests/fuzz/regressions: ${failed[*]}"
+  echo "the failing inputs are in tests/faults/fuzz/regressions: ${failed[*]}"
   exit 1
 fi

@@ -5,7 +5,7 @@
 # The patch is applied to a copy of the sources in the target directory. One build has all bugs; which one is active is
 # chosen when the program runs.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
 program=$1
 # Builds of both source trees in one target directory would recompile the workspace each time.
@@ -15,7 +15,7 @@ export CARGO_TARGET_DIR=$product/mutants
 copy=$CARGO_TARGET_DIR/sources next=$CARGO_TARGET_DIR/next-sources
 .ci/mirror . "$next" --exclude /.git
 # The ceiling keeps git from taking the copy for a part of a repository around it.
-GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$next" apply "$PWD/tests/mutants/product.patch"
+GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$next" apply "$PWD/tests/faults/mutants/product.patch"
 # A patched file keeps its time unless its content has changed.
 .ci/mirror "$next" "$copy"
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Shows that the short storm of `make test` fails on a program without admission control. `make storm-mutant` runs it.
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
-program=$(tests/mutants/build.sh quorate)
+program=$(tests/faults/mutants/build.sh quorate)
 
 storm() {
   QUORATE_STORM_PROGRAM=$program cargo test --locked --release --workspace --test cluster storm:: 2>&1

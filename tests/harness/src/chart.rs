@@ -1,4 +1,4 @@
-//! Line charts as SVG, for light and dark pages. `tests/peers`, a workspace of its own, also compiles this file.
+//! Line charts as SVG, for light and dark pages. `tests/load/peers`, a workspace of its own, also compiles this file.
 
 use std::fmt::Write as _;
 

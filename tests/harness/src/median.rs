@@ -1,4 +1,4 @@
-//! The median of measurements. `tests/peers`, a workspace of its own, also compiles this file.
+//! The median of measurements. `tests/load/peers`, a workspace of its own, also compiles this file.
 
 /// The middle value, or the mean of the two middle ones. Not a number if there are none.
 pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {

@@ -24,7 +24,7 @@ pub fn need(name: &str) -> anyhow::Result<PathBuf> {
     Ok(String::from_utf8(output.stdout)?.trim_end().into())
 }
 
-/// Node.js with a script of `tests/web`, such as `till.test.mjs`. `.ci/test` names a directory for reports, from which it counts
+/// Node.js with a script of `tests/clients/web`, such as `till.test.mjs`. `.ci/test` names a directory for reports, from which it counts
 /// the script's tests one by one.
 ///
 /// # Errors

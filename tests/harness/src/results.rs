@@ -2,7 +2,7 @@
 
 use std::{fs, io, path::Path, process::Command};
 
-const STAMP: &str = "tests/bench/stamp.sh";
+const STAMP: &str = "tests/load/bench/stamp.sh";
 
 /// Writes the page, with today's date and the checkout's version and commit below its first line.
 ///

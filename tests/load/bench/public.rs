@@ -7,9 +7,9 @@
 
 #[path = "public/load.rs"]
 mod load;
-#[path = "../harness/src/machine.rs"]
+#[path = "../../harness/src/machine.rs"]
 pub mod machine;
-#[path = "../harness/src/results.rs"]
+#[path = "../../harness/src/results.rs"]
 pub mod results;
 #[path = "public/sites.rs"]
 mod sites;
@@ -18,7 +18,7 @@ mod sites;
     dead_code,
     reason = "the gateway's tests use the rest of this module"
 )]
-#[path = "../../gateway/tests/gateway/support/mod.rs"]
+#[path = "../../../gateway/tests/gateway/support/mod.rs"]
 mod support;
 
 use std::{

@@ -2,10 +2,10 @@
 # Adds the date, the version and the commit below the title of a page of results that has just been written. It is a script
 # because the generators are in two languages and two workspaces.
 #
-# Usage: tests/bench/stamp.sh PAGE
+# Usage: tests/load/bench/stamp.sh PAGE
 set -euo pipefail
 page=$(realpath -e -- "${1:?usage: $0 PAGE}")
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 
 version=$(sed -n 's/^version = "\(.*\)"$/\1/p' Cargo.toml)
 grep -qF "## $version (" CHANGELOG.md || version+=" in development"

@@ -22,7 +22,7 @@ opens_at=${day}T01:30:00Z
 returning=5001011000003 served=5001021000007 voided=5001031000001 corrected=5001041000004 represented=5001051000008
 frequent=5001061000001 on_paper=5001071000005 over_quota=5001081000009 waiting=5001091000002 new=5001101000004
 
-cc -O2 -shared -fPIC -o shim.so "$tests/chaos/c/shim.c" -ldl
+cc -O2 -shared -fPIC -o shim.so "$tests/faults/chaos/c/shim.c" -ldl
 export QUORATE_LOG=off
 
 # Sets the clock of the commands that follow.

@@ -1,7 +1,7 @@
 //! All values of the enumerations that commands print outside of messages. A tour sees only some of them.
 
-use quorate_files::level::Level;
 use quorate_proto::{status::ErrorReason, v1::DenialReason};
+use quorate_tables::level::Level;
 use serde_json::json;
 
 use crate::{facts::Facts, protos::DESCRIPTORS};

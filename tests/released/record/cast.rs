@@ -40,7 +40,7 @@ pub(crate) const ARCHIVE: &str = "$DIR/archive --key $DIR/secrets/backup-key";
 pub(crate) const PYTHON_CUSTOMER: &str = "8505041300001";
 pub(crate) const PYTHON_PLATE: &str = "ZZB0001";
 
-/// The cars of `tests/web/released/scene.mjs`.
+/// The cars of `tests/clients/web/released/scene.mjs`.
 pub(crate) const TILL_PLATES: [&str; 3] = ["ZZB0002", "ZZB0003", "ZZB0004"];
 
 /// Uploads more sales to [`Person::Frequent`] than a citizen's record holds.

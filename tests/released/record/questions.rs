@@ -4,7 +4,7 @@ use quorate_released::scene::{FEED_READER, OPERATOR, PUBLIC, Setup};
 
 use crate::cast::{Person::*, Vehicle::*, *};
 
-/// The customers of `tests/web/released/scene.mjs`, but for the one who buys during the test.
+/// The customers of `tests/clients/web/released/scene.mjs`, but for the one who buys during the test.
 const TILL_CUSTOMERS: std::ops::RangeInclusive<u32> = 1..=8;
 
 const HTTP_OK: i32 = 200;

@@ -1,4 +1,4 @@
-//! Runs a script of `tests/web` with a browser on a scene.
+//! Runs a script of `tests/clients/web` with a browser on a scene.
 
 use anyhow::{Context as _, ensure};
 use quorate_harness::browser_script;
@@ -17,7 +17,7 @@ pub const PUMP_TEST: &str = "released/pump.test.mjs";
 /// Has a till send the settlements and voids again that the till of a fixture has kept.
 pub const CORRECTIONS_TEST: &str = "released/corrections.test.mjs";
 
-/// Runs a script, named relative to `tests/web`.
+/// Runs a script, named relative to `tests/clients/web`.
 ///
 /// # Errors
 /// There is no browser, or the script fails; its output is that of this process.

@@ -1,7 +1,7 @@
 //! Runs a program on the data that a release has stored, and compares its answers with those of the release.
 //!
 //! * [`archive`]: the packed files of a fixture.
-//! * [`browser`]: runs a script of `tests/web` on a scene.
+//! * [`browser`]: runs a script of `tests/clients/web` on a scene.
 //! * [`certificate`]: an operator without roles.
 //! * [`clock`]: the date that the processes see.
 //! * [`copies`]: a cluster whose backups need fields that 0.2.0 lacks.

@@ -50,7 +50,7 @@ fn h_has_every_kind_of_state() -> anyhow::Result<()> {
     for archive in ["stopped.tar.gz", "crashed.tar.gz"] {
         for disk in disks("h", archive)? {
             let state = kinds(&disk.state, StateKind::of)?;
-            // Only a fault sets a record aside; `tests/golden` pins that row. Nothing is erased right after the clock has jumped from March
+            // Only a fault sets a record aside; `tests/released/golden` pins that row. Nothing is erased right after the clock has jumped from March
             // to June; `b` has retired units in today's layout.
             ensure_kinds!(state, present: [
                 Applied, LastSplit, Facts, Program, ClusterView, Watermark, DayCounts, ShadowCounts, Citizen, OlderSale, Site,

@@ -72,82 +72,82 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "flags of the test programs",
     ),
     (
-        "tests/terminals/README.md",
+        "tests/clients/terminals/README.md",
         "named here",
         "flags of that test program",
     ),
     (
-        "deploy/cli/counter/goods.rs",
+        "deploy/cli/src/counter/goods.rs",
         "--program is missing in `terminal slips`",
         "it calls another `find`",
     ),
     (
-        "deploy/files/src/table/dialect/days.rs",
+        "deploy/cli/tables/src/table/dialect/days.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/numbers.rs",
+        "deploy/cli/tables/src/table/dialect/numbers.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/survey.rs",
+        "deploy/cli/tables/src/table/dialect/survey.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/suspects.rs",
+        "deploy/cli/tables/src/table/dialect/suspects.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/columns.rs",
+        "deploy/cli/tables/src/table/dialect/columns.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/date_cells.rs",
+        "deploy/cli/tables/src/table/dialect/date_cells.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/dialect/translator.rs",
+        "deploy/cli/tables/src/table/dialect/translator.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table.rs",
+        "deploy/cli/tables/src/table.rs",
         "--skip-sheet is missing in ",
         "only a run over all sheets gets this advice",
     ),
     (
-        "deploy/files/src/table/header.rs",
+        "deploy/cli/tables/src/table/header.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/files/src/table/names.rs",
+        "deploy/cli/tables/src/table/names.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
-        "deploy/shell/src/exit.rs",
+        "deploy/cli/common/src/exit.rs",
         "with --request-id {request_id}",
         "commands without the flag repeat their writes themselves",
     ),
     (
-        "deploy/shell/src/exit.rs",
+        "deploy/cli/common/src/exit.rs",
         "another --request-id",
         "only an id that was typed can be in conflict",
     ),
     (
-        "deploy/trial/src/demo.rs",
+        "deploy/cli/trial/src/demo.rs",
         "quorate {} --config",
         "a command line for a node or a gateway",
     ),
     (
-        "deploy/trial/src/demo/selling.rs",
+        "deploy/cli/trial/src/demo/selling.rs",
         "--product {} --qty",
         "a part of a command line of `sell`",
     ),
@@ -303,7 +303,7 @@ fn a_planted_flag_is_found_for_the_command_that_lacks_it() {
         file.1 = file.1.replacen(after, &format!("{after} {advice:?};"), 1);
     };
     // `card issue` and `card block` share this function, and only the second has the flag.
-    let card = "deploy/cli/commands/admin/card.rs";
+    let card = "deploy/cli/src/admin/card.rs";
     plant(
         card,
         "fn too_few_cards() -> Failure {",
@@ -320,7 +320,7 @@ fn a_planted_flag_is_found_for_the_command_that_lacks_it() {
         "planted: try `quorate admin card block` with --replace",
     );
     // In another crate, behind a method.
-    let stored = "deploy/policy/src/stored.rs";
+    let stored = "deploy/cli/policy/src/stored.rs";
     plant(
         stored,
         "-> Result<&Program, Failure> {",

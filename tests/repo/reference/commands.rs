@@ -1,7 +1,7 @@
 //! `commands.md`: every command and option, as clap knows them, and the exit codes.
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
-use quorate_shell::exit::EXIT_CODES_HELP;
+use quorate_common::exit::EXIT_CODES_HELP;
 use syn::Item;
 
 use super::{
@@ -131,7 +131,7 @@ fn choices(argument: &Arg) -> String {
 
 /// Every value of `Exit`, with its line of the help.
 fn exit_codes() -> Vec<[String; 2]> {
-    let scope = Scope::of_files(["deploy/shell/src/exit.rs"]);
+    let scope = Scope::of_files(["deploy/cli/common/src/exit.rs"]);
     let Some(Item::Enum(exit)) = scope.item("Exit") else {
         panic!("there is no enum Exit");
     };

@@ -7,7 +7,7 @@ use super::{
 
 /// A kind of configuration file.
 struct File {
-    /// Without `.toml`; also its module in `deploy/setup/src/config`.
+    /// Without `.toml`; also its module in `deploy/cli/setup/src/config`.
     name: &'static str,
     /// The struct into which it is read.
     root: &'static str,
@@ -65,7 +65,7 @@ const FILES: [File; 7] = [
 ];
 
 pub(super) fn page() -> Page {
-    let mut page = Page::new("Configuration", "deploy/setup/src/config");
+    let mut page = Page::new("Configuration", "deploy/cli/setup/src/config");
     page.text(
         "Configuration files are TOML. An unknown key is an error. A relative path is relative to the file that contains\n\
          it. Programs are YAML: see [the program file](program-file.md).",
@@ -79,7 +79,7 @@ pub(super) fn page() -> Page {
         page.heading(2, title(file));
         let sample = format!("deploy/config/{}.toml", file.name);
         page.text(format_args!("Sample: [`{sample}`](../../{sample})."));
-        let scope = keys::scope("deploy/setup/src/config", file.name, file.constants);
+        let scope = keys::scope("deploy/cli/setup/src/config", file.name, file.constants);
         keys::describe(&mut page, &scope, file.root, section);
     }
     page

@@ -17,9 +17,9 @@ const GATEWAY: &str = "gateway/src/limits.rs";
 const NODE: &str = "node/src/limits.rs";
 const TERMINAL: &str = "gateway/terminal/src/limits.rs";
 const LINK: &str = "proto/link/src/limits.rs";
-const CONSOLE: &str = "deploy/cli/commands/console/limits.rs";
-const SIGN_IN: &str = "deploy/signin/src/limits.rs";
-const TABLES: &str = "deploy/files/src/limits.rs";
+const CONSOLE: &str = "deploy/cli/src/console/limits.rs";
+const SIGN_IN: &str = "deploy/cli/console/src/limits.rs";
+const TABLES: &str = "deploy/cli/tables/src/limits.rs";
 
 /// What a limit bounds, its file and its name.
 type Limit = (&'static str, &'static str, &'static str);

@@ -8,7 +8,7 @@ const EXAMPLE: &str = include_str!("program.yaml");
 
 pub(super) fn page() -> Page {
     quorate_policy::parse(Path::new("program.yaml"), EXAMPLE).expect("the example is valid");
-    let mut page = Page::new("The program file", "deploy/policy/src/schema.rs");
+    let mut page = Page::new("The program file", "deploy/cli/policy/src/schema.rs");
     page.text(
         "A program says what is rationed, and by which rules. It is a YAML file in which an unknown key is an error.\n\
          [`quorate admin program explain`](commands.md#quorate-admin-program-explain) tries a sale against the file, and\n\
@@ -23,7 +23,7 @@ pub(super) fn page() -> Page {
     );
     page.heading(2, "Keys");
     page.text("Keys that are marked **Older form** keep working, but `allow` [takes their place](older-forms.md#rules).");
-    let scope = keys::scope("deploy/policy/src", "schema", &["proto/src/limits.rs"]);
+    let scope = keys::scope("deploy/cli/policy/src", "schema", &["proto/src/limits.rs"]);
     keys::describe(&mut page, &scope, "ProgramFile", |path, _| path.to_owned());
     page
 }

@@ -1,4 +1,4 @@
-//! Builds a small binary with the macro of `deploy/commit`, in each state that a checkout can have.
+//! Builds a small binary with the macro of `deploy/cli/commit`, in each state that a checkout can have.
 
 use std::{fs, path::Path, process::Command};
 
@@ -6,7 +6,7 @@ const MANIFEST: &str = r#"
     workspace.package = { version = "1.0.0", edition = "2024", rust-version = "1.95", license = "MIT", publish = false }
     workspace.lints = {}
     package = { name = "example", edition = "2024" }
-    dependencies.quorate-commit.path = "deploy/commit"
+    dependencies.quorate-commit.path = "deploy/cli/commit"
     bin = [{ name = "example", path = "main.rs" }]
 "#;
 const MAIN: &str = r#"fn main() { print!("{}", quorate_commit::commit!().unwrap_or("unknown")) }"#;
@@ -15,10 +15,10 @@ const MAIN: &str = r#"fn main() { print!("{}", quorate_commit::commit!().unwrap_
 fn the_binary_follows_the_commit_and_is_otherwise_not_rebuilt() -> anyhow::Result<()> {
     let outer = tempfile::tempdir()?;
     let root = &outer.path().join("sources");
-    fs::create_dir_all(root.join("deploy"))?;
+    fs::create_dir_all(root.join("deploy/cli"))?;
     fs::write(root.join("Cargo.toml"), MANIFEST)?;
     fs::write(root.join("main.rs"), MAIN)?;
-    shell(root, r#"cp -r "$OURS/deploy/commit" deploy"#);
+    shell(root, r#"cp -r "$OURS/deploy/cli/commit" deploy/cli"#);
     let printed = || shell(root, r#""$CARGO" run --quiet --offline"#);
     let commit = |directory| {
         let author = "-c user.name=test -c user.email=test@example.invalid";

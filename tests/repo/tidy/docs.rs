@@ -41,7 +41,7 @@ fn named_paths_exist() {
     let mut files = everything(&EXTENSIONS);
     files.push(SourceFile::read("Makefile"));
     // The tests of these rules invent paths.
-    files.retain(|file| !file.path.starts_with("tests/tidy/"));
+    files.retain(|file| !file.path.starts_with("tests/repo/tidy/"));
     report(
         files.iter().flat_map(missing_paths).collect(),
         "Name the file by its present path from the root of the repository.",

@@ -11,11 +11,11 @@ struct ForeignCrate {
 
 /// The binary `quorate`, and the libraries that contain its commands.
 const COMMANDS: &[&str] = &[
-    "deploy/archive/",
+    "deploy/cli/archive/",
     "deploy/cli/",
-    "deploy/setup/",
-    "deploy/shell/",
-    "deploy/trial/src/",
+    "deploy/cli/setup/",
+    "deploy/cli/common/",
+    "deploy/cli/trial/src/",
 ];
 
 /// Each foreign crate is used in few modules, so that it can be replaced there.
@@ -43,8 +43,8 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/src/parse",
             "gateway/src/service",
             "gateway/client/",
-            "deploy/trial/src/sandbox/front",
-            "deploy/cli/traces.rs",
+            "deploy/cli/trial/src/sandbox/front",
+            "deploy/cli/src/traces.rs",
             "tests/",
         ],
     },
@@ -72,14 +72,14 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         name: "rustls",
         places: &[
             "proto/link/",
-            "deploy/archive/src/place/connection.rs",
-            "deploy/signin/src/https.rs",
-            "deploy/signin/src/provider/connection.rs",
+            "deploy/cli/archive/src/place/connection.rs",
+            "deploy/cli/console/src/https.rs",
+            "deploy/cli/console/src/provider/connection.rs",
         ],
     },
     ForeignCrate {
         name: "tokio_rustls",
-        places: &["proto/link/", "deploy/signin/src/https.rs"],
+        places: &["proto/link/", "deploy/cli/console/src/https.rs"],
     },
     ForeignCrate {
         name: "rcgen",
@@ -103,38 +103,41 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "opentelemetry",
-        places: &["deploy/cli/traces.rs"],
+        places: &["deploy/cli/src/traces.rs"],
     },
     ForeignCrate {
         name: "opentelemetry_sdk",
-        places: &["deploy/cli/traces.rs"],
+        places: &["deploy/cli/src/traces.rs"],
     },
     ForeignCrate {
         name: "opentelemetry_otlp",
-        places: &["deploy/cli/traces.rs"],
+        places: &["deploy/cli/src/traces.rs"],
     },
     ForeignCrate {
         name: "chacha20poly1305",
-        places: &["deploy/backup/", "gateway/src/auth/national_id/card.rs"],
+        places: &[
+            "deploy/cli/backup-format/",
+            "gateway/src/auth/national_id/card.rs",
+        ],
     },
     ForeignCrate {
         name: "object_store",
-        places: &["deploy/archive/src/place/"],
+        places: &["deploy/cli/archive/src/place/"],
     },
     ForeignCrate {
         name: "reqwest",
         places: &[
-            "deploy/archive/src/place/",
-            "deploy/signin/src/provider/connection.rs",
+            "deploy/cli/archive/src/place/",
+            "deploy/cli/console/src/provider/connection.rs",
         ],
     },
     ForeignCrate {
         name: "openidconnect",
-        places: &["deploy/signin/"],
+        places: &["deploy/cli/console/"],
     },
     ForeignCrate {
         name: "crossterm",
-        places: &["deploy/shell/"],
+        places: &["deploy/cli/common/"],
     },
     ForeignCrate {
         name: "hyper",
@@ -155,8 +158,8 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         places: &[
             "gateway/src/public/page",
             "gateway/src/service/till/look.rs",
-            "deploy/setup/src/card_files/sheet.rs",
-            "deploy/setup/src/code_files.rs",
+            "deploy/cli/setup/src/card_files/sheet.rs",
+            "deploy/cli/setup/src/code_files.rs",
         ],
     },
     ForeignCrate {
@@ -177,7 +180,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "comfy_table",
-        places: &["deploy/shell/"],
+        places: &["deploy/cli/common/"],
     },
     ForeignCrate {
         name: "indicatif",
@@ -187,9 +190,9 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         name: "toml",
         places: &[
             "deploy/cli/",
-            "deploy/setup/",
-            "deploy/shell/",
-            "deploy/trial/src/",
+            "deploy/cli/setup/",
+            "deploy/cli/common/",
+            "deploy/cli/trial/src/",
             "gateway/client/src/context.rs",
             "tests/",
         ],
@@ -200,15 +203,15 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "calamine",
-        places: &["deploy/files/src/table/"],
+        places: &["deploy/cli/tables/src/table/"],
     },
     ForeignCrate {
         name: "cfb",
-        places: &["deploy/files/src/table/"],
+        places: &["deploy/cli/tables/src/table/"],
     },
     ForeignCrate {
         name: "encoding_rs",
-        places: &["deploy/files/", "gateway/src/public/euc_kr.rs"],
+        places: &["deploy/cli/tables/", "gateway/src/public/euc_kr.rs"],
     },
     ForeignCrate {
         name: "anyhow",
@@ -233,11 +236,11 @@ const AMBIENT: &[&str] = &[
 const AMBIENT_PLACES: &[&str] = &[
     "proto/link/src/env.rs",
     "proto/link/src/env/",
-    "deploy/archive/",
+    "deploy/cli/archive/",
     "deploy/cli/",
-    "deploy/setup/",
-    "deploy/shell/",
-    "deploy/trial/src/",
+    "deploy/cli/setup/",
+    "deploy/cli/common/",
+    "deploy/cli/trial/src/",
     "tests/",
     "proto/build.rs",
 ];

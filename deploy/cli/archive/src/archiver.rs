@@ -23,14 +23,14 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard};
-use quorate_backup::{Archive, BackupError, Collector, LogStart, Tenants};
-use quorate_link::{Env, monitoring::Server};
-use quorate_proto::{admin::KeyFile, ids::FoundingId};
-use quorate_shell::{
+use quorate_backup_format::{Archive, BackupError, Collector, LogStart, Tenants};
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
 };
+use quorate_link::{Env, monitoring::Server};
+use quorate_proto::{admin::KeyFile, ids::FoundingId};
 use serde_json::json;
 use tokio::net::TcpListener;
 

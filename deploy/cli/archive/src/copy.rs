@@ -5,18 +5,18 @@ use std::{cell::RefCell, time::Duration};
 
 use futures_util::future::join_all;
 use indicatif::ProgressBar;
-use quorate_backup::{Archive, Backup, Manifest, ShardCopy};
+use quorate_backup_format::{Archive, Backup, Manifest, ShardCopy};
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_proto::{
     admin::{CopyShardsRequest, GetStatusRequest, GetStatusResponse, RecordBackupRequest},
     backup::{ClusterSettings, StoredRow},
     encoding,
     ids::ShardId,
     ring::RingRange,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 
 use crate::place;

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use quorate_backup::{Archive, BackupError, KeyNames};
+use quorate_backup_format::{Archive, BackupError, KeyNames};
 use quorate_client::AdminClient;
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_link::certs::{Certificate, Trust};
 use quorate_proto::admin::{KeyFile, ListKeysRequest};
-use quorate_shell::{context::CliContext, exit::Failure};
 
 use crate::place;
 

@@ -1,5 +1,5 @@
 //! Connects a running cluster with its backups: their [`place`], a [`copy`] of the shards, the [`archiver`], the [`key_names`], the
-//! [`restore`], and the [`verification`] of a ledger. `quorate-backup` has the formats.
+//! [`restore`], and the [`verification`] of a ledger. `quorate-backup-format` has the formats.
 
 #![forbid(unsafe_code)]
 

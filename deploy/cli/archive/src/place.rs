@@ -11,14 +11,14 @@ mod variables;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_backup::{Archive, Backup, BackupError};
-use quorate_link::Env;
-use quorate_proto::{counts::ShardSummary, ids::ShardId};
-use quorate_shell::{
+use quorate_backup_format::{Archive, Backup, BackupError};
+use quorate_common::{
     exit::{Exit, Failure},
     keys,
     ui::{output::Output, progress},
 };
+use quorate_link::Env;
+use quorate_proto::{counts::ShardSummary, ids::ShardId};
 
 use bucket::Bucket;
 use directory::ThreadedDirectory;

@@ -10,8 +10,13 @@ use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 
 use clap::Args;
 use jiff::Timestamp;
-use quorate_backup::{Archive, Backup, BackupError, Recovery, RecoveryTarget, row_error};
+use quorate_backup_format::{Archive, Backup, BackupError, Recovery, RecoveryTarget, row_error};
 use quorate_client::{AdminClient, AdminError, Operator, Restore};
+use quorate_common::{
+    context::{CliContext, CommonOptions},
+    exit::{Exit, Failure},
+    ui::{output::Output, progress, time},
+};
 use quorate_core::{
     distrust::Reapplied,
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
@@ -28,11 +33,6 @@ use quorate_proto::{
     ids::{ClusterVersion, ShardId},
     pepper::Peppers,
     ring::RingRange,
-};
-use quorate_shell::{
-    context::{CliContext, CommonOptions},
-    exit::{Exit, Failure},
-    ui::{output::Output, progress, time},
 };
 
 use self::report::Restored;

@@ -6,11 +6,11 @@ use std::{mem, time::Duration};
 
 use indicatif::ProgressBar;
 use quorate_client::{AdminClient, AdminError, Operator, Verification};
+use quorate_common::{context::CliContext, exit::Failure, ui::progress};
 use quorate_proto::admin::{
     RunVerificationRequest, StockDifference, VerificationProgress, VerifyRequest, VerifyResponse,
     run_verification_response::Event,
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
 
 pub use self::progress_file::ProgressFile;
 

@@ -15,7 +15,7 @@ use proc_macro::TokenStream;
 /// It is `None` without git, and for sources that are not a checkout.
 #[proc_macro]
 pub fn commit(_: TokenStream) -> TokenStream {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     // Cargo watches included files. These constants are unused, so the binary does not contain the files.
     let files = checkout::files_to_watch(&root).into_iter();
     let includes: String = files

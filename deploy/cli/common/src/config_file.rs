@@ -5,7 +5,7 @@ mod wording;
 
 use std::{fs::File, io::Read as _, path::Path};
 
-use quorate_files::written;
+use quorate_tables::written;
 use serde::de::DeserializeOwned;
 
 pub use self::error::ConfigError;

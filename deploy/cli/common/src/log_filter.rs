@@ -16,13 +16,13 @@ const MOVED: [(&str, &str); 18] = [
     ("commands::sandbox", "quorate_trial::sandbox"),
     ("commands::terminal", "quorate::counter::terminal"),
     ("config", "quorate_setup::config"),
-    ("config::file", "quorate_shell::config_file"),
+    ("config::file", "quorate_common::config_file"),
     ("config::program", "quorate_policy"),
     ("local_cluster", "quorate_trial::local_cluster"),
-    ("process", "quorate_shell::process"),
-    ("sites_file", "quorate_shell::sites_file"),
-    ("streams", "quorate_shell::streams"),
-    ("threads", "quorate_shell::threads"),
+    ("process", "quorate_common::process"),
+    ("sites_file", "quorate_common::sites_file"),
+    ("streams", "quorate_common::streams"),
+    ("threads", "quorate_common::threads"),
 ];
 
 /// Adds a directive for today's name of each moved module that the filter selects.

@@ -1,7 +1,7 @@
 //! The options by which every command that reads a table chooses the sheets of a workbook.
 
 use clap::Args;
-use quorate_files::Source;
+use quorate_tables::Source;
 
 /// Which sheets of a workbook are read. Other options name all of these by the group `SheetArgs`.
 #[derive(Args, Clone, Debug, Default)]

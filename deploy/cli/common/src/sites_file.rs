@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use quorate_files::{
+use quorate_proto::program::Names;
+use quorate_tables::{
     Dialect, Source,
     sites::{self, SitesFile, Types},
 };
-use quorate_proto::program::Names;
 
 use crate::{exit::Failure, sheet_args::SheetArgs};
 

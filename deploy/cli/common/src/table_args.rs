@@ -6,7 +6,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_files::{
+use quorate_tables::{
     Calendar, DateCells, DateOrder, DecimalMark, Dialect, MonthCells, Separator, Source,
     TableOptions, TextEncoding,
 };

@@ -1,12 +1,12 @@
 //! Makes the next version of a program from the present one. Pure.
 
+use quorate_common::{exit::Failure, ui::time};
 use quorate_proto::{
     ids::RuleId,
     limits::{DAY_MS, RULES_MAX},
     program::{Program, ProgramDraft, Rule, RuleState},
     time::timestamp,
 };
-use quorate_shell::{exit::Failure, ui::time};
 
 use crate::{Warning, effect};
 

@@ -4,6 +4,7 @@ use jiff::{
     civil::{Date, DateTime},
     tz::{TimeZone, TimeZoneDatabase},
 };
+use quorate_common::ui::{moment::Moment, time::parse_date};
 use quorate_proto::{
     ids::{GroundId, ProgramId, RuleId, SiteType},
     limits::LABEL_BYTES_MAX,
@@ -13,7 +14,6 @@ use quorate_proto::{
     },
     text::composed,
 };
-use quorate_shell::ui::{moment::Moment, time::parse_date};
 
 use crate::{
     allow, goods, holders, languages,

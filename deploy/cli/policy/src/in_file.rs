@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_common::config_file::{self, ConfigError};
 use quorate_proto::{
     ids::RuleId,
     limits::ENDED_RULE_KEPT_MS,
     program::{Program, ProgramDraft},
     text::composed,
 };
-use quorate_shell::config_file::{self, ConfigError};
 
 use crate::{
     doubts,

@@ -7,8 +7,8 @@
 
 use std::path::Path;
 
+use quorate_common::config_file::ConfigError;
 use quorate_proto::program::Program;
-use quorate_shell::config_file::ConfigError;
 
 mod allow;
 pub mod change;

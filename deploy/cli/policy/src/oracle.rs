@@ -14,7 +14,7 @@ use quorate_proto::{
 };
 
 fn program() -> Program {
-    let text = include_str!("../../programs/kr-mask-2020.yaml");
+    let text = include_str!("../../../programs/kr-mask-2020.yaml");
     crate::parse(Path::new("kr-mask-2020.yaml"), text).unwrap()
 }
 

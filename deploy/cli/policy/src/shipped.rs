@@ -2,7 +2,7 @@
 
 macro_rules! files {
     ($($id:literal,)*) => {
-        [$(($id, include_str!(concat!("../../programs/", $id, ".yaml")))),*]
+        [$(($id, include_str!(concat!("../../../programs/", $id, ".yaml")))),*]
     };
 }
 

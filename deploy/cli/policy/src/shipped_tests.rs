@@ -14,7 +14,7 @@ fn read(text: &str) -> Program {
 
 #[test]
 fn every_file_is_listed_under_the_id_of_its_program() {
-    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../programs");
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../programs");
     let entries = fs::read_dir(directory).unwrap();
     let mut names: Vec<_> = entries.map(|it| it.unwrap().file_name()).collect();
     names.sort();
@@ -23,7 +23,7 @@ fn every_file_is_listed_under_the_id_of_its_program() {
     for (id, text) in shipped::ALL {
         assert_eq!(read(text).id().as_str(), id);
         assert_eq!(read(text).is_extended(), !id.ends_with("-mask-2020"));
-        assert!(include_str!("../../config/inventory.toml").contains(id));
+        assert!(include_str!("../../../config/inventory.toml").contains(id));
     }
 }
 
@@ -61,7 +61,7 @@ rules:
 
 #[test]
 fn the_released_file_of_taiwan_can_be_replaced_by_the_present_one() {
-    let released = include_str!("../../../tests/cluster/programs/tw-mask-2020-as-released.yaml");
+    let released = include_str!("../../../../tests/cluster/programs/tw-mask-2020-as-released.yaml");
     let (released, present) = (read(released), read(shipped::text("tw-mask-2020").unwrap()));
     assert!(released.rules().iter().all(|rule| !rule.single_visit));
     assert_eq!(released.check_successor(&present), Ok(()));

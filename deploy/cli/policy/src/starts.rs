@@ -4,12 +4,12 @@
 //! a rule that the cluster has begun to enforce, or make the file invalid.
 
 use jiff::tz::TimeZone;
+use quorate_common::ui::{moment::Moment, time};
 use quorate_core::limits::PROGRAM_LEAD_MS;
 use quorate_proto::{
     program::{Program, ProgramDraft, ProgramError},
     time::timestamp,
 };
-use quorate_shell::ui::{moment::Moment, time};
 
 use crate::remark::Remark;
 

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{self, GetProgramVersionRequest, ListProgramsRequest, ListProgramsResponse},
     ids::ProgramId,
     program::Program,
     time::unix_ms,
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 
 /// The programs of the cluster at one moment.
 pub struct Stored {

@@ -1,11 +1,11 @@
 //! Compares a program with the version that the cluster has: why it is refused, and what it would do to holders. Pure.
 
 use jiff::{Timestamp, civil::Date};
+use quorate_common::ui::output::counted;
 use quorate_proto::{
     limits::{DAY_MS, ENDED_RULE_KEPT_MS},
     program::{CardUse, Program, ProgramError, RuleState},
 };
-use quorate_shell::ui::output::counted;
 
 use crate::{allow::in_entry, remark::Remark, text::listed};
 

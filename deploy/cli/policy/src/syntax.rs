@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use quorate_shell::config_file::ConfigError;
+use quorate_common::config_file::ConfigError;
 use serde_saphyr::{Error, UserMessageFormatter};
 
 /// `text` is that of the file.

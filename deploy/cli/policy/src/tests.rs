@@ -5,9 +5,9 @@ use quorate_proto::{id_scheme::IdScheme, program::BirthYears};
 use super::*;
 use crate::draft::years;
 
-const KR: &str = include_str!("../../programs/kr-mask-2020.yaml");
-const TW: &str = include_str!("../../programs/tw-mask-2020.yaml");
-const SAMPLE: &str = include_str!("../../config/program.yaml");
+const KR: &str = include_str!("../../../programs/kr-mask-2020.yaml");
+const TW: &str = include_str!("../../../programs/tw-mask-2020.yaml");
+const SAMPLE: &str = include_str!("../../../config/program.yaml");
 
 fn read(text: &str) -> Result<Program, String> {
     parse(Path::new("p.yaml"), text).map_err(|error| error.to_string())
@@ -96,7 +96,7 @@ fn errors_name_the_file_the_line_and_the_nearest_key() {
 #[test]
 fn a_file_without_id_schemes_never_widens_the_stored_ones() {
     let path = Path::new("p.yaml");
-    let named = include_str!("../../config/program.yaml");
+    let named = include_str!("../../../config/program.yaml");
     let stored = parse(path, named).unwrap();
     let unnamed = named.replace("id_schemes:", "# id_schemes:");
     let file = || ProgramInFile::parse(path, &unnamed).unwrap();
@@ -146,7 +146,7 @@ fn any_program_file_is_read_in_bounded_memory() {
             }
         },
         seeds: vec![
-            include_bytes!("../../programs/kr-mask-2020.yaml")[..4_000].to_vec(),
+            include_bytes!("../../../programs/kr-mask-2020.yaml")[..4_000].to_vec(),
             ALIASES.into(),
             "[".repeat(4_000).into(),
         ],

@@ -242,7 +242,7 @@ mod tests {
     use super::*;
     use crate::shipped;
 
-    const KR: &str = include_str!("../../programs/kr-mask-2020.yaml");
+    const KR: &str = include_str!("../../../programs/kr-mask-2020.yaml");
 
     fn read(text: &str) -> Program {
         crate::parse(Path::new("p.yaml"), text).unwrap()

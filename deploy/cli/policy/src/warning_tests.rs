@@ -61,10 +61,10 @@ fn first_start_ms(file: &ProgramInFile) -> i64 {
 #[test]
 fn sound_programs_have_no_warning() {
     for text in [
-        include_str!("../../programs/kr-mask-2020.yaml"),
-        include_str!("../../programs/tw-mask-2020.yaml"),
-        include_str!("../../config/program.yaml"),
-        include_str!("../../../tests/reference/program.yaml"),
+        include_str!("../../../programs/kr-mask-2020.yaml"),
+        include_str!("../../../programs/tw-mask-2020.yaml"),
+        include_str!("../../../config/program.yaml"),
+        include_str!("../../../../tests/repo/reference/program.yaml"),
         PLAIN,
         &PLAIN.replace("T00:00", "T00:00+09:00"),
         &with_days(FIVE_DAYS),

@@ -4,8 +4,8 @@ mod sheet;
 
 use std::path::Path;
 
+use quorate_common::exit::Failure;
 use quorate_proto::{admin::IssuedCard, program::Program};
-use quorate_shell::exit::Failure;
 
 use crate::print_files::{PAGE_END, PrintFiles};
 
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     fn program() -> Program {
-        let text = include_str!("../../programs/lk-fuel-2026.yaml");
+        let text = include_str!("../../../programs/lk-fuel-2026.yaml");
         let text = text.replace("program: Fuel pass", "program: <b>Fuel</b> & oil");
         quorate_policy::parse(Path::new("fuel.yaml"), &text).unwrap()
     }

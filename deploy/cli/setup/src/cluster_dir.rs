@@ -19,7 +19,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_shell::{config_file, exit::Failure, files};
+use quorate_common::{config_file, exit::Failure, files};
 
 use crate::config::{self, cluster::ClusterFile};
 

@@ -7,12 +7,12 @@ use std::{fmt, path::Path, str::FromStr};
 
 use askama::Template;
 use jiff::{Timestamp, tz::TimeZone};
+use quorate_common::{config_file::read_text, exit::Failure, ui::time};
 use quorate_gateway::{Language, Languages};
 use quorate_proto::{
     admin::{IssueEnrollmentCodeResponse, SiteEnrollmentCodes},
     time::unix_ms,
 };
-use quorate_shell::{config_file::read_text, exit::Failure, ui::time};
 
 use crate::{
     config::languages::Source,

@@ -6,7 +6,7 @@ use std::{
 };
 
 use clap::Args;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     files,
     ui::output::{Output, Style},

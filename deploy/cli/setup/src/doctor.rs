@@ -21,10 +21,10 @@ use std::{
 
 use jiff::tz::TimeZone;
 use quorate_archive::place::Variables;
+use quorate_common::{exit::Failure, process, ui::time};
 use quorate_link::{Certificates, Env, TlsMaterial, client::cause_of};
 use quorate_node::{NodeConfig, OPEN_FILES};
 use quorate_proto::time::timestamp;
-use quorate_shell::{exit::Failure, process, ui::time};
 use serde::Serialize;
 
 use crate::{

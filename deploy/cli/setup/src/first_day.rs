@@ -5,13 +5,13 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_files::{
+use quorate_common::{context::CliContext, context_file, exit::Failure, sites_file};
+use quorate_link::Env;
+use quorate_proto::program::Program;
+use quorate_tables::{
     Findings, Source,
     register::{self, RegisterContext},
 };
-use quorate_link::Env;
-use quorate_proto::program::Program;
-use quorate_shell::{context::CliContext, context_file, exit::Failure, sites_file};
 use serde::{Deserialize, Serialize};
 
 use crate::{

@@ -5,6 +5,10 @@
 use std::time::Duration;
 
 use quorate_client::{AdminClient, AdminError, Operator, StockClient, Terminal, TerminalIdentity};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
@@ -13,10 +17,6 @@ use quorate_proto::{
     },
     limits::MASS_CHANGE_PERCENT_DEFAULT,
     v1::GetStockRequest,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);

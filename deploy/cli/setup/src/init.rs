@@ -15,12 +15,12 @@ mod tills;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_link::{Env, Operator, certs::CertificateAuthority};
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     files::{self, Tree},
     ui::output::{Output, Style, table},
 };
+use quorate_link::{Env, Operator, certs::CertificateAuthority};
 use serde_json::json;
 
 use self::{opening::Opening, plan::Plan};
@@ -192,7 +192,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
         let mut issuer = Issuer::new(&ca, authority::valid_for(dir.certificate_days()?, env));
         let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
-            let context = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?.value;
+            let context = quorate_common::context_file::load(&dir.path(CONTEXT_FILE))?.value;
             let key = archiver::provide_key(dir, env)?;
             bundle.add_tree(
                 Path::new(""),
@@ -200,7 +200,7 @@ fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
             );
         }
         if let Some(console) = &machine.console {
-            let context = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?.value;
+            let context = quorate_common::context_file::load(&dir.path(CONTEXT_FILE))?.value;
             bundle.add_tree(
                 Path::new(""),
                 console::bundle(console, &context, &mut issuer)?,

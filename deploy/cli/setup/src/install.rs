@@ -13,11 +13,11 @@ use std::{
 };
 
 use clap::Args;
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::Output,
 };
+use quorate_link::Env;
 use serde_json::json;
 
 use self::target::Target;

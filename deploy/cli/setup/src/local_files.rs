@@ -15,13 +15,13 @@ use std::{
 };
 
 use quorate_client::context::{ContextFile, PurposeName};
+use quorate_common::{exit::Failure, files::Tree};
 use quorate_gateway::{LOOKUPS_PER_MINUTE_MAX, PAPER_SALES_PER_DAY_MAX};
 use quorate_link::{
     Integration, IntegrationRole, Role,
     certs::{CertificateAuthority, VALID_FOR_DEVELOPMENT},
 };
 use quorate_proto::ids::NodeId;
-use quorate_shell::{exit::Failure, files::Tree};
 use serde::Serialize;
 
 use crate::{

@@ -6,16 +6,16 @@ use std::{
     path::Path,
 };
 
+use quorate_common::{
+    exit::{Exit, Failure},
+    keys,
+    ui::{output::Output, progress},
+};
 use quorate_link::{
     Operator, OperatorRole,
     certs::{self, ReissueError},
 };
 use quorate_node::migrate::{self, DiskPair, MigrateError, MigratedDisk};
-use quorate_shell::{
-    exit::{Exit, Failure},
-    keys,
-    ui::{output::Output, progress},
-};
 
 /// The files of a cluster's certificate authority.
 #[derive(Clone, Copy)]

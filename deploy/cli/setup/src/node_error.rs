@@ -1,7 +1,7 @@
 //! Explains the errors of a node, for `quorate node` and `quorate doctor`.
 
+use quorate_common::exit::Failure;
 use quorate_node::NodeError;
-use quorate_shell::exit::Failure;
 
 /// The exit code and the advice for a node that cannot start or has stopped.
 pub fn failure(error: NodeError) -> Failure {

@@ -6,9 +6,7 @@
 use std::{fs, io, path::Path};
 
 use clap::Args;
-use quorate_link::Env;
-use quorate_proto::admin::GetStatusResponse;
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     files, sites_file,
@@ -17,6 +15,8 @@ use quorate_shell::{
         time::{self, Span},
     },
 };
+use quorate_link::Env;
+use quorate_proto::admin::GetStatusResponse;
 use serde_json::json;
 
 use crate::{

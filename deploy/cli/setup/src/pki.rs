@@ -16,12 +16,12 @@ use clap::{
     Args, Subcommand,
     builder::{PossibleValuesParser, TypedValueParser},
 };
-use quorate_link::{Env, OperatorRole};
-use quorate_shell::{
+use quorate_common::{
     context::CommonOptions,
     exit::{Exit, Failure},
     ui::output::Output,
 };
+use quorate_link::{Env, OperatorRole};
 
 use crate::cluster_dir::{ClusterDir, DirArg};
 

@@ -8,8 +8,8 @@ use std::{
 };
 
 use qrcode::{Color, EcLevel, QrCode};
+use quorate_common::{exit::Failure, files, ui::spreadsheet};
 use quorate_link::durable::Draft;
-use quorate_shell::{exit::Failure, files, ui::spreadsheet};
 
 /// What follows the last card or letter of a page.
 pub(crate) const PAGE_END: &str = "</body>\n</html>\n";

@@ -17,9 +17,7 @@ use clap::Args;
 use jiff::Timestamp;
 use quorate_archive::restore;
 use quorate_client::AdminClient;
-use quorate_link::Env;
-use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Selling};
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     files,
@@ -28,6 +26,8 @@ use quorate_shell::{
         time::{self, Span},
     },
 };
+use quorate_link::Env;
+use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Selling};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

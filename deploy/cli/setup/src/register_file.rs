@@ -9,13 +9,13 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use jiff::{Timestamp, civil::Date};
-use quorate_files::{
+use quorate_common::exit::Failure;
+use quorate_link::Env;
+use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
+use quorate_tables::{
     Findings, Source, TableError,
     register::{RegisterContext, Repeats},
 };
-use quorate_link::Env;
-use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
-use quorate_shell::exit::Failure;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{mpsc, oneshot};
 

@@ -5,7 +5,11 @@
 use std::sync::mpsc;
 
 use quorate_client::{AdminClient, AdminError, RegisterImportError};
-use quorate_files::Findings;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{output::thousands, progress},
+};
 use quorate_proto::{
     admin::{
         BeginImportRequest, EffectKind, FileRow, ImportEffect, ImportRegisterRequest,
@@ -17,11 +21,7 @@ use quorate_proto::{
     register::BatchDigest,
     status::ErrorReason,
 };
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{output::thousands, progress},
-};
+use quorate_tables::Findings;
 use tokio::sync::oneshot;
 
 use crate::register_file::{Reading, RegisterFile};

@@ -9,16 +9,16 @@ mod settings;
 use std::{collections::BTreeSet, path::Path};
 
 use quorate_archive::key_names;
-use quorate_backup::KeyNames;
-use quorate_link::{
-    Env, Role,
-    certs::{Certificate, CertificateAuthority, Change, Trust},
-};
-use quorate_shell::{
+use quorate_backup_format::KeyNames;
+use quorate_common::{
     context_file,
     exit::Failure,
     files::{self, Tree},
     keys,
+};
+use quorate_link::{
+    Env, Role,
+    certs::{Certificate, CertificateAuthority, Change, Trust},
 };
 
 pub(crate) use self::{

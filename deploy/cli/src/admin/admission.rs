@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::{AdminClient, Operator};
-use quorate_proto::admin::{
-    GatewayStatus, GetAdmissionRequest, GetAdmissionResponse, GetStatusRequest, SiteTypeAdmission,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{table, thousands},
+};
+use quorate_proto::admin::{
+    GatewayStatus, GetAdmissionRequest, GetAdmissionResponse, GetStatusRequest, SiteTypeAdmission,
 };
 use serde::Serialize;
 

@@ -5,15 +5,15 @@ use quorate_archive::{
     place::{self, ArchiveArgs},
     restore::report::instant,
 };
-use quorate_backup::{Archive, Tenant, Tenants};
+use quorate_backup_format::{Archive, Tenant, Tenants};
 use quorate_client::AdminClient;
-use quorate_link::{Env, identity::is_cluster_id};
-use quorate_proto::admin::ExpectArchiveRequest;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{Output, Style, table},
 };
+use quorate_link::{Env, identity::is_cluster_id};
+use quorate_proto::admin::ExpectArchiveRequest;
 use serde_json::{Value, json};
 
 #[derive(Debug, Subcommand)]

@@ -4,14 +4,14 @@ use clap::{Args, Subcommand};
 use data_encoding::HEXLOWER;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{AuditEntry, ListAuditRequest},
-    time::timestamp,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{output::Style, output::counted_as, time},
+};
+use quorate_proto::{
+    admin::{AuditEntry, ListAuditRequest},
+    time::timestamp,
 };
 use serde_json::json;
 

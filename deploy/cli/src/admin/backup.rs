@@ -9,10 +9,8 @@ use std::path::PathBuf;
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use quorate_archive::place::{self, ArchiveArgs};
-use quorate_backup::{Archive, Backup, ListedBackup};
-use quorate_link::Env;
-use quorate_proto::{counts::ShardSummary, time::timestamp};
-use quorate_shell::{
+use quorate_backup_format::{Archive, Backup, ListedBackup};
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
@@ -20,6 +18,8 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_link::Env;
+use quorate_proto::{counts::ShardSummary, time::timestamp};
 use serde_json::{Value, json};
 
 #[derive(Debug, Subcommand)]

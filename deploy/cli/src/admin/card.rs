@@ -6,6 +6,17 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, NationalId};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    process,
+    sheet_args::SheetArgs,
+    table_args::TableArgs,
+    ui::{
+        json,
+        output::{Painter, Style, facts},
+    },
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{
@@ -18,17 +29,6 @@ use quorate_proto::{
     status::ErrorReason,
 };
 use quorate_setup::card_files::CardFiles;
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    process,
-    sheet_args::SheetArgs,
-    table_args::TableArgs,
-    ui::{
-        json,
-        output::{Painter, Style, facts},
-    },
-};
 use serde_json::json;
 
 use crate::counter::args::PersonArgs;

@@ -3,14 +3,14 @@
 use clap::Subcommand;
 use jiff::Timestamp;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{SetClockBackRequest, SetClockBackResponse},
-    time::unix_ms,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
+};
+use quorate_proto::{
+    admin::{SetClockBackRequest, SetClockBackResponse},
+    time::unix_ms,
 };
 
 #[derive(Debug, Subcommand)]

@@ -12,15 +12,7 @@ use std::{
 use clap::Subcommand;
 use jiff::Timestamp;
 use quorate_client::{AdminClient, DeviceKey, TerminalIdentity};
-use quorate_proto::{
-    admin::{
-        AcceptDeviceSlipsRequest, EnrollDeviceRequest, ListDevicesRequest, OtherSites, Revocation,
-        RevokeDeviceRequest,
-    },
-    ids::{DeviceId, SiteCode},
-    time::timestamp,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     keys,
@@ -28,6 +20,14 @@ use quorate_shell::{
         output::{Painter, Style, counted, table},
         time,
     },
+};
+use quorate_proto::{
+    admin::{
+        AcceptDeviceSlipsRequest, EnrollDeviceRequest, ListDevicesRequest, OtherSites, Revocation,
+        RevokeDeviceRequest,
+    },
+    ids::{DeviceId, SiteCode},
+    time::timestamp,
 };
 
 #[derive(Debug, Subcommand)]

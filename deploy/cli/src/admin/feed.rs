@@ -6,15 +6,15 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, AdminError};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::time,
+};
 use quorate_proto::{
     admin::{GetFeedRequest, SetFeedRequest},
     status::ErrorReason,
     v1::ReadFeedResponse,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::time,
 };
 
 use self::sink::Sink;

@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, tz::TimeZone};
 use quorate_client::AdminClient;
-use quorate_proto::admin::{
-    CallCounts, GatewayState, GatewayStatus, GetStatusRequest, GetStatusResponse,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -15,6 +12,9 @@ use quorate_shell::{
         output::{enum_word, table},
         time,
     },
+};
+use quorate_proto::admin::{
+    CallCounts, GatewayState, GatewayStatus, GetStatusRequest, GetStatusResponse,
 };
 use serde_json::json;
 

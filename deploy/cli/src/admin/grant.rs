@@ -2,15 +2,15 @@
 
 use clap::Args;
 use quorate_client::{AdminClient, NationalId, SaleLine};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::case_file,
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{GetHolderRequest, GrantRequest},
     ids::ProgramId,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::case_file,
 };
 
 use crate::counter::{

@@ -2,12 +2,12 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
-use quorate_proto::admin::{GetHelpDeskGuardsRequest, HelpDeskGuards, SetHelpDeskGuardsRequest};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::output::facts,
 };
+use quorate_proto::admin::{GetHelpDeskGuardsRequest, HelpDeskGuards, SetHelpDeskGuardsRequest};
 
 use super::Switch;
 

@@ -4,6 +4,11 @@
 use std::{cmp::Reverse, collections::BTreeSet, time::Duration};
 
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{case_file, json, show},
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{
@@ -11,11 +16,6 @@ use quorate_proto::{
     },
     time::instant,
     v1::Purchase,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{case_file, json, show},
 };
 
 use crate::counter::args::PersonArgs;

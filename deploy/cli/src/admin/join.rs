@@ -9,6 +9,10 @@ use std::{
 use clap::{Args, builder::NonEmptyStringValueParser};
 use http::uri::Authority;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_link::Role;
 use quorate_node::ClusterConfig;
 use quorate_proto::{
@@ -23,10 +27,6 @@ use quorate_setup::{
         cluster::{ClusterFile, NodeEntry},
         join_token::{JoinToken, TlsTexts},
     },
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 use serde_json::json;
 

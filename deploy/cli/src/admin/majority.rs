@@ -3,11 +3,11 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use quorate_client::AdminClient;
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{GetStatusRequest, GetStatusResponse, Health, ShardStatus},
     status::ErrorReason,
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 
 /// For the status: a gateway waits two seconds for a silent node.
 const STATUS_TIME_MAX: Duration = Duration::from_secs(3);

@@ -4,6 +4,14 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Painter, Style, enum_word, table},
+        progress,
+    },
+};
 use quorate_proto::{
     admin::{
         self, CancelOperationRequest, GetStatusRequest, Health, ListOperationsRequest,
@@ -13,14 +21,6 @@ use quorate_proto::{
     ids::{NodeId, RingPosition, ShardId},
     operation::{OperationKind, ReplicaMove, ShardSplit},
     ring::RingRange,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{
-        output::{Painter, Style, enum_word, table},
-        progress,
-    },
 };
 
 use super::{join, repair, status};
@@ -464,7 +464,7 @@ fn detail(operation: &Operation) -> String {
 #[cfg(test)]
 mod tests {
     use clap::Parser as _;
-    use quorate_shell::ui::output::{Format, Output};
+    use quorate_common::ui::output::{Format, Output};
 
     use super::*;
     use crate::cli::Cli;

@@ -3,12 +3,12 @@
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{GetPeppersRequest, Peppers, ReplacePepperRequest, RetirePepperRequest};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{output::facts, time},
 };
+use quorate_proto::admin::{GetPeppersRequest, Peppers, ReplacePepperRequest, RetirePepperRequest};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PepperCommand {

@@ -12,6 +12,15 @@ mod warnings;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_common::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{
+        json,
+        moment::Moment,
+        output::{self, Output, Style, counted},
+    },
+};
 use quorate_policy::{
     ProgramInFile, Warning, change,
     stored::{self, Stored},
@@ -21,15 +30,6 @@ use quorate_proto::{
     admin,
     ids::{ProgramId, RuleId},
     program::Program,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{
-        json,
-        moment::Moment,
-        output::{self, Output, Style, counted},
-    },
 };
 
 use self::{

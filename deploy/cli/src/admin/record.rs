@@ -3,8 +3,7 @@
 use clap::{Args, Subcommand};
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{ListSetAsideRequest, RebuildRecordsRequest, SetAsideRecord};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
@@ -12,6 +11,7 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_proto::admin::{ListSetAsideRequest, RebuildRecordsRequest, SetAsideRecord};
 
 use super::report;
 use crate::{

@@ -8,12 +8,12 @@ mod row;
 mod undo;
 
 use clap::Subcommand;
-use quorate_policy::stored::Stored;
-use quorate_proto::{ids::ProgramId, program::Program};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
 };
+use quorate_policy::stored::Stored;
+use quorate_proto::{ids::ProgramId, program::Program};
 
 pub(crate) use self::row::correct as correct_row;
 use crate::counter::args::PersonArgs;

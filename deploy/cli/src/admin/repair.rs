@@ -12,6 +12,14 @@ use clap::Args;
 use jiff::Timestamp;
 use quorate_archive::place;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Style, table},
+        time,
+    },
+};
 use quorate_core::distrust::Reapplied;
 use quorate_proto::{
     admin::{
@@ -19,14 +27,6 @@ use quorate_proto::{
         lost_shard::Source,
     },
     ids::Epoch,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{
-        output::{Style, table},
-        time,
-    },
 };
 
 use self::refill::ArchivedShards;

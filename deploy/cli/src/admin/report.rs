@@ -14,7 +14,7 @@ use std::io::Stdout;
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
 use quorate_client::{AdminError, Pages};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::time::parse_date,

@@ -2,16 +2,16 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::{AdminClient, SaleLine};
+use quorate_common::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{case_file, show},
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{CorrectSaleRequest, ReviewLargeSaleRequest, SettleSaleRequest},
     ids::SiteCode,
     v1::SlipOutcome,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{case_file, show},
 };
 
 use crate::counter::{

@@ -4,17 +4,17 @@ use std::num::NonZeroU32;
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::output::{Style, table},
+};
 use quorate_proto::{
     admin::{
         ForgetSessionsRequest, LimitSessionsRequest, LimitSessionsResponse,
         ListSessionLimitsRequest,
     },
     ids::{SiteCode, SiteType},
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::output::{Style, table},
 };
 
 #[derive(Debug, Subcommand)]

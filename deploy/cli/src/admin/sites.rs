@@ -5,12 +5,12 @@ mod list;
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
-use quorate_proto::{admin::SuspendSiteRequest, ids::SiteCode};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
 };
+use quorate_proto::{admin::SuspendSiteRequest, ids::SiteCode};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum SitesCommand {

@@ -3,17 +3,17 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{
-    ArchiveStatus, GetStatusRequest, GetStatusResponse, Health, Problem, ProblemKind,
-    ReplicaStatus, Selling, ShardStatus,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         output::{Painter, Style, bytes, enum_word, table},
         time,
     },
+};
+use quorate_proto::admin::{
+    ArchiveStatus, GetStatusRequest, GetStatusResponse, Health, Problem, ProblemKind,
+    ReplicaStatus, Selling, ShardStatus,
 };
 
 use super::majority;
@@ -346,8 +346,8 @@ fn programs(status: &GetStatusResponse) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::admin::NodeStatus;
-    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
 

@@ -9,17 +9,17 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use prost::Message as _;
 use quorate_archive::verification::to_the_end;
 use quorate_client::{AdminClient, Operator};
-use quorate_proto::{
-    admin::{AcceptStockRequest, GetUpgradeRequest, Health, StockDifference},
-    ids::{ClusterVersion, SiteCode},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::{
         json,
         output::{Style, counted},
     },
+};
+use quorate_proto::{
+    admin::{AcceptStockRequest, GetUpgradeRequest, Health, StockDifference},
+    ids::{ClusterVersion, SiteCode},
 };
 use serde_json::json;
 use sha2::{Digest as _, Sha256};

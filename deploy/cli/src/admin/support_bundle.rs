@@ -16,13 +16,13 @@ use std::{
 use clap::Args;
 use flate2::{Compression, write::GzEncoder};
 use jiff::Timestamp;
-use quorate_link::Env;
-use quorate_setup::config::server::named_or_installed;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{Output, Style},
 };
+use quorate_link::Env;
+use quorate_setup::config::server::named_or_installed;
 use serde::Serialize;
 use serde_json::json;
 

@@ -2,13 +2,13 @@
 
 use clap::Subcommand;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{
-    FinishUpgradeRequest, GetUpgradeRequest, HoldUpgradeRequest, NodeVersions, Upgrade,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::{counted_as, table},
+};
+use quorate_proto::admin::{
+    FinishUpgradeRequest, GetUpgradeRequest, HoldUpgradeRequest, NodeVersions, Upgrade,
 };
 
 #[derive(Clone, Copy, Debug, Subcommand)]

@@ -7,16 +7,16 @@ use std::path::PathBuf;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use quorate_archive::verification::{ProgressFile, to_the_end};
-use quorate_proto::admin::{
-    Health, RegisterTotals, StockDifference, StockVerification, VerifyResponse,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         output::{Painter, Style, counted, counted_as, enum_word, facts, table, thousands},
         show,
     },
+};
+use quorate_proto::admin::{
+    Health, RegisterTotals, StockDifference, StockVerification, VerifyResponse,
 };
 
 pub(super) use quantities::Quantities;

@@ -3,13 +3,13 @@
 use clap::Subcommand;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_proto::{
     admin::{IssueVouchersRequest, Voucher},
     limits,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 
 use crate::rows::{Column, Row, RowFormat, Rows, text};

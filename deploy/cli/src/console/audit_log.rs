@@ -4,8 +4,8 @@
 use std::collections::VecDeque;
 
 use quorate_client::AdminClient;
+use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::admin::{AuditEntry, ListAuditRequest};
-use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::Desk;

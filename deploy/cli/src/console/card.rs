@@ -1,9 +1,9 @@
 //! Replaces a holder's card at the help desk.
 
 use quorate_client::AdminClient;
+use quorate_common::exit::Failure;
 use quorate_proto::admin::ReplaceCardRequest;
 use quorate_setup::card_files;
-use quorate_shell::exit::Failure;
 use serde_json::{Value, json};
 
 use super::{Desk, message};

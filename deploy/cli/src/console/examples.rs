@@ -2,6 +2,7 @@
 
 use std::num::NonZeroU32;
 
+use quorate_common::{exit::Failure, ui::moment::Moment};
 use quorate_core::ledger::{self, Situation};
 use quorate_policy::{gives_birth_year, gives_last_digit};
 use quorate_proto::{
@@ -14,7 +15,6 @@ use quorate_proto::{
     sale::{Claims, Goods},
     v1,
 };
-use quorate_shell::{exit::Failure, ui::moment::Moment};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

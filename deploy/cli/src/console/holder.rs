@@ -3,18 +3,18 @@
 //! Invariant: an ID goes to the gateway and nowhere else. No answer and no error repeats it.
 
 use quorate_client::{AdminClient, NationalId};
+use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::{
     admin::{GetHolderRequest, ListCitizenSalesRequest, ReportOverQuotaRequest},
     card::{self, Card},
     status::ErrorReason,
     time::instant,
 };
-use quorate_shell::{exit::Failure, ui::json};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
-use crate::commands::admin::sales_of_holder;
+use crate::admin::sales_of_holder;
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

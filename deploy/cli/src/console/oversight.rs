@@ -1,8 +1,8 @@
 //! The report of the help desk, for the page's table and as CSV, with the guards in force.
 
 use quorate_client::AdminClient;
+use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::admin::ReportHelpDeskRequest;
-use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::{Desk, limits, message};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_client::AdminClient;
+use quorate_common::{exit::Failure, ui::json};
 use quorate_policy::text;
 use quorate_proto::{
     admin::{
@@ -13,7 +14,6 @@ use quorate_proto::{
     },
     program::Program,
 };
-use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::Desk;

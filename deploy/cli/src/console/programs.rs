@@ -3,6 +3,11 @@
 use std::path::Path;
 
 use quorate_client::AdminClient;
+use quorate_common::{
+    config_file,
+    exit::Failure,
+    ui::{json, moment::Moment},
+};
 use quorate_core::{limits::PROGRAM_LEAD_MS, system::must_be_immediate};
 use quorate_policy::{
     Effect, ProgramInFile, change,
@@ -12,11 +17,6 @@ use quorate_policy::{
 use quorate_proto::{
     admin::{self, ListChangesRequest, ListProgramsRequest, ListProgramsResponse},
     program::Program,
-};
-use quorate_shell::{
-    config_file,
-    exit::Failure,
-    ui::{json, moment::Moment},
 };
 use serde_json::{Value, json};
 

@@ -1,11 +1,11 @@
 //! The daily report, for the page's charts and as CSV. Both come from one call, so they agree.
 
 use quorate_client::AdminClient;
-use quorate_proto::admin::ReportDailyRequest;
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     ui::{daily, json},
 };
+use quorate_proto::admin::ReportDailyRequest;
 use serde_json::{Value, json};
 
 use super::{Desk, limits, message};

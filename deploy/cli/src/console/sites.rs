@@ -9,8 +9,8 @@ use quorate_client::{
     AdminClient,
     public::{PublicError, PublicReader},
 };
+use quorate_common::exit::{Exit, Failure};
 use quorate_proto::admin::{ListSitesRequest, ListedSite, Site};
-use quorate_shell::exit::{Exit, Failure};
 use serde_json::{Value, json};
 
 use super::{Desk, limits::SITES_SHOWN_MAX};

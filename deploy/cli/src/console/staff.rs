@@ -6,21 +6,21 @@
 use std::{path::Path, sync::Arc};
 
 use futures_util::FutureExt as _;
-use quorate_gateway::console::staff::{Calls, StaffConsole};
-use quorate_link::{Env, OperatorRole, Reloadable, Staff};
-use quorate_proto::status::ErrorReason;
-use quorate_setup::config::{self, Loaded, console::ConsoleFile, reload};
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     process,
     ui::output::Output,
 };
-use quorate_signin::{StaffSignIn, https};
+use quorate_console::{StaffSignIn, https};
+use quorate_gateway::console::staff::{Calls, StaffConsole};
+use quorate_link::{Env, OperatorRole, Reloadable, Staff};
+use quorate_proto::status::ErrorReason;
+use quorate_setup::config::{self, Loaded, console::ConsoleFile, reload};
 use serde_json::{Value, json};
 
 use super::{Call, Desk};
-use crate::commands::version;
+use crate::version;
 
 /// Methods of the rule editor. They compute much in this process, where no gateway checks a role.
 const FOR_RULE_MAKERS: [&str; 6] = [

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use quorate_client::AdminClient;
+use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::{
     admin::ReportSitesRequest,
     v1::{GetStatementRequest, StatementLine},
 };
-use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Map, Value, json};
 
 use super::{Desk, limits, message};

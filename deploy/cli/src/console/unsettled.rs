@@ -1,8 +1,8 @@
 //! The authorisations at one site's pumps that were neither settled nor undone.
 
 use quorate_client::AdminClient;
+use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::{admin::ReportUnsettledRequest, status::ErrorReason, time::instant};
-use quorate_shell::{exit::Failure, ui::json};
 use serde_json::{Value, json};
 
 use super::{Desk, limits};

@@ -6,12 +6,12 @@ use clap::Args;
 use quorate_client::{
     NationalId, Order, Proxy, RecordedSale, context::PurposeName, new_request_id,
 };
+use quorate_common::{context::CliContext, exit::Failure, ui::hidden_input};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{GroundId, ProgramId, RequestId},
     v1::ProgramSummary,
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::hidden_input};
 use zeroize::Zeroizing;
 
 use crate::counter::{goods, order::OrderArgs};

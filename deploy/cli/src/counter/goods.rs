@@ -5,17 +5,17 @@
 
 use prost::Name;
 use quorate_client::{AdminClient, AdminError, SaleRequest, Terminal};
+use quorate_common::{
+    context::CliContext,
+    exit::Failure,
+    ui::{json, show},
+};
 use quorate_proto::{
     admin::ListProgramsRequest,
     ids::{ProductId, ProgramId},
     program::Program,
     status::ErrorReason,
     v1::ProgramSummary,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::Failure,
-    ui::{json, show},
 };
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};

@@ -2,12 +2,12 @@
 
 use clap::Args;
 use quorate_client::{NationalId, Order, SaleLine, SaleRequest};
+use quorate_common::{exit::Failure, quantity::Quantity};
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId},
     quantity::Amount,
     v1::ProgramSummary,
 };
-use quorate_shell::{exit::Failure, quantity::Quantity};
 
 #[derive(Args, Debug)]
 pub(crate) struct OrderArgs {

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use quorate_client::{Order, ReadError, RecordedSale, SessionError};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     quantity::with_largest_sale,

@@ -1,7 +1,7 @@
 //! `quorate settle`: lowers a sale of this site to what was handed over.
 
 use quorate_client::RecordedSale;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };

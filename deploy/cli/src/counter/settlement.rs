@@ -2,15 +2,15 @@
 
 use clap::Args;
 use quorate_client::SaleLine;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::counter::Counter,
+};
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
     quantity::Amount,
     v1::{ProgramSummary, SettleResponse},
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::counter::Counter,
 };
 use serde_json::Value;
 

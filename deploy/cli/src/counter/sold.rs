@@ -1,12 +1,12 @@
 //! Shows the answer to an online sale, for `quorate sell` and `quorate terminal sell`.
 
 use quorate_client::{Order, SaleRequest, Terminal};
-use quorate_proto::v1::{ProgramSummary, RecordResponse, Warning};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{counter::Counter, show},
 };
+use quorate_proto::v1::{ProgramSummary, RecordResponse, Warning};
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
 

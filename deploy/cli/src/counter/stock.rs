@@ -8,6 +8,11 @@ mod show;
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::civil::Date;
 use quorate_client::{Rpc, StockClient, Terminal};
+use quorate_common::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+    ui::{counter::with_unit, json, time::parse_date},
+};
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
     v1::{
@@ -15,11 +20,6 @@ use quorate_proto::{
         ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, SiteSale,
         StatementLine, StockResponse, StopSalesRequest,
     },
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{counter::with_unit, json, time::parse_date},
 };
 use serde_json::{Value, json};
 

@@ -25,7 +25,7 @@ pub(crate) use settle::run as settle;
 pub(crate) use slip_text::{WrittenIn, outcome as slip_outcome};
 
 use clap::Subcommand;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };

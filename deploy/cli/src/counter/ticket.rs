@@ -2,8 +2,8 @@
 
 use clap::Args;
 use quorate_client::{Order, StockClient, Terminal};
+use quorate_common::{context::CliContext, quantity::Quantity};
 use quorate_proto::{ids::RequestId, quantity::Amount, v1::ChangeHeldRequest};
-use quorate_shell::{context::CliContext, quantity::Quantity};
 
 use crate::counter::goods::Goods;
 

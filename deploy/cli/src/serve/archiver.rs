@@ -7,16 +7,16 @@ use quorate_archive::{
     archiver::{self, Settings},
     place,
 };
-use quorate_link::Env;
-use quorate_setup::config::{self, archiver::ArchiverFile};
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     process,
     ui::output::Output,
 };
+use quorate_link::Env;
+use quorate_setup::config::{self, archiver::ArchiverFile};
 
-use super::version;
+use crate::version;
 
 #[derive(Args, Debug)]
 pub(crate) struct ArchiverArgs {

@@ -7,6 +7,12 @@ use std::{
 };
 
 use clap::Args;
+use quorate_common::{
+    exit::{Exit, Failure},
+    process,
+    threads::ThreadArgs,
+    ui::output::{Output, Style},
+};
 use quorate_gateway::{GatewayConfig, GatewayError, Listening};
 use quorate_link::Env;
 use quorate_setup::{
@@ -17,17 +23,11 @@ use quorate_setup::{
     },
     resources,
 };
-use quorate_shell::{
-    exit::{Exit, Failure},
-    process,
-    threads::ThreadArgs,
-    ui::output::{Output, Style},
-};
 use serde_json::json;
 use tokio::sync::oneshot;
 
-use super::version;
 use crate::traces::{self, Service};
+use crate::version;
 
 #[derive(Args, Debug)]
 pub(crate) struct GatewayArgs {

@@ -3,23 +3,23 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_common::{
+    exit::{Exit, Failure},
+    process,
+    threads::ThreadArgs,
+    ui::output::{Output, Style},
+};
 use quorate_link::Env;
 use quorate_node::{OPEN_FILES, StorageTuning};
 use quorate_setup::{
     config::{self, join_token::JoinToken, node::NodeFile, reload::follow_files},
     node_error, resources,
 };
-use quorate_shell::{
-    exit::{Exit, Failure},
-    process,
-    threads::ThreadArgs,
-    ui::output::{Output, Style},
-};
 use serde_json::json;
 use tokio::sync::oneshot;
 
-use super::version;
 use crate::traces::{self, Service};
+use crate::version;
 
 #[derive(Args, Debug)]
 pub(crate) struct NodeArgs {

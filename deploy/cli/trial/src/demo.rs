@@ -10,13 +10,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use jiff::Timestamp;
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     process,
     threads::ThreadArgs,
     ui::output::Output,
 };
+use quorate_link::Env;
 
 use crate::local_cluster::{
     checklist::Checklist,

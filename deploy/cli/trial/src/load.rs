@@ -24,11 +24,11 @@ mod totals;
 use std::{collections::BTreeSet, num::NonZeroU64, sync::Arc};
 
 use quorate_client::Operator;
-use quorate_proto::admin;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_proto::admin;
 use quorate_workload::people::PERSONS_MAX;
 
 use args::Profile;

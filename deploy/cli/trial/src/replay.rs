@@ -25,9 +25,13 @@ use quorate_client::{
     AdminClient, DeviceKey, NationalId, Operator, SaleRequest, StockClient, Terminal,
     TerminalIdentity,
 };
-use quorate_files::{
-    record::{self, Only, RecordError, Transition},
-    sites::without_zeros,
+use quorate_common::{
+    context::{CliContext, CommonOptions},
+    exit::{Exit, Failure},
+    sheet_args::SheetArgs,
+    sites_file,
+    table_args::TableArgs,
+    ui::{output::Output, progress},
 };
 use quorate_link::{CLOCK_SPEED_MAX, Env};
 use quorate_policy::stored::Stored;
@@ -37,13 +41,9 @@ use quorate_proto::{
     time::instant,
     v1::GetStockRequest,
 };
-use quorate_shell::{
-    context::{CliContext, CommonOptions},
-    exit::{Exit, Failure},
-    sheet_args::SheetArgs,
-    sites_file,
-    table_args::TableArgs,
-    ui::{output::Output, progress},
+use quorate_tables::{
+    record::{self, Only, RecordError, Transition},
+    sites::without_zeros,
 };
 
 use crate::local_cluster::trial::Trial;

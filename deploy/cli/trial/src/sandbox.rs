@@ -23,14 +23,14 @@ use std::{
 };
 
 use clap::{Args, ValueEnum as _};
-use quorate_link::Env;
-use quorate_proto::ids::SiteCode;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     process, sites_file,
     ui::output::Output,
 };
+use quorate_link::Env;
+use quorate_proto::ids::SiteCode;
 
 use crate::local_cluster::{
     checklist::Checklist,

@@ -1,4 +1,4 @@
-//! The feed of one shard. `tests/years` follows it through splits, restores and repairs.
+//! The feed of one shard. `tests/faults/years` follows it through splits, restores and repairs.
 
 use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{

@@ -1,4 +1,4 @@
-//! Compares stored keys and values with the files in `tests/golden`. After a release, a difference means that old data
+//! Compares stored keys and values with the files in `tests/released/golden`. After a release, a difference means that old data
 //! can no longer be read: change the version of the format, not only the file. This command rewrites the files:
 //!
 //! ```text
@@ -40,7 +40,7 @@ fn update() -> bool {
 /// Compares names and bytes with their file, or writes the file.
 fn check(file: &str, vectors: &[(&str, Vec<u8>)]) {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
-        .join("../../tests/golden")
+        .join("../../tests/released/golden")
         .join(file);
     let mut text = String::new();
     for (name, bytes) in vectors {

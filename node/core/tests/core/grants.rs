@@ -1,4 +1,4 @@
-//! Grants, and the answer to what a holder can buy now. `tests/years` mixes them with peppers, splits, restores and rebuilds.
+//! Grants, and the answer to what a holder can buy now. `tests/faults/years` mixes them with peppers, splits, restores and rebuilds.
 
 use quorate_core::{
     codec, keys,

@@ -1,4 +1,4 @@
-//! What cluster version 7 adds to the books, so that a shop is paid for what it handed over. `tests/years` has the accountant.
+//! What cluster version 7 adds to the books, so that a shop is paid for what it handed over. `tests/faults/years` has the accountant.
 
 use quorate_core::{keys, limits};
 use quorate_proto::{

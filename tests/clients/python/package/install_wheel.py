@@ -9,7 +9,7 @@ import sys
 import venv
 from pathlib import Path
 
-PROJECT = Path(__file__).resolve().parents[3] / "gateway/python"
+PROJECT = Path(__file__).resolve().parents[4] / "gateway/python"
 
 
 def run(*arguments):

@@ -20,7 +20,7 @@ from quorate.v1 import ration_pb2_grpc, slips_pb2_grpc, stock_pb2_grpc
 from quorate.v1 import slips_pb2 as slips
 from quorate.v1 import stock_pb2 as stock
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[4]
 PORT_BASE = int(os.environ.get("PORT_BASE", "7400"))
 # Born in 1985.
 CITIZEN = "850303-1970011"

@@ -230,7 +230,7 @@ def test_a_journal_of_format_3_opens(fuel, gateway, monkeypatch):
     monkeypatch.setattr(limits, "FINISHED_KEPT_SECONDS", 2**40)
     monkeypatch.setattr(limits, "SLIP_OPEN_SECONDS", 2**40)
     with closing(sqlite3.connect(fuel.journal)) as database:
-        database.executescript((ROOT / "tests/python/package/journal-3.sql").read_text())
+        database.executescript((ROOT / "tests/clients/python/package/journal-3.sql").read_text())
     with open_pump(fuel) as pump:
         assert [(it.settled, it.waiting, it.on_slip) for it in pump.settlements()] == [
             (True, False, False),

@@ -297,7 +297,7 @@ def test_an_undo_that_is_refused_is_a_problem_unless_the_sale_was_never_recorded
 
 def test_a_journal_of_format_4_opens(fuel, gateway, outage, monkeypatch):
     with closing(sqlite3.connect(fuel.journal)) as database:
-        database.executescript((ROOT / "tests/python/package/journal-4.sql").read_text())
+        database.executescript((ROOT / "tests/clients/python/package/journal-4.sql").read_text())
     with outage(), open_pump(fuel) as pump:
         online, paper = pump.open_sales()
         monkeypatch.setattr(time, "time", lambda: paper.sold_at.timestamp() + 60)

@@ -295,7 +295,7 @@ def test_a_journal_that_cannot_be_read_is_left_as_it_is(context, change, message
 
 def test_a_journal_of_format_1_opens(context, gateway):
     with closing(sqlite3.connect(quorate.Context.load(context).journal)) as database:
-        database.executescript((ROOT / "tests/python/package/journal-1.sql").read_text())
+        database.executescript((ROOT / "tests/clients/python/package/journal-1.sql").read_text())
     with quorate.PointOfSale.open(context, timeout=30) as till:
         report = till.hand_in()
     assert (len(report.answers), len(report.undos), report.waiting) == (2, 1, 0)

@@ -113,7 +113,7 @@ def test_finished_slips_are_removed_after_35_days_by_two_clocks(context, till, g
 def open_fixture(context, name, monkeypatch):
     monkeypatch.setattr(limits, "FINISHED_KEPT_SECONDS", 2**40)
     with closing(sqlite3.connect(quorate.Context.load(context).journal)) as database:
-        database.executescript((ROOT / "tests/python/package" / name).read_text())
+        database.executescript((ROOT / "tests/clients/python/package" / name).read_text())
     return quorate.PointOfSale.open(context, timeout=30)
 
 

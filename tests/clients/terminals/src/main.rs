@@ -9,7 +9,7 @@ use quorate_scenarios::{
     scenario::{self, Scenario},
 };
 
-/// Play the life of a sale at a terminal; see tests/terminals/README.md
+/// Play the life of a sale at a terminal; see tests/clients/terminals/README.md
 #[derive(Parser)]
 enum Command {
     /// Play scenarios against a cluster on this machine

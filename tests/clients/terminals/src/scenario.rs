@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::Value;
 
-const VECTORS: &str = include_str!("../../../proto/vectors/scenarios.json");
+const VECTORS: &str = include_str!("../../../../proto/vectors/scenarios.json");
 
 #[derive(Deserialize)]
 pub(crate) struct Vectors {

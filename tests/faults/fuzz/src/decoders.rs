@@ -23,8 +23,8 @@ pub fn all() -> Vec<Decoder> {
         quorate_link::decoders::ALL,
         quorate_client::decoders::ALL,
         quorate_terminal::decoders::ALL,
-        quorate_files::decoders::ALL,
-        quorate_backup::decoders::ALL,
+        quorate_tables::decoders::ALL,
+        quorate_backup_format::decoders::ALL,
     ];
     all.extend(exported.into_iter().flatten().map(|&(name, read)| Decoder {
         name,

@@ -1,20 +1,20 @@
-//! The golden values and keys of `tests/golden`, used as valid inputs.
+//! The golden values and keys of `tests/released/golden`, used as valid inputs.
 
 use data_encoding::HEXLOWER;
 
 /// Stored values by name, each in its envelope.
 pub(crate) fn values() -> Vec<(&'static str, Vec<u8>)> {
-    lines(include_str!("../../golden/values.hex"))
+    lines(include_str!("../../../released/golden/values.hex"))
 }
 
 /// Values sent between processes. A name can have several values.
 pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
-    lines(include_str!("../../golden/sent.hex"))
+    lines(include_str!("../../../released/golden/sent.hex"))
 }
 
 /// Keys by name.
 pub(crate) fn keys() -> Vec<(&'static str, Vec<u8>)> {
-    lines(include_str!("../../golden/keys.hex"))
+    lines(include_str!("../../../released/golden/keys.hex"))
 }
 
 /// The stored value with this name, in its envelope.

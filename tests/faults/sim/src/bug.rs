@@ -1,7 +1,7 @@
 //! Deliberate bugs of the simulated disk and network, to show that the invariants find them.
 //!
 //! Each is a wrapper around an interface of the product: [`Engine`] or [`Calls`]. `make mutants` runs seeds with these bugs,
-//! and with bugs of the product itself, which `tests/mutants/product.patch` adds to a copy of the sources.
+//! and with bugs of the product itself, which `tests/faults/mutants/product.patch` adds to a copy of the sources.
 
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
 use anyhow::Context as _;
-use quorate_backup::{Archive, Backup, ShardCopy};
+use quorate_backup_format::{Archive, Backup, ShardCopy};
 use quorate_core::{
     codec,
     keys::{self, StateKind},

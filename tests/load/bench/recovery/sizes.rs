@@ -4,7 +4,7 @@ use std::{fmt::Write as _, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use clap::Args;
-use quorate_backup::{Archive, Directory};
+use quorate_backup_format::{Archive, Directory};
 use quorate_harness::{citizens, cluster::Cluster, machine};
 use quorate_proto::{admin::Site, ids::SiteCode};
 use serde::Serialize;

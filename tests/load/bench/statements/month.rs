@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, Result};
 use jiff::civil::Date;
-use quorate_backup::{Archive, Directory};
+use quorate_backup_format::{Archive, Directory};
 use quorate_core::{codec, keys, ledger::Totals};
 use quorate_harness::{archive, cluster::Cluster};
 use quorate_proto::{

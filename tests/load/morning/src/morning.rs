@@ -25,7 +25,7 @@ pub(crate) struct Options {
     #[arg(long)]
     program: Option<PathBuf>,
 
-    /// Sell masks once more, through gateways of this program without admission, which `tests/mutants/build.sh` has built
+    /// Sell masks once more, through gateways of this program without admission, which `tests/faults/mutants/build.sh` has built
     #[arg(long, value_name = "PROGRAM")]
     control: Option<PathBuf>,
 

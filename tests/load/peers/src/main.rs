@@ -5,19 +5,19 @@
 //! take turns within a load, so that a slow minute affects all of them.
 
 #[expect(dead_code, reason = "only storms have linear axes")]
-#[path = "../../harness/src/chart.rs"]
+#[path = "../../../harness/src/chart.rs"]
 mod chart;
 mod etcd;
 mod front;
 mod generator;
 mod machine;
-#[path = "../../harness/src/median.rs"]
+#[path = "../../../harness/src/median.rs"]
 mod median;
 mod postgres;
 mod quorate;
 mod redis;
 mod report;
-#[path = "../../harness/src/results.rs"]
+#[path = "../../../harness/src/results.rs"]
 mod results;
 mod sale;
 mod servers;

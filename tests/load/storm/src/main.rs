@@ -68,7 +68,7 @@ struct Options {
     #[arg(long)]
     program: Option<PathBuf>,
 
-    /// Also run the control with this program, which `tests/mutants/build.sh` has built
+    /// Also run the control with this program, which `tests/faults/mutants/build.sh` has built
     #[arg(long, value_name = "PROGRAM")]
     control: Option<PathBuf>,
 }

@@ -3,8 +3,8 @@
 use std::convert::Infallible;
 
 use indicatif::ProgressBar;
-use quorate_backup::{BackupError, LogStart};
-use quorate_shell::exit::Failure;
+use quorate_backup_format::{BackupError, LogStart};
+use quorate_common::exit::Failure;
 
 use super::{
     Archiver, Cluster, Retry, limits,

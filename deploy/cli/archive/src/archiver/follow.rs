@@ -5,18 +5,18 @@ use std::{
     time::Duration,
 };
 
-use quorate_backup::{Collector, Segment};
+use quorate_backup_format::{Collector, Segment};
 use quorate_client::{AdminClient, AdminError, Pages};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_link::{certs::Certificate, rotation::CertificateState};
 use quorate_proto::{
     admin::{FollowLogRequest, FollowLogResponse, FollowedCluster, GetStatusRequest, LogPosition},
     encoding::{self, DecodeError},
     ids::{FoundingId, ShardId},
     log::LogRun,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 
 use super::{Archiver, Cluster, Inbox, Retry, limits};

@@ -2,7 +2,7 @@
 
 use std::{convert::Infallible, time::Duration};
 
-use quorate_backup::{BackupError, Prover};
+use quorate_backup_format::{BackupError, Prover};
 
 use super::{Archiver, Inbox, Retry, limits};
 

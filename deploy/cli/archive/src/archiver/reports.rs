@@ -3,8 +3,8 @@
 use std::{convert::Infallible, time::Duration};
 
 use quorate_client::{AdminClient, Operator};
+use quorate_common::exit::Failure;
 use quorate_proto::admin::{ListKeysRequest, ReportArchiveRequest};
-use quorate_shell::exit::Failure;
 
 use super::{Archiver, Cluster, Retry, limits};
 use crate::key_names;

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
 
 use parking_lot::Mutex;
-use quorate_backup::{Base, LogStart, Proof, Segment};
+use quorate_backup_format::{Base, LogStart, Proof, Segment};
 use quorate_link::{
     Env,
     monitoring::{Monitored, Page},

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_backup::{StoreError, Tenants};
+use quorate_backup_format::{StoreError, Tenants};
 
 use super::{Archiver, Cluster, limits, status::Topic};
 

@@ -8,9 +8,9 @@ use futures_util::{
     stream,
 };
 use object_store::{Error, ObjectStore, ObjectStoreExt as _, PutPayload, path::Path};
-use quorate_backup::{DatedFile, Store, StoreError};
+use quorate_backup_format::{DatedFile, Store, StoreError};
+use quorate_common::exit::Failure;
 use quorate_link::{Env, client::cause_of};
-use quorate_shell::exit::Failure;
 use tokio::sync::OnceCell;
 
 use super::{

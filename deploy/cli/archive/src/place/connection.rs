@@ -20,8 +20,8 @@ use object_store::{
     },
 };
 use parking_lot::Mutex;
+use quorate_common::exit::Failure;
 use quorate_link::{Env, client::cause_of};
-use quorate_shell::exit::Failure;
 use reqwest::{Proxy, Url, redirect};
 use rustls::{ClientConfig, RootCertStore, crypto::ring};
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
-use quorate_backup::{DatedFile, Directory, Store, StoreError};
+use quorate_backup_format::{DatedFile, Directory, Store, StoreError};
 use quorate_link::Env;
 use tokio::sync::{Semaphore, oneshot};
 

@@ -8,7 +8,7 @@ use object_store::{
     BackoffConfig, ClientConfigKey, RetryConfig,
     aws::{AmazonS3Builder, AmazonS3ConfigKey as Key},
 };
-use quorate_shell::exit::Failure;
+use quorate_common::exit::Failure;
 use reqwest::Url;
 
 /// How long a request is repeated while the store is overloaded or away. Its signature is valid for longer.

@@ -2,7 +2,7 @@
 
 use std::{fs, io, path::Path};
 
-use quorate_shell::{exit::Failure, files, process};
+use quorate_common::{exit::Failure, files, process};
 use reqwest::{NoProxy, Proxy};
 
 /// Variables that make one setting together. If the process has one of a group, the file's are all ignored: otherwise, one key could

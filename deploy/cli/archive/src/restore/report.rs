@@ -1,13 +1,13 @@
 //! What a restore has chosen, and what came of it.
 
 use jiff::Timestamp;
-use quorate_backup::{Later, LostAction, Recovery};
-use quorate_core::distrust::Reapplied;
-use quorate_proto::admin::{Health, VerifyResponse};
-use quorate_shell::{
+use quorate_backup_format::{Later, LostAction, Recovery};
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::{Output, Painter, Style, counted, counted_as, facts, table, thousands},
 };
+use quorate_core::distrust::Reapplied;
+use quorate_proto::admin::{Health, VerifyResponse};
 use serde_json::{Value, json};
 
 /// A shard whose log ends this much earlier than that of the others is named, milliseconds. Normally they are seconds apart.

@@ -6,12 +6,12 @@
 use std::time::Duration;
 
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{GetStatusRequest, ListOperationsRequest, OperationState, operation_kind::Kind},
     ids::ShardId,
     ring::RingRange,
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 
 use super::{POLL_INTERVAL, data_shards};
 

@@ -9,8 +9,8 @@ use std::{
 };
 
 use prost::Message as _;
+use quorate_common::{exit::Failure, files};
 use quorate_proto::admin::RunVerificationRequest;
-use quorate_shell::{exit::Failure, files};
 use sha2::{Digest as _, Sha256};
 
 const FIRST_LINE: &[u8] = b"quorate verification 1\n";

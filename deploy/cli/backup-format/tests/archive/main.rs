@@ -15,7 +15,9 @@ use std::{
 };
 
 use futures_executor::block_on;
-use quorate_backup::{Archive, Backup, BackupError, Directory, Manifest, ShardCopy, Store as _};
+use quorate_backup_format::{
+    Archive, Backup, BackupError, Directory, Manifest, ShardCopy, Store as _,
+};
 use quorate_core::{Overlay, keys, ledger};
 use quorate_proto::{
     backup::{ClusterSettings, StoredRow},

@@ -1,7 +1,7 @@
 //! An archive with files under two keys.
 
 use futures_executor::block_on;
-use quorate_backup::{Archive, Directory, KeyName};
+use quorate_backup_format::{Archive, Directory, KeyName};
 use tempfile::TempDir;
 
 use super::{KEY, archive, back_up, cluster};

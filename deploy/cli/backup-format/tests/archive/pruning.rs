@@ -12,7 +12,7 @@ use std::{
 
 use futures_executor::block_on;
 use futures_util::future::BoxFuture;
-use quorate_backup::{
+use quorate_backup_format::{
     Archive, Backup, BackupError, DatedFile, Directory, LogStart, Manifest, Pruned, Store,
     StoreError,
 };

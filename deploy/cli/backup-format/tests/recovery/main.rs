@@ -13,7 +13,7 @@ use std::{
 };
 
 use futures_executor::block_on;
-use quorate_backup::{
+use quorate_backup_format::{
     Archive, BackupError, Collector, Directory, LogStart, Manifest, Recovery, RecoveryTarget,
 };
 use quorate_core::{
@@ -491,7 +491,7 @@ fn neither_an_empty_backup_nor_that_of_another_cluster_is_taken_silently() {
 #[test]
 fn an_archive_with_segments_of_format_1_is_replayed() {
     const AFTER_SIX_SALES_MS: i64 = 1_591_146_014_146;
-    let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../tests/released/e/archive");
+    let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/e/archive");
     let archive = Archive::new(Directory::new(&place), &[7; 32]);
     for (to_ms, sales, units) in [(Some(AFTER_SIX_SALES_MS), 6, 10), (None, 9, 13)] {
         let target = RecoveryTarget {

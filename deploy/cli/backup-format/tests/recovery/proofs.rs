@@ -3,7 +3,7 @@
 use std::fs;
 
 use futures_executor::block_on;
-use quorate_backup::{BackupError, Proof, Prover};
+use quorate_backup_format::{BackupError, Proof, Prover};
 
 use crate::Scene;
 

@@ -1,7 +1,7 @@
 //! A restore prefers one cluster to another only while a hand-over holds.
 
 use futures_executor::block_on;
-use quorate_backup::{Archive, BackupError, Directory, KeyNames};
+use quorate_backup_format::{Archive, BackupError, Directory, KeyNames};
 use quorate_proto::command::CommandBody;
 
 use crate::{FIRST, Scene, program};

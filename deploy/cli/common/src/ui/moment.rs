@@ -6,7 +6,7 @@ use jiff::{
     fmt::temporal::Pieces,
     tz::{AmbiguousOffset, TimeZone, TimeZoneDatabase},
 };
-use quorate_files::written::NO_SUCH_DAY;
+use quorate_tables::written::NO_SUCH_DAY;
 
 use super::time::{begins_with_no_such_day, parse_date, parse_time_of_day};
 

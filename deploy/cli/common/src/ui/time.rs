@@ -9,8 +9,8 @@ use jiff::{
     tz::TimeZone,
 };
 use prost_types::Timestamp as Instant;
-use quorate_files::written::{self, NO_SUCH_DAY};
 use quorate_proto::{text::narrow, time::instant};
+use quorate_tables::written::{self, NO_SUCH_DAY};
 
 /// A span of time given on the command line.
 pub type Span = Duration;

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, rc::Rc};
 
+use quorate_common::ui::output::counted;
 use quorate_core::CoreError;
 use quorate_proto::{
     ids::{ClassId, ProductId},
@@ -9,7 +10,6 @@ use quorate_proto::{
     program::{Limit, Program},
     quantity::Amount,
 };
-use quorate_shell::ui::output::counted;
 
 use super::{
     Change, Direction, LINES_MAX, Topic,

@@ -1,7 +1,7 @@
 //! An effect as a table, as a warning and as JSON.
 
+use quorate_common::ui::{output, time};
 use quorate_proto::time::timestamp;
-use quorate_shell::ui::{output, time};
 use serde_json::{Value, json};
 
 use super::{Direction, Effect, LINES_MAX, Line};

@@ -1,10 +1,10 @@
 //! The entries of a rule's list `allow` in words. Pure.
 
+use quorate_common::ui::output::counted;
 use quorate_proto::{
     ids::ClassId,
     program::{Allowance, Limit, Period, Program, Rule},
 };
-use quorate_shell::ui::output::counted;
 
 use super::listed;
 

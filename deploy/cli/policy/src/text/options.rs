@@ -2,12 +2,12 @@
 //!
 //! Invariant: every stored value is in some fact, so that whoever approves a change sees all of it.
 
+use quorate_common::ui::output::{counted, counted_as};
 use quorate_proto::{
     id_scheme::{CheckDigit, DefinedScheme, Shape},
     program::{CardUse, Names, Product, Program, StockLevels},
     quantity::{Amount, Decimals},
 };
-use quorate_shell::ui::output::{counted, counted_as};
 
 use super::{Fact, allow::with_unit, fact};
 

@@ -3,8 +3,8 @@
 //! A card has only the program's own names, in its first language, so there is nothing to translate.
 
 use askama::Template;
+use quorate_common::exit::Failure;
 use quorate_proto::{admin::IssuedCard, program::Program};
-use quorate_shell::exit::Failure;
 
 use crate::print_files::qr_code;
 

@@ -9,15 +9,15 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::context::{ContextFile, OperatorEntry};
+use quorate_common::{
+    exit::Failure,
+    files::{self, Tree},
+    keys,
+};
 use quorate_link::{
     Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
     certs::{Certificate, CertificateAuthority, Trust, Validity},
     identity::IdentityError,
-};
-use quorate_shell::{
-    exit::Failure,
-    files::{self, Tree},
-    keys,
 };
 
 use super::{CONTEXT_FILE, ClusterDir, INTEGRATIONS, OPERATORS, TERMINAL, subject::Subject};

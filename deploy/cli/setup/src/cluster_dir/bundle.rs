@@ -8,13 +8,13 @@ use std::{
     path::{Component, Path},
 };
 
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     config_file,
     exit::Failure,
     files::{self, Tree},
     keys,
 };
+use quorate_link::Env;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use zeroize::Zeroizing;
 
@@ -248,7 +248,7 @@ mod tests {
     #[test]
     fn a_gateways_language_file_is_checked_and_counts_as_its_configuration() {
         let bundle = |french: &str| {
-            let sample = include_str!("../../../config/public-gateway.toml");
+            let sample = include_str!("../../../../config/public-gateway.toml");
             let config = sample
                 .replace("# languages", "languages")
                 .replace("# landmarks", "landmarks");

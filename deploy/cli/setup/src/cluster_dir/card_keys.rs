@@ -1,6 +1,6 @@
 //! Names the file of card keys in the configuration of gateways. Directories of earlier releases lack both.
 
-use quorate_shell::{exit::Failure, files};
+use quorate_common::{exit::Failure, files};
 
 use super::{
     ClusterDir,
@@ -59,7 +59,7 @@ mod tests {
 
     #[test]
     fn a_configuration_gains_one_line_once() {
-        let complete = include_str!("../../../config/gateway.toml");
+        let complete = include_str!("../../../../config/gateway.toml");
         let earlier = complete.replace("card_keys = \"card-keys\"\n", "");
         for text in [earlier.clone(), earlier.replace('\n', "\r\n")] {
             let named = named_in(&text).unwrap();

@@ -4,12 +4,12 @@ use std::fmt;
 
 use clap::ValueEnum;
 use jiff::Timestamp;
+use quorate_common::exit::Failure;
 use quorate_link::{
     Env,
     certs::{Change, History, Trust},
 };
 use quorate_proto::trust::ChangeId;
-use quorate_shell::exit::Failure;
 
 use super::{ClusterDir, secrets::Secret};
 

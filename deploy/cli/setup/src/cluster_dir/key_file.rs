@@ -5,9 +5,9 @@
 
 use std::path::PathBuf;
 
+use quorate_common::{exit::Failure, files, keys};
 use quorate_gateway::KEYS_MAX;
 use quorate_link::Env;
-use quorate_shell::{exit::Failure, files, keys};
 
 use super::{
     ClusterDir, TERMINAL, card_keys,

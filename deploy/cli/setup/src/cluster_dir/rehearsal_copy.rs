@@ -5,7 +5,7 @@
 
 use std::{fs::File, path::Path};
 
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files::{self, Tree},
     keys,

@@ -7,13 +7,13 @@ use std::{
 
 use clap::ValueEnum;
 use data_encoding::HEXLOWER;
-use quorate_backup::{KeyName, KeyNames};
-use quorate_link::{Env, SealingSecret};
-use quorate_shell::{
+use quorate_backup_format::{KeyName, KeyNames};
+use quorate_common::{
     exit::Failure,
     files::{self, Tree},
     keys,
 };
+use quorate_link::{Env, SealingSecret};
 use zeroize::Zeroizing;
 
 use super::{ClusterDir, words_in};

@@ -3,12 +3,12 @@
 use std::{fmt, path::Path};
 
 use quorate_client::context::{ContextFile, OperatorEntry};
+use quorate_common::{exit::Failure, files::Tree};
 use quorate_link::{
     Integration, IntegrationRole, Role,
     certs::{Certificate, CertificateAuthority, CertificateError, Issued, Validity},
     identity::IdentityError,
 };
-use quorate_shell::{exit::Failure, files::Tree};
 
 use super::{
     CONTEXT_FILE, ClusterDir, INTEGRATIONS, OPERATORS,

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_shell::{exit::Failure, files};
+use quorate_common::{exit::Failure, files};
 
 use super::{ClusterDir, FORMER_IDS_FILE, shell_word, words_in};
 

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_shell::config_file::ConfigError;
+use quorate_common::config_file::ConfigError;
 use serde::{Deserialize, Serialize};
 
 use super::Loaded;

@@ -8,21 +8,21 @@ use std::{
 };
 
 use quorate_client::Context;
-use quorate_gateway::console::staff::Front;
-use quorate_link::{
-    Env, IntegrationRole, OperatorRole, certs::Certificate, proxies::TrustedProxies,
-};
-use quorate_shell::{
+use quorate_common::{
     config_file::{self, ConfigError},
     exit::Failure,
     keys,
 };
-use quorate_signin::{
+use quorate_console::{
     address,
     https::Identity,
     people::People,
     provider::{Provider, Registration},
     sessions::Lifetimes,
+};
+use quorate_gateway::console::staff::Front;
+use quorate_link::{
+    Env, IntegrationRole, OperatorRole, certs::Certificate, proxies::TrustedProxies,
 };
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;

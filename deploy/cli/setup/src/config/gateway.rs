@@ -8,7 +8,7 @@ use std::{
 };
 
 use clap::ValueEnum;
-use quorate_files::{Source, landmarks};
+use quorate_common::{config_file::ConfigError, keys};
 use quorate_gateway::{
     CONNECTIONS_DEFAULT, GatewayConfig, HOLDER_READS_PER_SECOND_DEFAULT, HoldersConfig,
     LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles, PAPER_SALES_PER_DAY_DEFAULT, PublicConfig,
@@ -16,7 +16,7 @@ use quorate_gateway::{
 };
 use quorate_link::trace::Tracer;
 use quorate_proto::ids::ProductId;
-use quorate_shell::{config_file::ConfigError, keys};
+use quorate_tables::{Source, landmarks};
 use serde::{Deserialize, Serialize};
 
 use super::{Loaded, proxies::ProxiesFile, tls::TlsFiles, traces::GatewayTracesFile};
@@ -353,8 +353,8 @@ impl Loaded<GatewayFile> {
             file.notes.push(refusal);
             Ok::<_, ConfigError>(file)
         })?;
-        quorate_shell::sites_file::log_dialect(path, &file.dialect);
-        quorate_shell::sites_file::log_notes(path, &file.notes);
+        quorate_common::sites_file::log_dialect(path, &file.dialect);
+        quorate_common::sites_file::log_notes(path, &file.notes);
         Ok(file.landmarks)
     }
 

@@ -7,7 +7,7 @@ use std::{
 };
 
 use quorate_client::context::PurposeName;
-use quorate_shell::config_file::ConfigError;
+use quorate_common::config_file::ConfigError;
 use serde::{Deserialize, de::DeserializeOwned};
 use toml::{Table, Value};
 

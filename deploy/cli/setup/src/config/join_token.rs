@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_shell::{exit::Failure, keys};
+use quorate_common::{exit::Failure, keys};
 use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize as _, Zeroizing};
 

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use quorate_common::config_file::{ConfigError, read_text};
 use quorate_gateway::{LanguageError, LanguageFile, Languages};
-use quorate_shell::config_file::{ConfigError, read_text};
 
 use super::Loaded;
 

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use quorate_shell::config_file::{ConfigError, parse_toml, read_text};
+use quorate_common::config_file::{ConfigError, parse_toml, read_text};
 use serde::de::DeserializeOwned;
 
 /// The value of a configuration file, with its path.

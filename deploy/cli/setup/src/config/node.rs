@@ -7,11 +7,11 @@ use std::{
     time::Duration,
 };
 
+use quorate_common::config_file::ConfigError;
 use quorate_core::version::SUPPORTED;
 use quorate_link::trace::Tracer;
 use quorate_node::{NodeConfig, StorageTuning};
 use quorate_proto::ids::NodeId;
-use quorate_shell::config_file::ConfigError;
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use quorate_common::{config_file::ConfigError, exit::Failure, process};
 use quorate_link::{Env, Reloadable};
-use quorate_shell::{config_file::ConfigError, exit::Failure, process};
 
 /// How often the files are read.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -52,7 +52,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use std::{fs, path::Path};
 
-    use quorate_shell::keys::{read_keys, write_secret};
+    use quorate_common::keys::{read_keys, write_secret};
     use rustix::process::{Signal, getpid, kill_process};
 
     use super::*;

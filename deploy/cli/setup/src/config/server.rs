@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_shell::config_file::ConfigError;
+use quorate_common::config_file::ConfigError;
 
 use super::{
     Loaded, archiver::ArchiverFile, console::ConsoleFile, gateway::GatewayFile, load,

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use quorate_client::context::ContextFile;
+use quorate_common::{config_file::parse_toml, keys};
 use quorate_node::StorageTuning;
-use quorate_shell::{config_file::parse_toml, keys};
 use serde::de::DeserializeOwned;
 
 use super::{
@@ -66,7 +66,7 @@ fn keys_with(secrets: &str) -> Result<[Vec<u8>; 3], String> {
     for byte in 1..=4 {
         keys::write_key(&dir.path().join(byte.to_string()), &[byte; 32]).unwrap();
     }
-    let (start, _) = include_str!("../../../config/gateway.toml")
+    let (start, _) = include_str!("../../../../config/gateway.toml")
         .split_once("\n[secrets]")
         .unwrap();
     let path = dir.path().join("gateway.toml");
@@ -111,7 +111,11 @@ fn secrets_that_are_missing_or_named_twice_are_refused() {
 fn landmarks_take_a_dialect_and_unclear_letters_stop_no_gateway() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("public-gateway.toml");
-    std::fs::write(&path, include_str!("../../../config/public-gateway.toml")).unwrap();
+    std::fs::write(
+        &path,
+        include_str!("../../../../config/public-gateway.toml"),
+    )
+    .unwrap();
     let gateway = super::load::<GatewayFile>(&path).unwrap();
     let names = |header: &str, dialect: &str| {
         let rows = b",lat,lon\nLima,-12.0,-77.0\nPe\xf1a,-12.1,-77.1\n";
@@ -142,9 +146,11 @@ fn the_sample_files_are_valid() {
             path,
         }
     }
-    let cluster: Loaded<ClusterFile> =
-        sample("cluster.toml", include_str!("../../../config/cluster.toml"));
-    let node: Loaded<NodeFile> = sample("node.toml", include_str!("../../../config/node.toml"));
+    let cluster: Loaded<ClusterFile> = sample(
+        "cluster.toml",
+        include_str!("../../../../config/cluster.toml"),
+    );
+    let node: Loaded<NodeFile> = sample("node.toml", include_str!("../../../../config/node.toml"));
     let itself = cluster
         .value
         .initial_nodes
@@ -152,28 +158,34 @@ fn the_sample_files_are_valid() {
         .find(|entry| entry.node_id == node.value.node_id)
         .unwrap();
     assert_eq!(itself.address, node.value.advertise);
-    let gateway: Loaded<GatewayFile> =
-        sample("gateway.toml", include_str!("../../../config/gateway.toml"));
+    let gateway: Loaded<GatewayFile> = sample(
+        "gateway.toml",
+        include_str!("../../../../config/gateway.toml"),
+    );
     assert_eq!(gateway.value.cluster_id, cluster.value.cluster_id);
     assert!(gateway.value.public.is_none(), "it has the secrets");
     let public: Loaded<GatewayFile> = sample(
         "public-gateway.toml",
-        include_str!("../../../config/public-gateway.toml"),
+        include_str!("../../../../config/public-gateway.toml"),
     );
     assert_eq!(public.value.role, Some(RoleName::Public));
     assert!(public.value.secrets.is_none());
     let archiver: Loaded<super::archiver::ArchiverFile> = sample(
         "archiver.toml",
-        include_str!("../../../config/archiver.toml"),
+        include_str!("../../../../config/archiver.toml"),
     );
     assert_eq!(archiver.place(), Path::new("s3://backups/quorate"));
-    let console: Loaded<super::console::ConsoleFile> =
-        sample("console.toml", include_str!("../../../config/console.toml"));
+    let console: Loaded<super::console::ConsoleFile> = sample(
+        "console.toml",
+        include_str!("../../../../config/console.toml"),
+    );
     console.provider(&quorate_link::Env::system()).unwrap();
-    let text = include_str!("../../../config/program.yaml");
+    let text = include_str!("../../../../config/program.yaml");
     let program = quorate_policy::parse(Path::new("program.yaml"), text).unwrap();
-    let context: Loaded<ContextFile> =
-        sample("context.toml", include_str!("../../../config/context.toml"));
+    let context: Loaded<ContextFile> = sample(
+        "context.toml",
+        include_str!("../../../../config/context.toml"),
+    );
     let context = quorate_client::Context::new(context.value, context.path);
     assert_eq!(context.program().unwrap(), program.id());
     context.time_zone().unwrap();
@@ -196,7 +208,7 @@ fn a_configured_cache_keeps_its_size_with_little_memory() {
 #[test]
 fn a_file_is_read_as_windows_saves_it() {
     let decode = |bytes: &[u8]| {
-        quorate_shell::config_file::decode(Path::new("p.yaml"), bytes).map_err(|it| it.to_string())
+        quorate_common::config_file::decode(Path::new("p.yaml"), bytes).map_err(|it| it.to_string())
     };
     let wide = "\u{feff}a\r\n가".encode_utf16().flat_map(u16::to_le_bytes);
     for bytes in [

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use quorate_link::TlsMaterial;
-use quorate_shell::{
+use quorate_common::{
     config_file::ConfigError,
     keys::{read, read_secret},
 };
+use quorate_link::TlsMaterial;
 use serde::{Deserialize, Serialize};
 
 use super::Loaded;

@@ -7,8 +7,8 @@ use std::{
 };
 
 use http::Uri;
+use quorate_common::config_file::ConfigError;
 use quorate_link::{Env, TlsClient, trace::Sampling};
-use quorate_shell::config_file::ConfigError;
 use serde::{Deserialize, Serialize};
 
 use super::{Loaded, gateway::GatewayFile, node::NodeFile};

@@ -6,17 +6,17 @@ use futures_util::future::join_all;
 use jiff::tz::TimeZone;
 use quorate_archive::place::Variables;
 use quorate_client::{AdminClient, Connection, ConnectionOptions, Context, Operator};
+use quorate_common::{
+    context_file,
+    exit::{Exit, Failure},
+    ui::time,
+};
 use quorate_link::{
     Env, OperatorRole, Role, TlsClient, TlsMaterial,
     certs::{Certificate, Trust},
     limits::EXPIRY_WARNING,
 };
 use quorate_proto::{admin::GetStatusRequest, time::timestamp};
-use quorate_shell::{
-    context_file,
-    exit::{Exit, Failure},
-    ui::time,
-};
 
 use super::{Check, Finding, Verdict, place, ports::Ports, settings};
 use crate::config::{Loaded, archiver::ArchiverFile};

@@ -1,8 +1,8 @@
 //! Whether a console can sign staff in: its files, its certificate, and its provider.
 
+use quorate_common::{context_file, exit::Failure};
+use quorate_console::provider::ProviderError;
 use quorate_link::{Env, certs::Certificate};
-use quorate_shell::{context_file, exit::Failure};
-use quorate_signin::provider::ProviderError;
 
 use super::{Check, Finding, Verdict, archiver, ports::Ports};
 use crate::config::{

@@ -7,9 +7,9 @@ use std::{
     time::Duration,
 };
 
+use quorate_common::ui::output::bytes;
 use quorate_link::Env;
 use quorate_node::{NodeConfig, preflight};
-use quorate_shell::ui::output::bytes;
 use rustix::fs::{Access, FsWord};
 use tokio::sync::oneshot;
 

@@ -8,6 +8,7 @@ use std::{
 
 use futures_util::future::join_all;
 use jiff::fmt::rfc2822::DateTimeParser;
+use quorate_common::process;
 use quorate_link::{
     Env, TlsClient,
     client::cause_of,
@@ -16,7 +17,6 @@ use quorate_link::{
 };
 use quorate_node::NodeConfig;
 use quorate_proto::ids::NodeId;
-use quorate_shell::process;
 use tokio::net::{TcpStream, lookup_host};
 
 use super::{Check, Finding, Verdict};

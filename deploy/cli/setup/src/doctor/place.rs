@@ -7,9 +7,9 @@ use std::{
 };
 
 use quorate_archive::place::{self, Variables};
-use quorate_backup::{Archive, BackupError, PROBE_FOLDER, Probed};
+use quorate_backup_format::{Archive, BackupError, PROBE_FOLDER, Probed};
+use quorate_common::{exit::Failure, keys};
 use quorate_link::Env;
-use quorate_shell::{exit::Failure, keys};
 use rustix::fs::{Access, access};
 use tokio::sync::oneshot;
 

@@ -4,12 +4,12 @@ use std::{net::SocketAddr, path::Path};
 
 use quorate_archive::place;
 use quorate_client::context::ContextFile;
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files::{self, Tree},
     keys,
 };
+use quorate_link::Env;
 use serde_json::json;
 
 use crate::{

@@ -7,8 +7,8 @@ use std::{
 };
 
 use quorate_client::context::ContextFile;
+use quorate_common::{exit::Failure, files::Tree, keys};
 use quorate_link::Env;
-use quorate_shell::{exit::Failure, files::Tree, keys};
 use serde_json::json;
 use zeroize::Zeroizing;
 

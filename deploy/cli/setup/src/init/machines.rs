@@ -2,10 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
+use quorate_common::{exit::Failure, files::Tree};
 use quorate_core::limits::NODE_TEXT_BYTES_MAX;
 use quorate_link::{Env, Role, identity::is_peer_name};
 use quorate_proto::ids::NodeId;
-use quorate_shell::{exit::Failure, files::Tree};
 use serde_json::{Value, json};
 
 use super::{archiver, console, tills};

@@ -7,15 +7,15 @@ use quorate_client::{
     DeviceKey, NationalId,
     context::{ContextFile, PurposeName, TerminalEntry},
 };
-use quorate_files::sites::{self, COLUMNS};
-use quorate_link::{Env, Operator, Role, certs::CertificateAuthority};
-use quorate_policy::shipped;
-use quorate_proto::{ids::DeviceId, program::Program};
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files::{self, Tree},
     keys, sites_file,
 };
+use quorate_link::{Env, Operator, Role, certs::CertificateAuthority};
+use quorate_policy::shipped;
+use quorate_proto::{ids::DeviceId, program::Program};
+use quorate_tables::sites::{self, COLUMNS};
 
 use super::{operators, plan::Plan, tills};
 use crate::{

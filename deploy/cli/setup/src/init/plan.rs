@@ -5,6 +5,7 @@ use std::{
     path::Path,
 };
 
+use quorate_common::{exit::Failure, keys};
 use quorate_core::limits::{
     REPLICAS, REPLICAS_PER_NODE_AUTOMATIC_MAX, REPLICAS_PER_NODE_MAX, SHARDS_MAX,
 };
@@ -13,7 +14,6 @@ use quorate_link::{
     identity::{is_cluster_id, is_peer_name},
 };
 use quorate_node::ClusterConfig;
-use quorate_shell::{exit::Failure, keys};
 use serde_json::json;
 
 use super::{

@@ -2,24 +2,24 @@
 
 use std::fs;
 
-use quorate_shell::ui::output::Format;
+use quorate_common::ui::output::Format;
 use tempfile::TempDir;
 
 use quorate_client::context::ContextFile;
-use quorate_shell::keys;
+use quorate_common::keys;
 
 use super::*;
 use crate::config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile};
 
 mod staff_console;
 
-const SAMPLE: &str = include_str!("../../../config/inventory.toml");
+const SAMPLE: &str = include_str!("../../../../config/inventory.toml");
 
 /// A place with the sample inventory, in which each first text is replaced by the second.
 fn place(changes: &[(&str, &str)]) -> TempDir {
     let place = tempfile::tempdir().unwrap();
     write_inventory(place.path(), changes);
-    let sites = include_str!("../../../config/sites.csv");
+    let sites = include_str!("../../../../config/sites.csv");
     fs::write(place.path().join("sites.csv"), sites).unwrap();
     place
 }

@@ -9,7 +9,7 @@ use std::{
     process::Command,
 };
 
-use quorate_shell::{
+use quorate_common::{
     context_file,
     exit::Failure,
     files::{self, Access},

@@ -7,7 +7,7 @@
 use std::{fs, path::Path};
 
 use quorate_archive::place;
-use quorate_shell::{exit::Failure, files};
+use quorate_common::{exit::Failure, files};
 
 /// The drop-in of the archiver's unit.
 pub(super) const DROP_IN: &str = "/etc/systemd/system/quorate-archiver.service.d/mount.conf";

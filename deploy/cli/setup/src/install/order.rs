@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use clap::ValueEnum as _;
+use quorate_common::{exit::Failure, keys};
 use quorate_link::certs::{History, Trust};
-use quorate_shell::{exit::Failure, keys};
 
 use crate::cluster_dir::{
     authority::TRUST_COPY,

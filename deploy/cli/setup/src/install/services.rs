@@ -5,7 +5,7 @@
 
 use std::{fmt, fs, io, path::Path, process::Command};
 
-use quorate_shell::{exit::Failure, files};
+use quorate_common::{exit::Failure, files};
 use serde::Serialize;
 
 use super::{ETC, USER, console_user, ids_of, mount, target::Placed};
@@ -132,7 +132,7 @@ fn choose_console_user(has_others: bool, warnings: &mut Vec<String>) -> Result<b
 
 fn schedule_rehearsal() -> Result<Service, Failure> {
     // The sample is for a copy of the directory that is made by hand, as its heading describes.
-    let sample = include_str!("../../../config/rehearsal/quorate-rehearsal.service");
+    let sample = include_str!("../../../../config/rehearsal/quorate-rehearsal.service");
     let service = sample[sample.find("[Unit]").unwrap_or(0)..].replace(
         "/var/lib/quorate-rehearsal/cluster",
         &format!("{ETC}/{REHEARSAL_FILE}"),
@@ -144,7 +144,7 @@ fn schedule_rehearsal() -> Result<Service, Failure> {
     set_unit_file(
         REHEARSAL_TIMER,
         Some(include_str!(
-            "../../../config/rehearsal/quorate-rehearsal.timer"
+            "../../../../config/rehearsal/quorate-rehearsal.timer"
         )),
     )?;
     let state = if systemctl(&["is-active", REHEARSAL_TIMER]).is_ok() {

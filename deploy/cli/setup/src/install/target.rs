@@ -11,11 +11,11 @@ use std::{
 };
 
 use data_encoding::HEXLOWER;
-use quorate_link::{Env, certs::Trust};
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files::{self, Access, Tree},
 };
+use quorate_link::{Env, certs::Trust};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use zeroize::Zeroizing;

@@ -4,17 +4,17 @@
 use std::fs;
 
 use clap::Subcommand;
-use quorate_link::{
-    Env,
-    certs::{CertificateAuthority, Trust},
-};
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files, keys,
     ui::{
         output::{Output, Style},
         question,
     },
+};
+use quorate_link::{
+    Env,
+    certs::{CertificateAuthority, Trust},
 };
 use serde_json::json;
 

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_archive::place;
-use quorate_backup::{KeyName, ListedBackup};
+use quorate_backup_format::{KeyName, ListedBackup};
+use quorate_common::exit::Failure;
 use quorate_link::Env;
-use quorate_shell::exit::Failure;
 
 use crate::{
     cluster_dir::{

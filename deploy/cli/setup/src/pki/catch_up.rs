@@ -5,16 +5,16 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum as _};
+use quorate_common::{
+    exit::Failure,
+    keys,
+    ui::output::{Output, Style, counted},
+};
 use quorate_link::{
     Env,
     certs::{Change, History, Trust},
 };
 use quorate_proto::trust::ChangeId;
-use quorate_shell::{
-    exit::Failure,
-    keys,
-    ui::output::{Output, Style, counted},
-};
 use serde_json::json;
 
 use super::{authority, how_to_deploy, issue, rotate::progress};

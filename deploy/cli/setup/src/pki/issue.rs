@@ -6,17 +6,17 @@ use clap::{
     Args, ValueEnum,
     builder::{PossibleValuesParser, TypedValueParser},
 };
+use quorate_common::{
+    exit::Failure,
+    files::{self, Tree},
+    ui::output::{Output, Style},
+};
 use quorate_link::{
     Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
     certs::{Certificate, Trust, Validity},
     identity::is_peer_name,
 };
 use quorate_proto::ids::NodeId;
-use quorate_shell::{
-    exit::Failure,
-    files::{self, Tree},
-    ui::output::{Output, Style},
-};
 use serde_json::json;
 
 use super::list::{self, Listed};
@@ -118,7 +118,7 @@ pub(super) fn issue(
     let validity = args.days.validity(dir, env)?;
     let certificate = subject.issue_into(&ca, validity, &mut tree)?;
     if subject.client().is_some() && dir.path(CONTEXT_FILE).exists() {
-        let template = quorate_shell::context_file::load(&dir.path(CONTEXT_FILE))?;
+        let template = quorate_common::context_file::load(&dir.path(CONTEXT_FILE))?;
         subject.add_context(&template.value, &mut tree);
     }
     dir.record(&certificate)?;

@@ -4,10 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use quorate_client::AdminClient;
-use quorate_gateway::pepper_name;
-use quorate_link::Env;
-use quorate_proto::admin::GetPeppersRequest;
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::Failure,
     files, keys,
@@ -16,6 +13,9 @@ use quorate_shell::{
         question,
     },
 };
+use quorate_gateway::pepper_name;
+use quorate_link::Env;
+use quorate_proto::admin::GetPeppersRequest;
 use serde_json::json;
 
 use super::{backup_key, how_to_deploy};

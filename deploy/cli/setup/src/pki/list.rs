@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use jiff::Timestamp;
+use quorate_common::{
+    exit::Failure,
+    ui::output::{Output, table},
+};
 use quorate_link::{
     Env,
     certs::{Certificate, Trust},
     limits::EXPIRY_WARNING,
-};
-use quorate_shell::{
-    exit::Failure,
-    ui::output::{Output, table},
 };
 use serde::Serialize;
 use serde_json::json;

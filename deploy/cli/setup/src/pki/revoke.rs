@@ -5,13 +5,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_common::{
+    exit::Failure,
+    ui::output::{Output, Style},
+};
 use quorate_link::{
     Env,
     certs::{Certificate, Change},
-};
-use quorate_shell::{
-    exit::Failure,
-    ui::output::{Output, Style},
 };
 use serde_json::json;
 

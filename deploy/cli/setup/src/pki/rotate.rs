@@ -12,14 +12,14 @@ use std::{collections::BTreeMap, path::Path};
 use clap::{Args, ValueEnum as _};
 use jiff::{SignedDuration, Timestamp};
 use quorate_client::AdminClient;
-use quorate_link::Env;
-use quorate_proto::admin::{GetPeppersRequest, ReplacePepperRequest, RetirePepperRequest};
-use quorate_shell::{
+use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     files,
     ui::output::{Output, Style},
 };
+use quorate_link::Env;
+use quorate_proto::admin::{GetPeppersRequest, ReplacePepperRequest, RetirePepperRequest};
 use serde_json::json;
 
 use self::{

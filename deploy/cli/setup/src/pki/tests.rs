@@ -13,9 +13,9 @@ use std::{
 };
 
 use clap::Parser;
-use quorate_backup::KeyNames;
+use quorate_backup_format::KeyNames;
+use quorate_common::{context_file, keys, ui::output::Format};
 use quorate_link::certs::{Certificate, Trust};
-use quorate_shell::{context_file, keys, ui::output::Format};
 use sha2::{Digest as _, Sha256};
 use tempfile::TempDir;
 

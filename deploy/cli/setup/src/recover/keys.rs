@@ -1,9 +1,9 @@
 //! Compares the keys of the kept directory with those that the cluster had last.
 
 use quorate_archive::key_names;
-use quorate_backup::{KeyName, KeyNames};
+use quorate_backup_format::{KeyName, KeyNames};
+use quorate_common::{exit::Failure, keys};
 use quorate_proto::pepper::Peppers;
-use quorate_shell::{exit::Failure, keys};
 
 use super::{Recoverer, source::Source};
 use crate::cluster_dir::{

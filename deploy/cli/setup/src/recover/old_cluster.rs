@@ -4,8 +4,8 @@
 //! that are not ready, and those sell again as soon as their nodes return.
 
 use futures_util::future::join_all;
+use quorate_common::{context_file, exit::Failure, ui::question};
 use quorate_link::{Env, HttpProxy, TlsClient, client::Answerer};
-use quorate_shell::{context_file, exit::Failure, ui::question};
 
 use super::{PROBE_TIME, Recoverer};
 use crate::{

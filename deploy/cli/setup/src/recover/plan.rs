@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use quorate_archive::restore::report;
-use quorate_link::limits::CLUSTER_ID_BYTES_MAX;
-use quorate_shell::{
+use quorate_common::{
     context_file,
     exit::Failure,
     files::{self, Tree},
     ui::output::{counted, facts, table},
 };
+use quorate_link::limits::CLUSTER_ID_BYTES_MAX;
 use serde_json::{Value, json};
 
 use super::{Recoverer, keys, source::Source};

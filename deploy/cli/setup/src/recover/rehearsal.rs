@@ -13,7 +13,7 @@ use std::{
 
 use clap::Args;
 use quorate_archive::restore::report::{self, Restored};
-use quorate_shell::{
+use quorate_common::{
     context_file,
     exit::{Exit, Failure},
     process,

@@ -4,10 +4,10 @@ use std::{io, time::Duration};
 
 use jiff::Timestamp;
 use quorate_archive::{place, restore::report::instant};
-use quorate_backup::{Archive, Recovery, RecoveryTarget, Tenants};
+use quorate_backup_format::{Archive, Recovery, RecoveryTarget, Tenants};
+use quorate_common::{exit::Failure, files, ui::output::Output};
 use quorate_link::Env;
 use quorate_proto::backup::BackupId;
-use quorate_shell::{exit::Failure, files, ui::output::Output};
 
 use super::{RecoverArgs, Recoverer, old_cluster::still_runs};
 use crate::{

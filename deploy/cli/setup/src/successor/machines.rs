@@ -3,10 +3,10 @@
 use std::path::Path;
 
 use quorate_client::context::ContextFile;
+use quorate_common::{exit::Failure, files::Tree};
 use quorate_core::limits::{REPLICAS, REPLICAS_PER_NODE_AUTOMATIC_MAX, SHARDS_MAX};
 use quorate_link::{Env, Operator, OperatorRole, Role};
 use quorate_proto::ids::NodeId;
-use quorate_shell::{exit::Failure, files::Tree};
 use toml::{Table, Value};
 
 use super::{Heritage, edit};

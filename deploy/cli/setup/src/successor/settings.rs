@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_shell::{config_file, exit::Failure, files::Tree};
+use quorate_common::{config_file, exit::Failure, files::Tree};
 use toml::{Table, Value};
 
 use crate::cluster_dir::{

@@ -4,14 +4,14 @@ use quorate_archive::{
     copy, key_names,
     place::{self, ArchiveArgs},
 };
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::progress,
 };
 
 use super::print_new;
-use crate::commands::admin::majority;
+use crate::admin::majority;
 
 pub(super) async fn run(args: &ArchiveArgs, context: &CliContext) -> Result<Exit, Failure> {
     let archive = args.open(&context.env)?;

@@ -3,7 +3,11 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
 use quorate_archive::place;
-use quorate_backup::{Archive, BackupError, Manifest, ShardCopy};
+use quorate_backup_format::{Archive, BackupError, Manifest, ShardCopy};
+use quorate_common::{
+    exit::{Exit, Failure},
+    ui::{output::Output, progress},
+};
 use quorate_core::{ReadError, codec, keys::StateKind};
 use quorate_link::Env;
 use quorate_node::{StoppedNode, StoppedReplica};
@@ -11,10 +15,6 @@ use quorate_proto::{
     backup::{ClusterSettings, StoredRow},
     cluster::ClusterView,
     ids::ShardId,
-};
-use quorate_shell::{
-    exit::{Exit, Failure},
-    ui::{output::Output, progress},
 };
 use tokio::sync::mpsc;
 

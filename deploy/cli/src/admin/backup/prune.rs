@@ -2,13 +2,13 @@
 
 use clap::Args;
 use quorate_archive::place::{self, ArchiveArgs};
-use quorate_backup::{BackupError, Pruned};
-use quorate_link::Env;
-use quorate_proto::limits::DAY_MS;
-use quorate_shell::{
+use quorate_backup_format::{BackupError, Pruned};
+use quorate_common::{
     exit::{Exit, Failure},
     ui::output::{Output, Painter, Style, counted, facts, thousands},
 };
+use quorate_link::Env;
+use quorate_proto::limits::DAY_MS;
 use serde_json::json;
 
 use super::{shown, utc};

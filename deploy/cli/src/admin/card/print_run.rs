@@ -3,12 +3,7 @@
 use std::{ops::ControlFlow, path::Path};
 
 use quorate_client::AdminClient;
-use quorate_files::{
-    BadLine, Dialect, Findings, Sheets, TableError,
-    register::{self, RegisterContext},
-};
-use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -16,11 +11,16 @@ use quorate_shell::{
         progress,
     },
 };
+use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
+use quorate_tables::{
+    BadLine, Dialect, Findings, Sheets, TableError,
+    register::{self, RegisterContext},
+};
 use serde_json::json;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{IssueArgs, lacks_class, too_few_cards};
-use crate::commands::admin::register::import::scheme;
+use crate::admin::register::import::scheme;
 
 /// Holders in one request: half of what the contract allows. Each request is one entry of the audit log.
 const HOLDERS_AT_ONCE: usize = 500;

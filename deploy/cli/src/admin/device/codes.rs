@@ -4,7 +4,17 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use quorate_client::{AdminClient, Operator};
-use quorate_files::tills::{self, SiteLine};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    process,
+    sheet_args::SheetArgs,
+    table_args::TableArgs,
+    ui::{
+        output::{Painter, Style, counted, counted_as, thousands},
+        progress, time,
+    },
+};
 use quorate_proto::{
     admin::{
         CodeOrder, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
@@ -16,17 +26,7 @@ use quorate_proto::{
     },
 };
 use quorate_setup::code_files::{self, CodeFiles, TillUrl};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    process,
-    sheet_args::SheetArgs,
-    table_args::TableArgs,
-    ui::{
-        output::{Painter, Style, counted, counted_as, thousands},
-        progress, time,
-    },
-};
+use quorate_tables::tills::{self, SiteLine};
 use serde::Serialize;
 
 use super::table_of_sites::{self, LeftOut};

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
-use quorate_files::{
-    BadLine, Dialect, Findings, Sheets, Source, TableError, sites::without_zeros, tills::SiteLine,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::output::{Painter, Style, thousands},
+};
+use quorate_tables::{
+    BadLine, Dialect, Findings, Sheets, Source, TableError, sites::without_zeros, tills::SiteLine,
 };
 use serde::Serialize;
 

@@ -4,19 +4,19 @@ use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
 use quorate_client::AdminClient;
-use quorate_files::tills::{self, SiteLine};
-use quorate_proto::{
-    admin::{CodeWithdrawal, WithdrawEnrollmentCodesRequest},
-    ids::SiteCode,
-    limits::{CODE_SITES_MAX, TILL_NUMBER_MAX},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::output::{Painter, Style, counted, counted_as},
 };
+use quorate_proto::{
+    admin::{CodeWithdrawal, WithdrawEnrollmentCodesRequest},
+    ids::SiteCode,
+    limits::{CODE_SITES_MAX, TILL_NUMBER_MAX},
+};
+use quorate_tables::tills::{self, SiteLine};
 use serde::Serialize;
 
 use super::table_of_sites::{self, LeftOut};

@@ -11,8 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_proto::v1::ReadFeedResponse;
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     files::{self, cannot_read, cannot_write},
     ui::{
@@ -20,6 +19,7 @@ use quorate_shell::{
         output::{Output, counted},
     },
 };
+use quorate_proto::v1::ReadFeedResponse;
 use serde::{Deserialize, Serialize};
 
 /// What a file may have beyond its cursor, bytes: many pages. With more, the cursor is that of another file.

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{json, output::Style, progress},
+};
 use quorate_policy::{Warning, stored::Stored};
 use quorate_proto::{
     admin::{GetStatusRequest, ProgramStatus, PutProgramRequest},
     ids::ProgramId,
     program::Program,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{json, output::Style, progress},
 };
 
 use super::{approval::awaits, effect::Preview};

@@ -2,6 +2,11 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{json, output::Style},
+};
 use quorate_policy::{stored::Stored, text};
 use quorate_proto::{
     admin::{
@@ -9,11 +14,6 @@ use quorate_proto::{
         RequireApprovalRequest,
     },
     program::Program,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{json, output::Style},
 };
 
 use super::effect::Preview;

@@ -1,8 +1,7 @@
 //! Counts what the shadow rules of a program would have decided.
 
 use quorate_client::AdminClient;
-use quorate_proto::{admin::GetShadowCountsRequest, ids::ProgramId};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -10,6 +9,7 @@ use quorate_shell::{
         show,
     },
 };
+use quorate_proto::{admin::GetShadowCountsRequest, ids::ProgramId};
 
 pub(super) async fn run(program: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
     let request = GetShadowCountsRequest {

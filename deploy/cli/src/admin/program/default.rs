@@ -1,13 +1,13 @@
 //! Shows and changes the default program: that of tills, terminals and the public where they name none.
 
 use quorate_client::AdminClient;
-use quorate_policy::{Warning, stored::Stored};
-use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{json, output::Style},
 };
+use quorate_policy::{Warning, stored::Stored};
+use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId};
 use serde_json::json;
 
 use super::{approval::awaits, warnings::Warnings};

@@ -1,6 +1,11 @@
 //! Shows what a version of a program would change: in its text, and for holders.
 
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::output::{Output, Style},
+};
 use quorate_core::system::must_be_immediate;
 use quorate_policy::{
     Effect, Warning,
@@ -11,11 +16,6 @@ use quorate_proto::{
     admin::{ListChangesRequest, PendingChange},
     ids::ProgramId,
     program::Program,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::output::{Output, Style},
 };
 use serde_json::{Value, json};
 

@@ -8,13 +8,13 @@ mod tests;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_core::ledger;
-use quorate_policy::{ProgramInFile, Warning};
-use quorate_proto::{ids::ProgramId, program::Program};
-use quorate_shell::{
+use quorate_common::{
     exit::{Exit, Failure},
     ui::{json, output::Output},
 };
+use quorate_core::ledger;
+use quorate_policy::{ProgramInFile, Warning};
+use quorate_proto::{ids::ProgramId, program::Program};
 
 use self::{answer::Answer, situation::SituationArgs};
 use super::warnings::Warnings;

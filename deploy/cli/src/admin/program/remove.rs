@@ -2,13 +2,13 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_policy::stored::Stored;
-use quorate_proto::{admin::RemoveProgramRequest, ids::ProgramId};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::Style,
 };
+use quorate_policy::stored::Stored;
+use quorate_proto::{admin::RemoveProgramRequest, ids::ProgramId};
 
 use super::approval::awaits;
 

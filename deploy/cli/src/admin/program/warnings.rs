@@ -1,7 +1,7 @@
 //! Shows warnings: on stderr for people, and in the result for programs.
 
+use quorate_common::ui::output::Output;
 use quorate_policy::Warning;
-use quorate_shell::ui::output::Output;
 use serde_json::{Value, json};
 
 /// The warnings of one command.

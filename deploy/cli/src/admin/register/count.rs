@@ -2,13 +2,7 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{ClassCount, CountRegisterRequest, FlaggedSlip, count_register_request::Only},
-    ids::ProgramId,
-    limits::UNDO_SLIPS_LISTED_MAX,
-};
-use quorate_setup::register_import::Pass;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -16,6 +10,12 @@ use quorate_shell::{
         progress,
     },
 };
+use quorate_proto::{
+    admin::{ClassCount, CountRegisterRequest, FlaggedSlip, count_register_request::Only},
+    ids::ProgramId,
+    limits::UNDO_SLIPS_LISTED_MAX,
+};
+use quorate_setup::register_import::Pass;
 use serde::Serialize;
 
 #[derive(Args, Debug)]

@@ -2,17 +2,17 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{ImportGuards, ListImportsRequest, SetImportGuardsRequest},
-    limits::MASS_CHANGE_PERCENT_DEFAULT,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::output::facts,
 };
+use quorate_proto::{
+    admin::{ImportGuards, ListImportsRequest, SetImportGuardsRequest},
+    limits::MASS_CHANGE_PERCENT_DEFAULT,
+};
 
-use crate::commands::admin::Switch;
+use crate::admin::Switch;
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct GuardsArgs {

@@ -2,18 +2,18 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{ImportState, ListImportsRequest, RegisterImport},
-    ids::ProgramId,
-    limits::PAGE_ROWS_MAX,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
         output::{enum_word, table, thousands},
         progress, time,
     },
+};
+use quorate_proto::{
+    admin::{ImportState, ListImportsRequest, RegisterImport},
+    ids::ProgramId,
+    limits::PAGE_ROWS_MAX,
 };
 
 #[derive(Args, Debug)]

@@ -10,6 +10,14 @@ use std::path::PathBuf;
 use clap::Args;
 use jiff::civil::Date;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    process,
+    sheet_args::SheetArgs,
+    table_args::TableArgs,
+    ui::{output::counted, time},
+};
 use quorate_proto::{
     admin::{
         EndLackingRequest, ImportState, ListImportsResponse, RegisterImport,
@@ -21,14 +29,6 @@ use quorate_proto::{
 use quorate_setup::{
     register_file::{RegisterFile, day_of, unreadable},
     register_import::{self, Importer, Pass},
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    process,
-    sheet_args::SheetArgs,
-    table_args::TableArgs,
-    ui::{output::counted, time},
 };
 
 use self::{report::Report, stops::Stops};
@@ -152,7 +152,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
 }
 
 /// The scheme of the IDs in a file.
-pub(in crate::commands::admin) fn scheme(
+pub(in crate::admin) fn scheme(
     named: Option<String>,
     program: &Program,
     context: &CliContext,

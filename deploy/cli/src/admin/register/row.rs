@@ -6,6 +6,14 @@ use clap::Args;
 use jiff::civil::Date;
 use prost_types::Timestamp;
 use quorate_client::{AdminClient, NationalId, Operator};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{
+        output::{Style, facts},
+        time,
+    },
+};
 use quorate_proto::{
     admin::{
         CorrectRegisterRowRequest, CorrectRegisterRowResponse, GetHolderRequest, GetHolderResponse,
@@ -16,14 +24,6 @@ use quorate_proto::{
     time::{timestamp, unix_ms},
 };
 use quorate_setup::register_import::unless_too_old;
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{
-        output::{Style, facts},
-        time,
-    },
-};
 
 use super::with_register;
 use crate::counter::args::PersonArgs;

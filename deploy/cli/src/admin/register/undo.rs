@@ -3,13 +3,7 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{ImportState, RegisterImport, UndoImportRequest, count_register_request::Only},
-    ids::ProgramId,
-    limits::{IMPORTS_REMEMBERED, UNDO_SLIPS_LISTED_MAX},
-};
-use quorate_setup::register_import;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -18,6 +12,12 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_proto::{
+    admin::{ImportState, RegisterImport, UndoImportRequest, count_register_request::Only},
+    ids::ProgramId,
+    limits::{IMPORTS_REMEMBERED, UNDO_SLIPS_LISTED_MAX},
+};
+use quorate_setup::register_import;
 use serde::Serialize;
 
 use super::{

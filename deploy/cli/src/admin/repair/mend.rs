@@ -2,8 +2,7 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{MendRepairRequest, MendRepairResponse};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -11,6 +10,7 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_proto::admin::{MendRepairRequest, MendRepairResponse};
 
 #[derive(Args, Debug)]
 pub(crate) struct MendArgs {

@@ -2,8 +2,11 @@
 
 use jiff::Timestamp;
 use quorate_archive::{place, restore::report};
-use quorate_backup::{Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error};
+use quorate_backup_format::{
+    Archive, Recovery, RecoveryTarget, Replayed, ReplayedShard, row_error,
+};
 use quorate_client::AdminClient;
+use quorate_common::{context::CliContext, exit::Failure, ui::progress};
 use quorate_core::{
     codec,
     distrust::Reapplied,
@@ -19,7 +22,6 @@ use quorate_proto::{
     ring::RingRange,
     time::{timestamp, unix_ms},
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
 
 /// The newest state of this cluster in an archive.
 pub(super) struct ArchivedShards {

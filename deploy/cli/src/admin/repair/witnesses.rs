@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use quorate_client::AdminClient;
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::admin::{GatewayState, GetStatusRequest, LostShard, PlanRepairRequest};
-use quorate_shell::{context::CliContext, exit::Failure};
 
 /// Whatever `--timeout` says. A gateway waits five seconds for a silent node, and the one that sees a majority has such a node.
 const ANSWER_TIME_MIN: Duration = Duration::from_secs(10);

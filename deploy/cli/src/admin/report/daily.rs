@@ -3,16 +3,16 @@
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{daily, show},
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{DailyCounts, ReportDailyRequest},
     ids::ProgramId,
     v1::DenialReason,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{daily, show},
 };
 
 use super::{DetailedArgs, print};

@@ -5,11 +5,11 @@ use std::time::Duration;
 use jiff::{civil::Date, tz::TimeZone};
 use prost_types::Timestamp;
 use quorate_client::{AdminClient, Operator};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{GetStatusRequest, ShardStatus},
     time::timestamp,
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 
 use super::ReportArgs;
 

@@ -2,11 +2,11 @@
 
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{HelpDeskDay, ReportHelpDeskRequest};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_proto::admin::{HelpDeskDay, ReportHelpDeskRequest};
 
 use super::{ReportArgs, print};
 use crate::rows::{Column, Row, number, text};

@@ -3,16 +3,16 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{show, time},
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{IrregularSale, ReportIrregularRequest, ReportIrregularResponse},
     ids::ProgramId,
     v1::{DenialDetail, SaleKind},
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{show, time},
 };
 
 use super::{ReportArgs, flagged, print};

@@ -3,17 +3,17 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    ui::{show, time},
+};
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse},
     ids::ProgramId,
     program::Program,
     v1::SaleKind,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
-    ui::{show, time},
 };
 
 use super::{DetailedArgs, flagged, print};

@@ -2,14 +2,14 @@
 
 use clap::Args;
 use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_proto::{
     admin::{ReportSitesRequest, ReportSitesResponse},
     ids::SiteCode,
     v1::StatementLine,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::{Exit, Failure},
 };
 
 use super::print;

@@ -3,12 +3,12 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{ReportTillsRequest, ReportTillsResponse, SiteTills};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::time,
 };
+use quorate_proto::admin::{ReportTillsRequest, ReportTillsResponse, SiteTills};
 
 use super::print;
 use crate::rows::{Column, Row, RowFormat, Rows, number, text};

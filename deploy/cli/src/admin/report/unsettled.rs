@@ -3,14 +3,14 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::{
-    admin::{ReportUnsettledRequest, UnsettledSale},
-    ids::SiteCode,
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::time,
+};
+use quorate_proto::{
+    admin::{ReportUnsettledRequest, UnsettledSale},
+    ids::SiteCode,
 };
 
 use super::{flagged, print};

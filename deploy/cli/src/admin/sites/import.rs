@@ -4,13 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, ValueEnum};
 use quorate_client::{AdminClient, AdminError, Operator};
-use quorate_files::sites::{SimilarCodes, SimilarCodesError, SitesFile, Types};
-use quorate_policy::stored;
-use quorate_proto::{
-    admin::{ImportSitesResponse, ListSitesRequest, Site},
-    program::{Names, Program},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     sheet_args::SheetArgs,
@@ -22,6 +16,12 @@ use quorate_shell::{
         progress,
     },
 };
+use quorate_policy::stored;
+use quorate_proto::{
+    admin::{ImportSitesResponse, ListSitesRequest, Site},
+    program::{Names, Program},
+};
+use quorate_tables::sites::{SimilarCodes, SimilarCodesError, SitesFile, Types};
 use serde_json::json;
 
 /// Bad rows that are listed as text; JSON has all that the reader keeps.

@@ -3,11 +3,11 @@
 use clap::Args;
 use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
-use quorate_proto::admin::{ListSitesRequest, ListedSite};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_proto::admin::{ListSitesRequest, ListedSite};
 
 use crate::rows::{Column, Row, RowFormat, Rows, text};
 

@@ -6,12 +6,12 @@ use futures_util::{
 };
 use prost::Name;
 use quorate_client::{AdminClient, Rpc};
+use quorate_common::{context::CliContext, exit::Failure, ui::json};
 use quorate_proto::admin::{
     GetActivityRequest, GetAdmissionRequest, GetPeppersRequest, GetStatusRequest,
     GetUpgradeRequest, ListChangesRequest, ListOperationsRequest, ListProgramsRequest,
     ListSessionLimitsRequest,
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::json};
 
 use super::Part;
 

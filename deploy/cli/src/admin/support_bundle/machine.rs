@@ -10,12 +10,12 @@ use std::{
 
 use futures_util::future::join_all;
 use quorate_client::public::PublicReader;
+use quorate_common::exit::Failure;
 use quorate_link::{Env, client::cause_of};
 use quorate_setup::{
     config::{cluster::ClusterFile, load, server::ServerFile},
     doctor,
 };
-use quorate_shell::exit::Failure;
 use tokio::process::Command;
 
 use super::{Part, scrub};

@@ -1,14 +1,14 @@
 //! Shows the ledger's counts of smallest steps in the units of their products.
 
-use quorate_policy::stored::Stored;
-use quorate_proto::program::{Measure, Program};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     ui::{
         output::{counted, thousands},
         show,
     },
 };
+use quorate_policy::stored::Stored;
+use quorate_proto::program::{Measure, Program};
 
 /// The measures of the cluster's products. The default knows none, and shows steps.
 #[derive(Debug, Default)]

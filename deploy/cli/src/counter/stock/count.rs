@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_client::StockClient;
-use quorate_proto::v1::{AdjustStockRequest, AdjustmentReason, ProductStock, StockResponse};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_proto::v1::{AdjustStockRequest, AdjustmentReason, ProductStock, StockResponse};
 use serde_json::json;
 
 use super::{Change, ChangeArgs, exact::Exact, on_paper::OnPaper, parse_units};

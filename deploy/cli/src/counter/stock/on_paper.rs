@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, HashMap};
 
 use jiff::tz::TimeZone;
 use quorate_client::{StockClient, Terminal};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     time::instant,
     v1::{ListSiteSalesRequest, SiteSale, SlipOutcome},
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 use quorate_terminal::{Entry, Resend, Slips};
 
 use super::exact::Exact;

@@ -1,17 +1,17 @@
 //! A site's stock as text for clerks.
 
 use jiff::tz::TimeZone;
+use quorate_common::ui::{
+    json,
+    output::{Painter, Style, counted_as, facts, table},
+    show::sale_kind,
+    time,
+};
 use quorate_proto::{
     ids::ProgramId,
     v1::{
         DecimalStock, GetStockResponse, ProductStock, SetNoticeResponse, SiteSale, StockResponse,
     },
-};
-use quorate_shell::ui::{
-    json,
-    output::{Painter, Style, counted_as, facts, table},
-    show::sale_kind,
-    time,
 };
 use serde_json::{Value, json};
 
@@ -247,8 +247,8 @@ impl Row for SiteSale {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::time::timestamp;
-    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
 

@@ -1,10 +1,10 @@
 //! Sums up the answers to uploaded slips, as a line and as an exit code.
 
-use quorate_proto::v1::{DenialReason, SlipOutcome, UploadSlipsResponse};
-use quorate_shell::{
+use quorate_common::{
     exit::Exit,
     ui::output::{Painter, Style},
 };
+use quorate_proto::v1::{DenialReason, SlipOutcome, UploadSlipsResponse};
 
 /// Counts the outcomes in one line. `waiting` includes the rejected slips that can still be recorded.
 pub(super) fn summary<'a>(

@@ -3,12 +3,12 @@
 //! Only such a slip can be changed: its rejection means that the sale is not recorded.
 
 use clap::Args;
-use quorate_proto::{time::timestamp, v1::SlipRejection};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{moment::Moment, output::Style, time},
 };
+use quorate_proto::{time::timestamp, v1::SlipRejection};
 use serde_json::json;
 
 use super::open;

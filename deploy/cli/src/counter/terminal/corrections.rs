@@ -1,8 +1,8 @@
 //! Notes in the terminal's journals what `quorate settle` and `quorate void` have done without them.
 
 use quorate_client::{RecordedSale, SaleLine, Terminal};
+use quorate_common::context::CliContext;
 use quorate_proto::{ids::RequestId, v1::VoidResponse};
-use quorate_shell::context::CliContext;
 use quorate_terminal::{SharedJournal, Slips};
 
 use super::{list_journal, open, undo};

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use quorate_client::Terminal;
-use quorate_proto::v1::UploadSlipsResponse;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -14,6 +13,7 @@ use quorate_shell::{
         progress,
     },
 };
+use quorate_proto::v1::UploadSlipsResponse;
 use quorate_terminal::{
     Entry, HandInReport, PointOfSale, Problem, ProblemKind, Settlement, SharedJournal, Slips,
     UndoState,
@@ -315,8 +315,8 @@ fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> Strin
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::v1::{SlipOutcome, SlipRejection};
-    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
 

@@ -5,8 +5,8 @@
 
 use std::path::PathBuf;
 
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{ids::RequestId, v1::VoidResponse};
-use quorate_shell::{context::CliContext, exit::Failure};
 use quorate_terminal::{SharedJournal, Slips};
 
 use super::{peek, undo};

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use quorate_client::{Order, SaleLine, Terminal};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     v1::Verdict,
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 use quorate_terminal::{PointOfSale, SetupError, SharedJournal, file::OpenError, limits};
 
 use crate::counter::goods;

@@ -3,7 +3,7 @@
 use std::{io, path::Path};
 
 use quorate_client::Order;
-use quorate_shell::{context::CliContext, exit::Failure};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_terminal::{Review, Slips, file};
 
 use super::open;

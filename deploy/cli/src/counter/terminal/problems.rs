@@ -1,6 +1,6 @@
 //! Prints the sales for which the ledger may differ from what was handed over.
 
-use quorate_shell::ui::output::table;
+use quorate_common::ui::output::table;
 use quorate_terminal::Problem;
 use serde_json::{Value, json};
 

@@ -2,8 +2,7 @@
 
 use jiff::tz::TimeZone;
 use quorate_client::Terminal;
-use quorate_proto::ids::RequestId;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::Exit,
     ui::{
@@ -11,6 +10,7 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_proto::ids::RequestId;
 use quorate_terminal::{Entry, HandInReport, Resend, SharedJournal, Slips, UndoState, limits};
 use serde::Serialize;
 

@@ -4,14 +4,14 @@ use std::{collections::BTreeMap, fs::File, io::Read as _, path::Path};
 
 use prost::Message as _;
 use quorate_client::{Outage, RationClient, ReadError, SaleLine, SignedSlip, Terminal, WriteError};
-use quorate_proto::{
-    ids::RequestId,
-    v1::{HandInSlipsRequest, SettleRefusal, SettleRequest, VoidRefusal, VoidRequest},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::Failure,
     ui::{json, output::table},
+};
+use quorate_proto::{
+    ids::RequestId,
+    v1::{HandInSlipsRequest, SettleRefusal, SettleRequest, VoidRefusal, VoidRequest},
 };
 use quorate_terminal::HandInReport;
 use serde::Serialize;

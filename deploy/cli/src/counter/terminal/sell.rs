@@ -3,8 +3,7 @@
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{SaleLine, Terminal, WriteError};
-use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     quantity::with_largest_sale,
@@ -14,6 +13,7 @@ use quorate_shell::{
         show, time,
     },
 };
+use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_terminal::{Objection, PaperReceipt, PointOfSale, Review, SellError, Sold};
 use serde_json::{Value, json};
 
@@ -280,8 +280,8 @@ pub(super) fn failure(error: SellError) -> Failure {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::ids::RequestId;
-    use quorate_shell::ui::output::{Format, Output};
 
     use super::*;
 

@@ -2,12 +2,7 @@
 
 use jiff::tz::TimeZone;
 use quorate_client::{NationalId, SaleLine, Terminal};
-use quorate_proto::{
-    ids::{ProgramId, RequestId},
-    time::timestamp,
-    v1::{SettleRefusal, SettleResponse},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -15,6 +10,11 @@ use quorate_shell::{
         output::{Style, facts, table},
         time,
     },
+};
+use quorate_proto::{
+    ids::{ProgramId, RequestId},
+    time::timestamp,
+    v1::{SettleRefusal, SettleResponse},
 };
 use quorate_terminal::{HandedOver, OpenSale, PointOfSale, Settlement, Settling, Slips};
 use serde_json::{Value, json};

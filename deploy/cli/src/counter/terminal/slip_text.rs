@@ -1,9 +1,9 @@
 //! Says in words what has become of a slip.
 
+use quorate_common::ui::show;
 use quorate_proto::v1::{
     DenialDetail, DenialReason, SlipOutcome, SlipRejection, UploadSlipsResponse, VoidRefusal,
 };
-use quorate_shell::ui::show;
 use quorate_terminal::{Entry, Resend, Slips, UndoState};
 
 /// What the terminal knows of a slip of this journal.

@@ -1,7 +1,7 @@
 //! `quorate terminal slips`: lists the slips of this terminal with their outcomes, or why they wait, and its open sales.
 
 use jiff::tz::TimeZone;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{

@@ -1,11 +1,7 @@
 //! `quorate void` for a slip of this terminal. It needs neither the ID nor a connection.
 
 use quorate_client::Terminal;
-use quorate_proto::{
-    ids::RequestId,
-    v1::{VoidRefusal, VoidResponse},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -13,6 +9,10 @@ use quorate_shell::{
         output::{Style, facts},
         show,
     },
+};
+use quorate_proto::{
+    ids::RequestId,
+    v1::{VoidRefusal, VoidResponse},
 };
 use quorate_terminal::{Entry, PointOfSale, SharedJournal, Slips, UndoError, UndoState};
 use serde_json::json;

@@ -16,21 +16,21 @@ use std::{collections::BTreeMap, path::PathBuf};
 use clap::Args;
 use indicatif::ProgressBar;
 use quorate_client::{NationalId, PaperSale, ReadError, SignedSlip, Terminal};
-use quorate_core::limits::RETENTION_MS;
-use quorate_files::paper_list::{self, Extended, Line, ListContext, PaperList};
-use quorate_link::SealingKey;
-use quorate_proto::{
-    ids::{ProductId, ProgramId, RequestId},
-    status::ErrorReason,
-    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::progress,
 };
+use quorate_core::limits::RETENTION_MS;
+use quorate_link::SealingKey;
+use quorate_proto::{
+    ids::{ProductId, ProgramId, RequestId},
+    status::ErrorReason,
+    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
+};
+use quorate_tables::paper_list::{self, Extended, Line, ListContext, PaperList};
 use quorate_terminal::{JournalError, SharedJournal};
 
 use super::{

@@ -14,9 +14,9 @@ use std::{
 };
 
 use quorate_client::PaperSale;
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_core::limits::RETENTION_MS;
 use quorate_link::durable;
-use quorate_shell::{context::CliContext, exit::Failure};
 use serde::{Deserialize, Serialize};
 
 const FILE_NAME: &str = "uploaded-lines.json";

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     context_file::DEMO_CONTEXT,
     exit::Failure,
     ui::output::{self, Painter, Style},
 };
+use quorate_link::Env;
 use serde::Serialize;
 
 use super::selling::{self, Selling};

@@ -3,12 +3,12 @@
 use std::{num::NonZeroU64, path::PathBuf};
 
 use clap::{Args, ValueEnum};
-use quorate_proto::ids::ProgramId;
-use quorate_shell::{
+use quorate_common::{
     quantity::Quantity,
     sheet_args::SheetArgs,
     ui::time::{self, Span},
 };
+use quorate_proto::ids::ProgramId;
 use quorate_workload::people::PERSONS_MAX;
 
 /// The duration of a steady load without `--duration`.

@@ -4,11 +4,11 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::ReadError;
+use quorate_common::{context::CliContext, exit::Failure, ui::progress};
 use quorate_proto::{
     time::unix_ms,
     v1::{ListSalesResponse, Purchase},
 };
-use quorate_shell::{context::CliContext, exit::Failure, ui::progress};
 
 use super::{history::HistoryFile, testbed::Testbed};
 

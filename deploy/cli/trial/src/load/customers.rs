@@ -4,18 +4,18 @@
 //! plates would often be those of real holders, who would lose their ration or gain one.
 
 use quorate_client::{AdminClient, context::PurposeName};
+use quorate_common::{
+    context::CliContext,
+    exit::Failure,
+    quantity::Quantity,
+    ui::{output::counted, progress},
+};
 use quorate_proto::{
     admin::ListProgramsRequest,
     id_scheme::IdScheme,
     ids::ProgramId,
     limits::RULE_LIMIT_MAX,
     program::{Program, ProgramDraft, sample},
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::Failure,
-    quantity::Quantity,
-    ui::{output::counted, progress},
 };
 use quorate_workload::{EnrolError, Holders};
 

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use quorate_common::context::CliContext;
 use quorate_proto::{ids::RequestId, v1::RecordResponse};
-use quorate_shell::context::CliContext;
 
 use super::{history::HistoryFile, plan::Order, tally::Tally, testbed::Testbed};
 

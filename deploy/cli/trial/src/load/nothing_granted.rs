@@ -1,8 +1,8 @@
 //! Says why a load was granted nothing, and what to change.
 
 use quorate_client::ReadError;
+use quorate_common::{exit::Failure, quantity::with_largest_sale};
 use quorate_proto::{ids::ProgramId, quantity::Amount, v1::DenialReason};
-use quorate_shell::{exit::Failure, quantity::with_largest_sale};
 
 use super::{
     player::Played,

@@ -9,13 +9,13 @@ use std::{
 
 use indicatif::ProgressBar;
 use quorate_check::{AnyHistory, history::History, rules::Rules};
-use quorate_proto::time::unix_ms;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::Failure,
     process,
     ui::{progress, time::Span},
 };
+use quorate_proto::time::unix_ms;
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::{

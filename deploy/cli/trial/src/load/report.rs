@@ -3,8 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use quorate_check::saturation::is_saturated;
-use quorate_proto::status::ErrorReason;
-use quorate_shell::{
+use quorate_common::{
     exit::Exit,
     ui::{
         counter::with_unit,
@@ -12,6 +11,7 @@ use quorate_shell::{
         show::UNITS_NOTE,
     },
 };
+use quorate_proto::status::ErrorReason;
 use serde::Serialize;
 
 use super::{

@@ -12,17 +12,17 @@ use quorate_client::{
     AdminClient, Connection, DeviceKey, Operator, SessionError, SessionsClient, Terminal,
     TerminalIdentity,
 };
+use quorate_common::{
+    context::CliContext,
+    exit::Failure,
+    sites_file,
+    ui::{progress, time::Span},
+};
 use quorate_link::Env;
 use quorate_proto::{
     admin::{ListSessionLimitsRequest, RevokeDeviceRequest},
     ids::{DeviceId, ProgramId, SiteCode},
     v1::GetChallengeRequest,
-};
-use quorate_shell::{
-    context::CliContext,
-    exit::Failure,
-    sites_file,
-    ui::{progress, time::Span},
 };
 use quorate_workload::Sale;
 

@@ -3,7 +3,7 @@
 use std::{io::IsTerminal as _, time::Duration};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use quorate_shell::{
+use quorate_common::{
     streams,
     ui::output::{Output, Style},
 };

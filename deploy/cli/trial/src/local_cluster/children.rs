@@ -15,8 +15,8 @@ use futures_util::{
     FutureExt as _,
     future::{select_all, try_join},
 };
+use quorate_common::{exit::Failure, process, threads::ThreadArgs};
 use quorate_link::Env;
-use quorate_shell::{exit::Failure, process, threads::ThreadArgs};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::{

@@ -8,9 +8,9 @@ use std::{
 };
 
 use quorate_client::context::ClockEntry;
+use quorate_common::{exit::Failure, ui::output::bytes};
 use quorate_proto::program::Program;
 use quorate_setup::config;
-use quorate_shell::{exit::Failure, ui::output::bytes};
 
 use super::{
     example::ProgramName,

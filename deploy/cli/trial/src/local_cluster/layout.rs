@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use jiff::Timestamp;
 use quorate_client::context::ClockEntry;
+use quorate_common::{config_file, exit::Failure, ui::time};
 use quorate_link::{CLOCK_SPEED_MAX, SetClock};
 use quorate_proto::{limits::TIME_MS_MAX, program::Program};
-use quorate_shell::{config_file, exit::Failure, ui::time};
 use serde::{Deserialize, Serialize};
 
 use super::{

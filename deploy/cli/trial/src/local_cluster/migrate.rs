@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_common::{exit::Failure, ui::output::thousands};
 use quorate_link::OperatorRole;
 use quorate_node::migrate::{DiskPair, needs_migration};
 use quorate_setup::{
@@ -21,7 +22,6 @@ use quorate_setup::{
     local_files,
     migration::{self, Authority},
 };
-use quorate_shell::{exit::Failure, ui::output::thousands};
 
 use super::{
     checklist::Checklist,

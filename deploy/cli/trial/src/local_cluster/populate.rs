@@ -5,6 +5,12 @@
 use std::time::Duration;
 
 use quorate_client::{ReadError, SessionError, StockClient, Terminal, TerminalIdentity};
+use quorate_common::{
+    context::CliContext,
+    exit::Failure,
+    files, sites_file,
+    ui::output::{counted, counted_as},
+};
 use quorate_link::Env;
 use quorate_proto::{
     admin::{GetStatusResponse, Health, ProgramStatus, ShardStatus},
@@ -14,12 +20,6 @@ use quorate_proto::{
     v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
 use quorate_setup::founding::Founder;
-use quorate_shell::{
-    context::CliContext,
-    exit::Failure,
-    files, sites_file,
-    ui::output::{counted, counted_as},
-};
 use quorate_workload::{Holder, examples};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 
-use quorate_shell::exit::Failure;
+use quorate_common::exit::Failure;
 
 use super::layout::{Layout, ProcessId};
 

@@ -10,6 +10,10 @@ use quorate_client::{
     DeviceKey,
     context::{ContextFile, TerminalEntry},
 };
+use quorate_common::{
+    exit::Failure,
+    files::{self, Tree},
+};
 use quorate_link::{Env, IntegrationRole, certs::CertificateAuthority};
 use quorate_setup::{
     cluster_dir::{
@@ -22,10 +26,6 @@ use quorate_setup::{
         node::NodeFile,
     },
     local_files::{self, LocalFiles},
-};
-use quorate_shell::{
-    exit::Failure,
-    files::{self, Tree},
 };
 use quorate_workload::examples;
 
@@ -95,9 +95,9 @@ fn add_integrations(layout: &Layout) -> Result<(), Failure> {
         if names.iter().all(|name| home.join(name).exists()) {
             continue;
         }
-        let trusted = quorate_shell::config_file::read_text(&layout.path("ca/ca.pem"))?;
+        let trusted = quorate_common::config_file::read_text(&layout.path("ca/ca.pem"))?;
         let issuer = authority::with_key(CLUSTER_ID, &trusted, &layout.path("ca/ca.key"))?;
-        let template = quorate_shell::context_file::load(&layout.context_file())?.value;
+        let template = quorate_common::context_file::load(&layout.context_file())?.value;
         local_files::integration(role, &issuer, &template)?.write_into(&layout.root)?;
     }
     Ok(())
@@ -170,7 +170,7 @@ pub(crate) fn terminal_context(layout: &Layout, gateways: Vec<String>) -> Result
         layout.path("terminal/context.toml"),
         layout.path("terminal/ca.pem"),
     );
-    let trusted = quorate_shell::config_file::read_text(&layout.path("ca/ca.pem"))?;
+    let trusted = quorate_common::config_file::read_text(&layout.path("ca/ca.pem"))?;
     write(&ca, &authority::certificates_only(&trusted))?;
     let file = ContextFile {
         gateways,
@@ -212,11 +212,11 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use quorate_setup::config;
-    use quorate_shell::{
+    use quorate_common::{
         context_file, sites_file,
         ui::output::{Format, Output},
     };
+    use quorate_setup::config;
 
     use super::*;
     use crate::local_cluster::layout::Shape;

@@ -10,9 +10,9 @@ use clap::{
     builder::{PossibleValue, TypedValueParser},
 };
 use jiff::{Timestamp, ToSpan as _};
+use quorate_common::{config_file, exit::Failure};
 use quorate_policy::shipped;
 use quorate_proto::program::{Program, Rule};
-use quorate_shell::{config_file, exit::Failure};
 
 use super::example::ProgramName;
 
@@ -128,7 +128,7 @@ pub(super) mod tests {
 
     #[test]
     fn every_shipped_file_can_be_named() {
-        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../programs");
+        let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../programs");
         for entry in std::fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             if path.extension().is_some_and(|it| it == "yaml") {

@@ -6,6 +6,7 @@ use std::fs;
 
 use jiff::Timestamp;
 use quorate_client::{AdminClient, Operator};
+use quorate_common::exit::Failure;
 use quorate_proto::{
     admin::{ImportRegisterRequest, IssueCardsRequest},
     limits::RETENTION_MS,
@@ -13,7 +14,6 @@ use quorate_proto::{
     register::Entitlement,
 };
 use quorate_setup::card_files::CardFiles;
-use quorate_shell::exit::Failure;
 use quorate_workload::{Holder, import_rows};
 
 use super::{

@@ -7,12 +7,12 @@ use std::{
 
 use jiff::Timestamp;
 use quorate_client::context::ClockEntry;
-use quorate_link::Env;
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     process,
     ui::output::{Format, Output},
 };
+use quorate_link::Env;
 
 use super::{
     checklist::Checklist,

@@ -4,11 +4,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_files::{
+use quorate_proto::ids::SiteCode;
+use quorate_tables::{
     level::Level,
     record::{Transition, site_as_text},
 };
-use quorate_proto::ids::SiteCode;
 use serde::Serialize;
 
 /// A public API.

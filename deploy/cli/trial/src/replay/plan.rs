@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, civil::DateTime};
-use quorate_files::{level::Level, record::Transition};
 use quorate_proto::ids::SiteCode;
+use quorate_tables::{level::Level, record::Transition};
 
 /// The daily delivery to a pharmacy.
 const GOODS_IN: u32 = 250;

@@ -9,6 +9,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stre
 use indicatif::ProgressBar;
 use jiff::{civil::DateTime, tz::TimeZone};
 use quorate_client::{NationalId, SaleRequest, StockClient, Terminal, new_request_id};
+use quorate_common::{exit::Failure, ui::time::Span};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{ProgramId, SiteCode},
@@ -17,7 +18,6 @@ use quorate_proto::{
         ResumeSalesRequest, StopSalesRequest, Verdict,
     },
 };
-use quorate_shell::{exit::Failure, ui::time::Span};
 
 use super::{
     buyers::Buyers,

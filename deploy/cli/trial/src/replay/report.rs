@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use quorate_shell::ui::output::{Painter, Style, facts, table};
+use quorate_common::ui::output::{Painter, Style, facts, table};
 use serde::Serialize;
 
 use super::compare::{Comparison, Row};
@@ -129,9 +129,9 @@ fn seconds(ms: i64) -> String {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use quorate_files::{level::Level, record::Transition};
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::ids::SiteCode;
-    use quorate_shell::ui::output::{Format, Output};
+    use quorate_tables::{level::Level, record::Transition};
 
     use super::*;
     use crate::replay::compare::{Expected, Sighting, Via};

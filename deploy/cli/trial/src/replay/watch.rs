@@ -10,10 +10,10 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_client::public::{PublicAnswer, PublicError, PublicReader};
-use quorate_files::level::Level;
+use quorate_common::exit::{Exit, Failure};
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::ids::SiteCode;
-use quorate_shell::exit::{Exit, Failure};
+use quorate_tables::level::Level;
 use serde::Deserialize;
 
 use super::compare::{Sighting, Via};

@@ -5,8 +5,8 @@ mod person;
 
 use std::{ffi::OsString, path::PathBuf};
 
+use quorate_common::exit::Failure;
 use quorate_link::Env;
-use quorate_shell::exit::Failure;
 
 use super::{transcript::Served, wish::Wish};
 use command::TerminalCommand;

@@ -11,12 +11,12 @@ use std::{
 
 use futures_util::TryStreamExt as _;
 use parking_lot::{Mutex, MutexGuard};
+use quorate_common::{exit::Failure, keys};
 use quorate_link::{
     ChannelOptions, ClientAuth, Env, PeerInfo, SealingSecret, TaskHandle, TlsClient, TlsServer,
     certs::GATEWAY_SERVER_NAME,
 };
 use quorate_setup::config::{self, gateway::GatewayFile};
-use quorate_shell::{exit::Failure, keys};
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Server, server::Connected as _};
 

@@ -4,13 +4,13 @@ use quorate_client::{
     AdminClient, NationalId, ReadError, SaleRequest, StockClient, Terminal, TerminalIdentity,
     new_request_id,
 };
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{ListCitizenSalesRequest, RevokeDeviceRequest},
     ids::SiteCode,
     status::ErrorReason,
     v1::{CitizenId, GetStockRequest},
 };
-use quorate_shell::{context::CliContext, exit::Failure};
 use quorate_workload::people::Population;
 
 use super::{

@@ -1,6 +1,6 @@
 //! The result of a run, for people and as JSON. Pure.
 
-use quorate_shell::{
+use quorate_common::{
     exit::Exit,
     ui::output::{Painter, Style, table},
 };

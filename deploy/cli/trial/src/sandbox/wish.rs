@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use quorate_common::exit::Failure;
 use quorate_proto::{quantity::Decimals, v1::Purchase};
-use quorate_shell::exit::Failure;
 
 use super::limits;
 use crate::local_cluster::programs::OtherProgram;

@@ -21,7 +21,9 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
         gateway::of(name),
         node::of(name),
         paper::of(name),
-        quorate_backup::decoders::valid(name).into_iter().collect(),
+        quorate_backup_format::decoders::valid(name)
+            .into_iter()
+            .collect(),
     ]
     .concat()
 }

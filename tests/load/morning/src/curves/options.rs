@@ -35,7 +35,7 @@ pub(crate) struct Options {
     #[arg(long, value_name = "PROGRAM")]
     released: Option<PathBuf>,
 
-    /// Also measure this binary of `tests/mutants/build.sh`, with gateways that admit every call
+    /// Also measure this binary of `tests/faults/mutants/build.sh`, with gateways that admit every call
     #[arg(long, value_name = "PROGRAM")]
     control: Option<PathBuf>,
 

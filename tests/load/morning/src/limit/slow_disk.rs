@@ -10,7 +10,7 @@ use std::{
 use anyhow::{Context as _, ensure};
 use quorate_harness::cluster::Cluster;
 
-const SOURCE: &str = include_str!("../../../chaos/c/shim.c");
+const SOURCE: &str = include_str!("../../../../faults/chaos/c/shim.c");
 const CONTROL_BYTES: u64 = 4096;
 /// The offsets of `sync_delay_us` and `syncs_delayed` in its `struct control`.
 const DELAY_OFFSET: u64 = 5 * 8;

@@ -18,7 +18,7 @@ use super::{
 };
 use crate::servers::{find, run};
 
-const PROGRAM: &str = include_str!("../../../../deploy/programs/lk-fuel-2026.yaml");
+const PROGRAM: &str = include_str!("../../../../../deploy/programs/lk-fuel-2026.yaml");
 
 /// Without it, a program erases its sales after 70 days.
 const KEEP_THE_YEAR: &str = "erase_after_days: 400";

@@ -37,9 +37,9 @@ fn a_console_gets_its_files_and_a_restore_revokes_its_certificate() {
         assert_eq!(front.proxies.forwarded_for.len(), 1);
         assert_eq!(file.value.people().roles.len(), 2);
         file.provider(&Env::system()).unwrap();
-        let context = quorate_shell::context_file::load(&file.resolve(&file.value.context));
+        let context = quorate_common::context_file::load(&file.resolve(&file.value.context));
         check_certificate(&context.unwrap()).unwrap();
-        let first = quorate_shell::context_file::load(&place.join("old/context.toml"));
+        let first = quorate_common::context_file::load(&place.join("old/context.toml"));
         assert!(check_certificate(&first.unwrap()).is_err());
 
         with_console(place, &[("\"national\"", "\"next\"")]);

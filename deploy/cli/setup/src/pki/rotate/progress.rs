@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use clap::ValueEnum as _;
 use jiff::Timestamp;
+use quorate_common::{exit::Failure, files};
 use quorate_link::certs::Change;
-use quorate_shell::{exit::Failure, files};
 use serde::{Deserialize, Serialize};
 
 use super::steps::Kind;

@@ -3,12 +3,12 @@
 use std::{io, path::Path, process::Command};
 
 use clap::Args;
-use quorate_proto::admin::{GatewayState, GetStatusResponse, Health, TrustStatus};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::Failure,
     ui::time::{self, Span},
 };
+use quorate_proto::admin::{GatewayState, GetStatusResponse, Health, TrustStatus};
 
 use crate::{
     cluster_dir::{ClusterDir, bundle::NODE_FILE, secrets::Secrets},

@@ -5,9 +5,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_common::{exit::Failure, files::Tree};
 use quorate_core::limits::REPLICAS;
 use quorate_link::Env;
-use quorate_shell::{exit::Failure, files::Tree};
 use toml::{Table, Value};
 
 use crate::{

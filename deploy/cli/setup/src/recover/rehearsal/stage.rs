@@ -11,7 +11,7 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::select_all};
-use quorate_shell::{exit::Failure, files};
+use quorate_common::{exit::Failure, files};
 use tempfile::TempDir;
 use tokio::process::{Child, Command};
 

@@ -1,5 +1,9 @@
 //! An explanation as a verdict of the contract, and as text. Both show the ration before the sale. Pure.
 
+use quorate_common::ui::{
+    output::{self, Painter, Style, counted},
+    time,
+};
 use quorate_core::ledger::{Explanation, Situation};
 use quorate_policy::text::allow::{self, with_unit};
 use quorate_proto::{
@@ -8,10 +12,6 @@ use quorate_proto::{
     sale::{Balance, Standing},
     time::timestamp,
     v1::{self, Decision, Verdict},
-};
-use quorate_shell::ui::{
-    output::{self, Painter, Style, counted},
-    time,
 };
 
 pub(super) struct Answer<'a> {

@@ -4,6 +4,11 @@ use std::num::NonZeroU32;
 
 use clap::{Args, ValueEnum};
 use jiff::civil::Date;
+use quorate_common::{
+    exit::Failure,
+    quantity::Quantity,
+    ui::{moment::Moment, time},
+};
 use quorate_core::ledger::Situation;
 use quorate_policy::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit, text::listed};
 use quorate_proto::{
@@ -15,11 +20,6 @@ use quorate_proto::{
     quantity::Decimals,
     register::{Entitlement, RegisterRow},
     sale::{Claims, Goods, Proxy},
-};
-use quorate_shell::{
-    exit::Failure,
-    quantity::Quantity,
-    ui::{moment::Moment, time},
 };
 
 #[derive(Args, Debug)]

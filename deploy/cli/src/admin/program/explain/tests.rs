@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use clap::Parser;
+use quorate_common::ui::output::Format;
 use quorate_policy::shipped;
 use quorate_proto::v1::{DenialDetail, Verdict};
-use quorate_shell::ui::output::Format;
 
 use super::*;
 

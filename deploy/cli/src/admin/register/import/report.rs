@@ -1,18 +1,18 @@
 //! What an import would do, or has done: as text and as JSON.
 
-use quorate_files::{Dialect, Sheets};
-use quorate_proto::admin::{EffectKind, ImportEffect, RowValues};
-use quorate_setup::{
-    register_file::RegisterFile,
-    register_import::{Pass, REFUSED_ROWS_KEPT},
-};
-use quorate_shell::{
+use quorate_common::{
     exit::Failure,
     ui::{
         json,
         output::{Painter, Style, counted, counted_as, enum_word, facts, table, thousands},
     },
 };
+use quorate_proto::admin::{EffectKind, ImportEffect, RowValues};
+use quorate_setup::{
+    register_file::RegisterFile,
+    register_import::{Pass, REFUSED_ROWS_KEPT},
+};
+use quorate_tables::{Dialect, Sheets};
 use serde::{Serialize, Serializer};
 
 use super::{

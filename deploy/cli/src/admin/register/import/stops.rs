@@ -1,15 +1,15 @@
 //! When an import stops before it changes the register. The stops guard against mistakes; a second operator guards against more.
 
+use quorate_common::{
+    exit::Failure,
+    ui::output::{counted, counted_as, thousands},
+};
 use quorate_proto::{
     admin::{EffectKind, ImportEffect, ImportGuards},
     ids::ClassId,
     limits::MASS_CHANGE_PERCENT_DEFAULT,
 };
 use quorate_setup::register_import::Pass;
-use quorate_shell::{
-    exit::Failure,
-    ui::output::{counted, counted_as, thousands},
-};
 
 use super::DatedBy;
 

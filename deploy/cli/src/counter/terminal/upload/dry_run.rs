@@ -1,14 +1,7 @@
 //! `--dry-run`: shows how each line is read, and which would be refused or held back. Records nothing.
 
 use indicatif::ProgressBar;
-use quorate_core::limits::{RETENTION_MS, SLIP_AHEAD_MS_MAX};
-use quorate_files::paper_list::Line;
-use quorate_proto::{
-    ids::RequestId,
-    time::timestamp,
-    v1::{ProgramSummary, SlipRejection},
-};
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
@@ -16,6 +9,13 @@ use quorate_shell::{
         time,
     },
 };
+use quorate_core::limits::{RETENTION_MS, SLIP_AHEAD_MS_MAX};
+use quorate_proto::{
+    ids::RequestId,
+    time::timestamp,
+    v1::{ProgramSummary, SlipRejection},
+};
+use quorate_tables::paper_list::Line;
 use serde::Serialize;
 
 use super::{

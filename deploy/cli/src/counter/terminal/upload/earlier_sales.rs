@@ -9,17 +9,17 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{Outage, PaperSale, RationClient, ReadError, SaleLine, Terminal};
-use quorate_files::paper_list::Line;
+use quorate_common::{
+    context::CliContext,
+    ui::{show, time},
+};
 use quorate_proto::{
     ids::RequestId,
     status::ErrorReason,
     time::{instant, timestamp},
     v1::{ListSalesRequest, Purchase, SaleKind},
 };
-use quorate_shell::{
-    context::CliContext,
-    ui::{show, time},
-};
+use quorate_tables::paper_list::Line;
 use quorate_terminal::Slips;
 
 use super::{

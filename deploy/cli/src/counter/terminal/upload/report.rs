@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use clap::ValueEnum;
-use quorate_files::{BadLine, Dialect, Findings, Sheets};
-use quorate_proto::v1::UploadSlipsResponse;
-use quorate_shell::{
+use quorate_common::{
     context::CliContext,
     exit::Failure,
     ui::{
@@ -14,6 +12,8 @@ use quorate_shell::{
         spreadsheet,
     },
 };
+use quorate_proto::v1::UploadSlipsResponse;
+use quorate_tables::{BadLine, Dialect, Findings, Sheets};
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
@@ -210,7 +210,7 @@ fn with_lines<S: Serializer>(
 
 #[cfg(test)]
 mod tests {
-    use quorate_shell::ui::output::{Format, Output};
+    use quorate_common::ui::output::{Format, Output};
 
     use super::*;
 

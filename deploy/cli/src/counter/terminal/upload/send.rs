@@ -6,8 +6,8 @@ use std::{collections::BTreeMap, time::Duration};
 
 use indicatif::ProgressBar;
 use quorate_client::{ReadError, SignedSlip, Terminal, retry::RetryPolicy};
+use quorate_common::{context::CliContext, ui::progress};
 use quorate_proto::{ids::RequestId, time::instant, v1::UploadSlipsResponse};
-use quorate_shell::{context::CliContext, ui::progress};
 use quorate_terminal::limits;
 
 use crate::counter::terminal::answers;

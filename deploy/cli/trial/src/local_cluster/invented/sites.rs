@@ -125,7 +125,7 @@ pub(crate) fn table<const N: usize>(
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use quorate_shell::sites_file;
+    use quorate_common::sites_file;
 
     use super::*;
     use crate::local_cluster::programs::tests::shipped;

@@ -4,8 +4,8 @@
 
 use std::{ffi::OsString, fs::File, path::PathBuf, process::Stdio};
 
+use quorate_common::exit::Failure;
 use quorate_link::Env;
-use quorate_shell::exit::Failure;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},

@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf, thread};
 
-use quorate_shell::{exit::Failure, streams};
+use quorate_common::{exit::Failure, streams};
 use tokio::sync::mpsc;
 
 use super::Stop;

@@ -283,7 +283,7 @@ fn a_broken_rule_says_what_was_seen() {
 /// Another test checks that the page's links lead to headings.
 #[test]
 fn the_manual_lists_each_rule_with_its_section() {
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/terminals/sandbox.md");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs/terminals/sandbox.md");
     let page = fs::read_to_string(page).expect("the page exists");
     for rule in RULES {
         let link = rule.section.trim_start_matches("docs/terminals/");

@@ -28,7 +28,7 @@ pub(super) fn of(name: &str) -> Vec<Vec<u8>> {
             "id,class,members,until,then\nCAB-1234,small,3,2026-05-14,large\n012345678901,Large household,,,\n",
         )],
         "file-record" => vec![
-            include_bytes!("../../../../../deploy/replay/two-sites.csv").to_vec(),
+            include_bytes!("../../../../../../deploy/replay/two-sites.csv").to_vec(),
             text(concat!(
                 "site_code,date,stock_at_previous_day,plenty_at,some_at,few_at,empty_at,break_at\n",
                 "31897100,2020-03-18,2020-03-17T17:01:00,17:06:32,18:56:29,20:51:55,,20:21:44\n",

@@ -54,7 +54,7 @@ fn a_sale_does_not_depend_on_the_public_web_site() {
     check(
         rules::web_site,
         &["rs"],
-        "Move what both need out of gateway/src/public: data about sites to `sites`, HTTP to `http`, settings to `config`.",
+        "Move what both need out of gateway/server/public/src: data about sites to `sites`, HTTP to `http`, settings to `config`.",
     );
 }
 

@@ -33,7 +33,7 @@ use quorate_common::{
         output::{Output, Style},
     },
 };
-use quorate_gateway::console::{Calls, Console};
+use quorate_console::page::{Calls, Console};
 use quorate_link::{Env, Role, Staff, TlsMaterial, certs::Certificate};
 use serde::Deserialize;
 use serde_json::{Value, json};

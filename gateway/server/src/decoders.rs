@@ -2,6 +2,14 @@
 //! it reads.
 
 use prost::Message;
+use quorate_gateway_access::{
+    admission,
+    auth::{Challenger, NationalId, Tokens, Vouchers, session_of, signed_by, signed_challenge},
+};
+use quorate_gateway_api::parse;
+use quorate_gateway_public as public;
+use quorate_gateway_router::{dispatch, nodes::calls};
+use quorate_gateway_view::{directory::ClusterUpdate, sites};
 use quorate_proto::{
     admin,
     ids::{DeviceId, SiteCode},
@@ -12,16 +20,7 @@ use quorate_proto::{
 };
 use zeroize::Zeroizing;
 
-use crate::{
-    admission,
-    auth::{Challenger, NationalId, Tokens, Vouchers, session_of, signed_by, signed_challenge},
-    directory::ClusterUpdate,
-    dispatch,
-    nodes::calls,
-    parse, public,
-    service::connect,
-    sites,
-};
+use crate::listeners::connect;
 
 pub mod valid;
 
@@ -157,9 +156,8 @@ fn import_sites(bytes: &[u8]) {
 
 /// The `grpc-timeout` header. No call may get more time than its service allows.
 fn deadline(header: &[u8]) {
-    admission::has_passed(header);
     for limits in [admission::TERMINAL, admission::OPERATOR] {
-        let time = admission::time_for_answer(Some(header), limits);
+        let time = admission::time_for_answer(admission::read_timeout(header), limits);
         assert!(time <= limits.max, "{time:?} is more than {:?}", limits.max);
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr};
 
+use quorate_gateway_access::auth::InvalidKeys;
 use quorate_link::TlsError;
 
 /// Why a gateway cannot start, or stopped.
@@ -42,4 +43,11 @@ pub enum GatewayError {
     /// The server stopped.
     #[error("cannot serve")]
     Serve(#[source] Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl From<InvalidKeys> for GatewayError {
+    fn from(InvalidKeys { field }: InvalidKeys) -> Self {
+        let why = InvalidKeys::WHY;
+        Self::Config { field, why }
+    }
 }

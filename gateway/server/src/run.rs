@@ -6,6 +6,28 @@ use futures_util::{
     FutureExt as _,
     future::{BoxFuture, try_join4},
 };
+use quorate_gateway_access::{
+    activity::Activity,
+    admission::Admission,
+    auth::Auth,
+    config::TerminalsConfig,
+    lockout::Lockout,
+    metrics::{LastBackup, Metrics, Monitor},
+    quota::{Lookups, PaperSales},
+    readiness::{NotReady, Readiness},
+    trust,
+};
+use quorate_gateway_api::service::{self, Shared};
+use quorate_gateway_public as public;
+use quorate_gateway_public::config::PublicConfig;
+use quorate_gateway_router::{
+    dispatch::Dispatcher,
+    nodes::{self, GrpcDial, Nodes},
+};
+use quorate_gateway_view::{
+    directory::Directory,
+    sites::{Audience, Snapshot},
+};
 use quorate_link::{
     Env, TaskHandle, monitoring,
     proxies::{Listener, Proxies},
@@ -16,24 +38,7 @@ use tokio::{
     sync::{Semaphore, oneshot},
 };
 
-use crate::{
-    GatewayError,
-    activity::Activity,
-    admission::Admission,
-    auth::Auth,
-    config::{GatewayConfig, TerminalsConfig},
-    directory::Directory,
-    dispatch::Dispatcher,
-    lockout::Lockout,
-    metrics::{LastBackup, Metrics, Monitor},
-    nodes::{self, GrpcDial, Nodes},
-    preflight, public,
-    quota::{Lookups, PaperSales},
-    readiness::{NotReady, Readiness},
-    service::{self, Shared},
-    sites::Snapshot,
-    trust,
-};
+use crate::{GatewayError, config::GatewayConfig, listeners, preflight};
 
 /// Where a gateway accepts connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +107,10 @@ async fn run_until(
         .iter()
         .any(|it| !it.former_cluster_ids.is_empty());
     let directory = Arc::new(directory);
-    let snapshot = Arc::new(Snapshot::new(env.clone(), public.as_ref()));
+    let audience = public
+        .as_ref()
+        .map_or(Audience::Terminals, PublicConfig::audience);
+    let snapshot = Arc::new(Snapshot::new(env.clone(), audience));
     let activity = terminals.map(|address| Activity::new(&config.name, address, env.clone()));
     let nodes = Nodes::new(nodes::Context {
         cluster_id: config.cluster_id.clone(),
@@ -112,7 +120,7 @@ async fn run_until(
             tls: certificates.client(),
         }),
         sends_commands: config.terminals.is_some(),
-        activity: activity.clone(),
+        activity: activity.clone().map(|it| it as _),
         reach: nodes::Reach::default(),
         env: env.clone(),
     });
@@ -215,13 +223,14 @@ async fn run_until(
     let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
-            service::till::serve(shared, &config.languages, listener, shutdown.clone()).await;
+            listeners::till::serve(shared, &config.languages, listener, shutdown.clone()).await;
         }
         Ok(())
     };
     let serve_card_page = async {
         if let Some((shared, listener)) = shared.clone().zip(card_listener) {
-            service::card_page::serve(shared, &config.languages, listener, shutdown.clone()).await;
+            listeners::card_page::serve(shared, &config.languages, listener, shutdown.clone())
+                .await;
         }
         Ok(())
     };
@@ -230,7 +239,7 @@ async fn run_until(
             return Ok(());
         };
         let server = certificates.server().behind(proxies);
-        let served = service::serve(shared, server, listener, shutdown.clone()).await;
+        let served = listeners::server::serve(shared, server, listener, shutdown.clone()).await;
         served.map_err(|error| GatewayError::Serve(Box::new(error)))
     };
     let serve_public = async {

@@ -5,6 +5,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_gateway_admin::status::cluster_status;
+use quorate_gateway_router::{
+    dispatch::{Answered, CallError, Dispatcher},
+    nodes::{self, Nodes},
+    retry::Failure,
+};
+use quorate_gateway_view::{
+    directory::{Directory, Target},
+    sites::{Audience, Snapshot},
+};
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
     admin::{
@@ -19,19 +29,11 @@ use quorate_proto::{
     v1::LogPosition,
 };
 
-pub use crate::dispatch::RecordKeys;
-pub use crate::nodes::dial::{
+pub use quorate_gateway_router::dispatch::RecordKeys;
+pub use quorate_gateway_router::nodes::dial::{
     Dial, Incoming, LinkError, NodeCallError, NodeConnection, SystemError,
 };
-pub use crate::nodes::repair::RepairError;
-use crate::{
-    directory::{Directory, Target},
-    dispatch::{Answered, CallError, Dispatcher},
-    nodes::{self, Nodes},
-    retry::Failure,
-    service::admin::status::cluster_status,
-    sites::Snapshot,
-};
+pub use quorate_gateway_router::nodes::repair::RepairError;
 
 /// Why there is no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,7 +67,7 @@ impl Dispatch {
     /// Starts to connect to the cluster through `seeds` (`host:port`). Stops when dropped.
     pub fn start(cluster_id: &str, seeds: Vec<String>, dial: Arc<dyn Dial>, env: Env) -> Dispatch {
         let directory = Arc::new(Directory::new(cluster_id));
-        let snapshot = Arc::new(Snapshot::new(env.clone(), None));
+        let snapshot = Arc::new(Snapshot::new(env.clone(), Audience::Terminals));
         let nodes = Nodes::new(nodes::Context {
             cluster_id: cluster_id.to_owned(),
             directory: directory.clone(),

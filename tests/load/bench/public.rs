@@ -18,7 +18,7 @@ mod sites;
     dead_code,
     reason = "the gateway's tests use the rest of this module"
 )]
-#[path = "../../../gateway/tests/gateway/support/mod.rs"]
+#[path = "../../../gateway/server/tests/gateway/support/mod.rs"]
 mod support;
 
 use std::{

@@ -38,7 +38,7 @@ const FILES: [File; 7] = [
     File {
         name: "gateway",
         root: "GatewayFile",
-        constants: &["gateway/src/limits.rs"],
+        constants: &["gateway/server/src/limits.rs"],
         purpose: "One gateway: `quorate gateway --config gateway.toml`.",
     },
     File {

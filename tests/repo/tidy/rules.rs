@@ -34,13 +34,13 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "proto/",
             "node/src/transport/",
             // What serves gRPC calls. Routing and the public API do without it.
-            "gateway/src/admission",
-            "gateway/src/answers",
-            "gateway/src/auth",
-            "gateway/src/errors.rs",
-            "gateway/src/lockout.rs",
-            "gateway/src/nodes/",
-            "gateway/src/parse",
+            "gateway/server/access/src/admission",
+            "gateway/server/api/src/answers",
+            "gateway/server/access/src/auth",
+            "gateway/server/access/src/errors.rs",
+            "gateway/server/access/src/lockout.rs",
+            "gateway/server/router/src/nodes/",
+            "gateway/server/api/src/parse",
             "gateway/src/service",
             "gateway/client/",
             "deploy/cli/trial/src/sandbox/front",
@@ -52,8 +52,8 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         name: "tonic_types",
         places: &[
             "proto/",
-            "gateway/src/service/connect/",
-            "gateway/src/service/server.rs",
+            "gateway/server/src/listeners/connect/",
+            "gateway/server/src/listeners/server.rs",
         ],
     },
     ForeignCrate {
@@ -117,7 +117,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         name: "chacha20poly1305",
         places: &[
             "deploy/cli/backup-format/",
-            "gateway/src/auth/national_id/card.rs",
+            "gateway/server/access/src/auth/national_id/card.rs",
         ],
     },
     ForeignCrate {
@@ -143,21 +143,21 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
         name: "hyper",
         places: &[
             "gateway/client/src/public",
-            "gateway/src/admission/",
-            "gateway/src/http/http1",
-            "gateway/src/public/",
+            "gateway/server/access/src/admission/",
+            "gateway/server/http/src/http1",
+            "gateway/server/public/src/",
             "proto/link/src/monitoring/",
         ],
     },
     ForeignCrate {
         name: "rstar",
-        places: &["gateway/src/sites/"],
+        places: &["gateway/server/view/src/sites/"],
     },
     ForeignCrate {
         name: "askama",
         places: &[
-            "gateway/src/public/page",
-            "gateway/src/service/till/look.rs",
+            "gateway/server/public/src/page",
+            "gateway/server/src/listeners/till/look.rs",
             "deploy/cli/setup/src/card_files/sheet.rs",
             "deploy/cli/setup/src/code_files.rs",
         ],
@@ -165,9 +165,9 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     ForeignCrate {
         name: "utoipa",
         places: &[
-            "gateway/src/public/",
-            "gateway/src/sites/site.rs",
-            "gateway/src/sites/stock.rs",
+            "gateway/server/public/src/",
+            "gateway/server/view/src/sites/site.rs",
+            "gateway/server/view/src/sites/stock.rs",
         ],
     },
     ForeignCrate {
@@ -211,7 +211,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "encoding_rs",
-        places: &["deploy/cli/tables/", "gateway/src/public/euc_kr.rs"],
+        places: &["deploy/cli/tables/", "gateway/server/public/src/euc_kr.rs"],
     },
     ForeignCrate {
         name: "anyhow",
@@ -268,10 +268,10 @@ pub(crate) fn ambient(file: &SourceFile) -> Vec<Finding> {
 /// Finds uses of the gateway's public web site, except where it is started and fuzzed.
 pub(crate) fn web_site(file: &SourceFile) -> Vec<Finding> {
     const PLACES: &[&str] = &[
-        "gateway/src/public.rs",
-        "gateway/src/public/",
-        "gateway/src/run.rs",
-        "gateway/src/decoders.rs",
+        "gateway/server/public/src/lib.rs",
+        "gateway/server/public/src/",
+        "gateway/server/src/run.rs",
+        "gateway/server/src/decoders.rs",
     ];
     if !file.path.starts_with("gateway/src/") {
         return Vec::new();
@@ -412,14 +412,18 @@ fn every_rule_finds_its_violations_and_nothing_else() {
     let cases: [(Rule, &str, &str); 14] = [
         (
             web_site,
-            "gateway/src/lockout.rs",
+            "gateway/server/access/src/lockout.rs",
             "use crate::{limits, public::App};",
         ),
-        (web_site, "gateway/src/lib.rs", "pub use public::App;"),
+        (
+            web_site,
+            "gateway/server/src/lib.rs",
+            "pub use public::App;",
+        ),
         (foreign_crates, "node/src/shard/a.rs", "use openraft::Raft;"),
         (
             foreign_crates,
-            "gateway/src/dispatch.rs",
+            "gateway/server/router/src/dispatch.rs",
             "fn f(s: tonic::Status) {}",
         ),
         (ambient, "node/src/a.rs", "use std::{sync::Arc, env};"),

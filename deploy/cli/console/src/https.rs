@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
+use crate::page::staff::{Halves, Handshake};
 use futures_util::{FutureExt as _, StreamExt as _};
 use parking_lot::Mutex;
-use quorate_gateway::console::staff::{Halves, Handshake};
 use quorate_link::{Env, Reloadable};
 use rustls::{
     ServerConfig,

@@ -1,5 +1,6 @@
-//! Signs an organisation's staff in to the console, with the code flow of OpenID Connect.
+//! Serves the console's page, and signs an organisation's staff in to it with the code flow of OpenID Connect.
 //!
+//! * [`page`]: the files of the page, and who may send its calls.
 //! * [`provider`]: the calls to the identity provider, and the checks of its answers.
 //! * `attempt`: the state, nonce and PKCE verifier of one attempt.
 //! * [`people`]: from the provider's claims to a name and roles.
@@ -15,16 +16,17 @@ pub mod address;
 mod attempt;
 pub mod https;
 pub mod limits;
+pub mod page;
 pub mod people;
 pub mod provider;
 pub mod sessions;
 
 use std::collections::BTreeMap;
 
+use crate::page::staff::{Begun, Refusal, SignIn};
 use data_encoding::BASE64URL_NOPAD;
 use futures_util::{FutureExt as _, future::BoxFuture};
 use parking_lot::Mutex;
-use quorate_gateway::console::staff::{Begun, Refusal, SignIn};
 use quorate_link::{Env, Staff};
 
 use attempt::Attempts;
@@ -42,7 +44,7 @@ pub struct StaffSignIn {
 }
 
 impl StaffSignIn {
-    /// Calls nobody yet.
+    /// The provider is first called when somebody signs in.
     pub fn new(provider: Provider, people: People, lifetimes: Lifetimes, env: Env) -> Self {
         Self {
             provider,

@@ -22,3 +22,15 @@ pub const DISCOVERY_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// Credentials that were shown this long before an attempt still count for it. The provider's times are rounded, and of several servers.
 pub const AUTHENTICATION_SLACK: Duration = Duration::from_secs(10);
+
+/// Open connections of an operator's browser: each window has up to six.
+pub(crate) const CONSOLE_CONNECTIONS_MAX: usize = 64;
+
+/// Open connections of a console that is served to staff: 150 browsers with six each, within the usual limit of 1,024 open files.
+pub(crate) const STAFF_CONNECTIONS_MAX: usize = 900;
+
+/// Largest request of the console's page, bytes: it sends whole program files.
+pub(crate) const CONSOLE_REQUEST_BYTES_MAX: usize = 4 << 20;
+
+/// Attempts to sign in that one browser keeps, one for each tab.
+pub(crate) const SIGN_IN_ATTEMPTS_MAX: usize = 8;

@@ -18,19 +18,24 @@ use http::{
 };
 use http_body_util::{BodyExt as _, Limited};
 use parking_lot::Mutex;
+use quorate_gateway_http::{
+    answer::Answer,
+    gzip,
+    http1::{self, Handler, Incoming},
+    web::{self, File},
+};
 use quorate_link::{Env, proxies::Listener};
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 
-use crate::{
-    http::{
-        answer::Answer,
-        gzip,
-        http1::{self, Handler, Incoming},
-        web::{self, File, file},
-    },
-    limits,
-};
+use crate::limits;
+
+/// A file of `gateway/web` at its path.
+macro_rules! file {
+    ($($names:literal),+) => {
+        quorate_gateway_http::web_file!("../../../gateway/web", $($names),+)
+    };
+}
 
 const FILES: &[File] = &[
     file!("/", "console/index.html"),

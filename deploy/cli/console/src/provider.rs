@@ -7,6 +7,7 @@ pub(crate) mod token;
 
 use std::{error::Error, iter, time::Duration};
 
+use crate::page::staff::SIGNED_IN;
 use data_encoding::BASE64;
 use openidconnect::{
     ClientId, CsrfToken, IssuerUrl, Nonce, PkceCodeChallenge, PkceCodeVerifier, RedirectUrl, Scope,
@@ -20,7 +21,6 @@ use openidconnect::{
         request::Builder,
     },
 };
-use quorate_gateway::console::staff::SIGNED_IN;
 use quorate_link::Env;
 use serde_json::Value;
 use tokio::sync::Mutex;

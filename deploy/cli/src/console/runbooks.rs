@@ -20,7 +20,7 @@ mod tests {
     #[test]
     fn every_problem_has_its_runbook() {
         let sources = [
-            include_str!("../../../../gateway/src/service/admin/status/problems.rs"),
+            include_str!("../../../../gateway/server/admin/src/status/problems.rs"),
             include_str!("../../../../gateway/web/console/verdict.js"),
         ];
         // Names of runbooks are the only texts there that are written like `NodeDown`.

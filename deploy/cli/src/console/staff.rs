@@ -12,8 +12,8 @@ use quorate_common::{
     process,
     ui::output::Output,
 };
+use quorate_console::page::staff::{Calls, StaffConsole};
 use quorate_console::{StaffSignIn, https};
-use quorate_gateway::console::staff::{Calls, StaffConsole};
 use quorate_link::{Env, OperatorRole, Reloadable, Staff};
 use quorate_proto::status::ErrorReason;
 use quorate_setup::config::{self, Loaded, console::ConsoleFile, reload};

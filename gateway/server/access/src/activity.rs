@@ -3,7 +3,7 @@
 //! The calls are those that the metrics count: a task reads the counters once a second. Every node gets the result, so that any
 //! gateway can answer for all of them, also behind a load balancer and for those that are gone. Nothing is stored on a disk.
 
-pub(crate) mod archives;
+pub mod archives;
 mod samples;
 mod tills;
 
@@ -22,6 +22,7 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use parking_lot::Mutex;
+use quorate_gateway_router::nodes::Reporter;
 use quorate_link::Env;
 use quorate_proto::{
     activity::{self, step_start_ms},
@@ -42,8 +43,8 @@ use crate::{
 use samples::{Sample, Samples};
 
 /// The calls and tills of one gateway process.
-pub(crate) struct Activity {
-    pub(crate) tills: Arc<Tills>,
+pub struct Activity {
+    pub tills: Arc<Tills>,
     name: String,
     /// Changes with every sample.
     summary: watch::Sender<GatewaySummary>,
@@ -63,7 +64,7 @@ struct Reported {
 
 impl Activity {
     /// `address`: where the gateway listens for terminals.
-    pub(crate) fn new(name: &str, address: SocketAddr, env: Env) -> Arc<Activity> {
+    pub fn new(name: &str, address: SocketAddr, env: Env) -> Arc<Activity> {
         let summary = GatewaySummary {
             process: env.random_u64(),
             release: env!("CARGO_PKG_VERSION").to_owned(),
@@ -84,18 +85,8 @@ impl Activity {
         })
     }
 
-    /// [`Admission::is_behind`], as of the last sample.
-    pub(crate) fn is_behind(&self) -> bool {
-        self.is_behind.load(Relaxed)
-    }
-
-    /// Whether the gateway is not ready for that reason, as of the last sample.
-    pub(crate) fn lacks_pepper(&self) -> bool {
-        self.lacks_pepper.load(Relaxed)
-    }
-
     /// Takes a sample at every full second, and whenever the readiness changes. Never returns.
-    pub(crate) async fn run(
+    pub async fn run(
         self: Arc<Self>,
         metrics: Arc<Metrics>,
         admission: Arc<Admission>,
@@ -126,25 +117,8 @@ impl Activity {
         }
     }
 
-    /// The reports for one node: first everything, then the changes after each sample.
-    pub(crate) fn reports(self: Arc<Self>) -> BoxStream<'static, GatewayReport> {
-        let mut summaries = self.summary.subscribe();
-        summaries.mark_changed();
-        let reported = Reported {
-            steps_ms: i64::MIN,
-            tills_at: None,
-        };
-        let start = (self, summaries, reported);
-        let reports = stream::unfold(start, |(this, mut summaries, mut reported)| async move {
-            summaries.changed().await.ok()?;
-            let reports = this.next_reports(&mut reported);
-            Some((reports, (this, summaries, reported)))
-        });
-        reports.flatten().boxed()
-    }
-
     /// Keeps the report of an archiver, and sends it to the nodes.
-    pub(crate) fn note_archive(&self, report: ArchiveReport) {
+    pub fn note_archive(&self, report: ArchiveReport) {
         let now_ms = self.env.unix_ms();
         self.summary
             .send_modify(|summary| archives::keep(&mut summary.archives, report, now_ms));
@@ -165,7 +139,7 @@ impl Activity {
     }
 
     /// This gateway as a node would list it.
-    pub(crate) fn sighting(&self) -> GatewaySighting {
+    pub fn sighting(&self) -> GatewaySighting {
         GatewaySighting {
             name: self.name.clone(),
             connected: true,
@@ -175,12 +149,12 @@ impl Activity {
     }
 
     /// The calls at this gateway alone; see [`activity::sum`].
-    pub(crate) fn steps(&self, span_ms: Range<i64>, step_ms: u32) -> Vec<CallStep> {
+    pub fn steps(&self, span_ms: Range<i64>, step_ms: u32) -> Vec<CallStep> {
         activity::sum([&self.samples.lock().history], span_ms, step_ms)
     }
 
     /// Adds this gateway's name and its recent calls.
-    pub(crate) fn completed(&self, counts: GetAdmissionResponse) -> GetAdmissionResponse {
+    pub fn completed(&self, counts: GetAdmissionResponse) -> GetAdmissionResponse {
         GetAdmissionResponse {
             gateway: self.name.clone(),
             ..self.samples.lock().with_recent(counts)
@@ -224,5 +198,34 @@ impl Activity {
             }
         });
         first.chain(tills).boxed()
+    }
+}
+
+impl Reporter for Activity {
+    /// [`Admission::is_behind`], as of the last sample.
+    fn is_behind(&self) -> bool {
+        self.is_behind.load(Relaxed)
+    }
+
+    /// Whether the gateway is not ready for that reason, as of the last sample.
+    fn lacks_pepper(&self) -> bool {
+        self.lacks_pepper.load(Relaxed)
+    }
+
+    /// The reports for one node: first everything, then the changes after each sample.
+    fn reports(self: Arc<Self>) -> BoxStream<'static, GatewayReport> {
+        let mut summaries = self.summary.subscribe();
+        summaries.mark_changed();
+        let reported = Reported {
+            steps_ms: i64::MIN,
+            tills_at: None,
+        };
+        let start = (self, summaries, reported);
+        let reports = stream::unfold(start, |(this, mut summaries, mut reported)| async move {
+            summaries.changed().await.ok()?;
+            let reports = this.next_reports(&mut reported);
+            Some((reports, (this, summaries, reported)))
+        });
+        reports.flatten().boxed()
     }
 }

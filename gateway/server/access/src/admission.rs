@@ -8,6 +8,7 @@
 //! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave,
 //! and slips little more than the [`spare_time`].
 
+mod call;
 mod caller;
 mod deadline;
 mod error_bodies;
@@ -40,16 +41,17 @@ use quorate_proto::admin::{GetAdmissionResponse, SiteTypeAdmission};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, TryAcquireError, oneshot};
 use tonic::{Request, Status, transport::server::Connected as _};
 
-pub(crate) use caller::{Caller, Kind};
-pub(crate) use deadline::{
-    HEADER as TIMEOUT_HEADER, OPERATOR, TERMINAL, TimeLimits, has_passed, time_for_answer,
+pub use call::Call;
+pub use caller::{Caller, Kind};
+pub use deadline::{
+    HEADER as TIMEOUT_HEADER, OPERATOR, TERMINAL, TimeLimits, read as read_timeout, time_for_answer,
 };
-pub(crate) use error_bodies::ErrorBodies;
-pub(crate) use guard::{ClientAddress, Gate, Guard, with_reason};
-pub(crate) use holder_reads::{HolderReader, ReadPermit};
-pub(crate) use message::collect as collect_message;
-pub(crate) use metadata::Malformed;
-pub(crate) use open_calls::OpenCalls;
+pub use error_bodies::ErrorBodies;
+pub use guard::{ClientAddress, Gate, Guard, with_reason};
+pub use holder_reads::{HolderReader, ReadPermit};
+pub use message::collect as collect_message;
+pub use metadata::Malformed;
+pub use open_calls::OpenCalls;
 
 use crate::{auth::Session, errors, limits};
 use caller::Class;
@@ -62,11 +64,11 @@ use spare_time::SpareTime;
 use terminals::Rejection;
 
 /// The limits on the calls of one gateway.
-pub(crate) struct Admission {
+pub struct Admission {
     /// The open connections of terminals and operators, and those of tills that have none of their own left.
-    pub(crate) connections: Arc<Shares>,
+    pub connections: Arc<Shares>,
     /// Reads the connections of both.
-    pub(crate) intake: Arc<Intake>,
+    pub intake: Arc<Intake>,
     state: Mutex<State>,
     /// Calls of `WaitForCapacity`.
     waits: Semaphore,
@@ -93,13 +95,13 @@ pub(crate) struct Permit {
 }
 
 /// The permits of a slip.
-pub(crate) struct SlipPermit {
+pub struct SlipPermit {
     _call: Permit,
     _under_way: OwnedSemaphorePermit,
 }
 
 /// The permits of an operator's call.
-pub(crate) struct OperatorPlace {
+pub struct OperatorPlace {
     _own: OwnedSemaphorePermit,
     _of_staff: Option<OwnedSemaphorePermit>,
     _shared: OwnedSemaphorePermit,
@@ -132,12 +134,8 @@ impl Admission {
         )
     }
 
-    /// `reads_per_second`: see [`HoldersConfig`](crate::HoldersConfig).
-    pub(crate) fn with_limits(
-        connections_max: usize,
-        reads_per_second: u32,
-        env: Env,
-    ) -> Arc<Admission> {
+    /// `reads_per_second`: see [`HoldersConfig`](crate::config::HoldersConfig).
+    pub fn with_limits(connections_max: usize, reads_per_second: u32, env: Env) -> Arc<Admission> {
         Arc::new(Admission {
             connections: Shares::new(connections_max),
             intake: Intake::new(env.clone()),
@@ -226,7 +224,7 @@ impl Admission {
     }
 
     /// Returns when a rejected terminal may call again, at the latest at the deadline.
-    pub(crate) async fn wait_for_capacity(
+    pub async fn wait_for_capacity(
         &self,
         caller: Caller,
         deadline: Duration,
@@ -250,7 +248,7 @@ impl Admission {
     }
 
     /// Notes a successful login, so that the terminal's first customer goes ahead.
-    pub(crate) fn note_login(&self, session: &Session) {
+    pub fn note_login(&self, session: &Session) {
         let caller = Caller::new(session, Kind::Check);
         self.state().policy.terminals.note_login(caller);
     }
@@ -262,12 +260,12 @@ impl Admission {
     }
 
     /// Slows a new connection down if its network floods the gateway.
-    pub(crate) fn note_connection(&self, connection: &TlsStream) {
+    pub fn note_connection(&self, connection: &TlsStream) {
         self.reject_rate.connected(&connection.connect_info());
     }
 
     /// Admits a slip. It can wait as long as its upload does.
-    pub(crate) async fn admit_slip(self: &Arc<Self>, caller: Caller) -> Result<SlipPermit, Status> {
+    pub async fn admit_slip(self: &Arc<Self>, caller: Caller) -> Result<SlipPermit, Status> {
         let too_many = || errors::too_many(&self.env);
         let slip = self.slips.clone().acquire_owned().await;
         let activity = || self.intake.activity();
@@ -286,12 +284,12 @@ impl Admission {
     }
 
     /// Admits a long list, which is answered with a stream.
-    pub(crate) fn admit_list(&self, session: &Session) -> Result<ListPlace, Status> {
+    pub fn admit_list(&self, session: &Session) -> Result<ListPlace, Status> {
         let place = self.lists.open(session);
         place.ok_or_else(|| errors::too_many(&self.env))
     }
 
-    pub(crate) fn admit_operator(&self, name: &str) -> Result<OperatorPlace, Status> {
+    pub fn admit_operator(&self, name: &str) -> Result<OperatorPlace, Status> {
         let own = {
             let mut calls = self.calls_by_operator.lock();
             // A console can state any number of names. Each permit keeps a reference to its semaphore.
@@ -311,7 +309,7 @@ impl Admission {
     }
 
     /// Rejects work that can wait, such as a report, while there is too much to do for terminals.
-    pub(crate) fn ensure_not_busy(&self) -> Result<(), Status> {
+    pub fn ensure_not_busy(&self) -> Result<(), Status> {
         if self.is_busy() {
             return Err(errors::busy_with_terminals(&self.env));
         }
@@ -324,7 +322,7 @@ impl Admission {
     }
 
     /// What this gateway serves and rejects, by type of site.
-    pub(crate) fn counts(&self) -> GetAdmissionResponse {
+    pub fn counts(&self) -> GetAdmissionResponse {
         let (state, now) = (self.state(), self.env.monotonic());
         let places = state.policy.limit.places();
         let weight = |class: Class| state.policy.weight(class.into(), now);
@@ -351,7 +349,7 @@ impl Admission {
     }
 
     /// Admits an upload of slips. While customers wait, a few uploads go on, instead of many that all time out.
-    pub(crate) fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
+    pub fn admit_slip_stream(&self) -> Result<OwnedSemaphorePermit, Status> {
         let now = self.env.monotonic();
         let wait = self.spare_time.longest_wait(now);
         let has_enough = if self.is_busy() {
@@ -368,7 +366,7 @@ impl Admission {
     }
 
     /// Delays the rejection of an upload until shortly before its deadline, if its terminal ignores a delay. It would try again at once.
-    pub(crate) async fn hold_upload(&self, caller: Caller, deadline: Option<Duration>) {
+    pub async fn hold_upload(&self, caller: Caller, deadline: Option<Duration>) {
         let now = self.env.monotonic();
         let is_early = self.state().policy.terminals.is_early(
             Caller {
@@ -388,14 +386,12 @@ impl Admission {
     }
 
     /// When the answer must be sent, by the monotonic clock.
-    pub(crate) fn deadline<T>(
+    pub fn deadline<T>(
         &self,
         request: &Request<T>,
         limits: TimeLimits,
     ) -> Result<Duration, Status> {
-        let header = request.metadata().get(deadline::HEADER);
-        let header = header.map(tonic::metadata::MetadataValue::as_encoded_bytes);
-        let time = deadline::time_for_answer(header, limits);
+        let time = deadline::time_for_answer(Call::of(request).timeout, limits);
         if time.is_zero() {
             return Err(errors::deadline_passed());
         }
@@ -403,14 +399,11 @@ impl Admission {
     }
 
     /// The deadline of a stream; `None`: its client did not set one.
-    pub(crate) fn stream_deadline<T>(
-        &self,
-        request: &Request<T>,
-    ) -> Result<Option<Duration>, Status> {
-        match request.metadata().contains_key(deadline::HEADER) {
-            true => self.deadline(request, OPERATOR).map(Some),
-            false => Ok(None),
-        }
+    pub fn stream_deadline<T>(&self, request: &Request<T>) -> Result<Option<Duration>, Status> {
+        let timeout = Call::of(request).timeout;
+        timeout
+            .map(|_| self.deadline(request, OPERATOR))
+            .transpose()
     }
 
     /// Waits for a permit until this monotonic time.

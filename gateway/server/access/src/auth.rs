@@ -40,16 +40,21 @@ use tokio::sync::watch;
 use tonic::{Request, Status};
 use zeroize::Zeroizing;
 
-pub(crate) use challenge::{Challenger, public_key, signed_by, signed_challenge};
-pub(crate) use enrollment::TypedCode;
-pub use keys::{key_name, pepper_name};
+pub use challenge::{Challenger, public_key, signed_by, signed_challenge};
+pub use enrollment::TypedCode;
+pub use keys::{InvalidKeys, key_name, pepper_name};
 pub use national_id::korean_check_digit;
-pub(crate) use national_id::{Cards, CitizenHasher, NationalId, Printed, Vouchers};
-pub(crate) use token::{Tokens, session_of};
+pub use national_id::{Cards, CitizenHasher, NationalId, Printed, Vouchers};
+pub use token::{Tokens, session_of};
+
+use quorate_gateway_router::dispatch::RecordKeys;
+use quorate_gateway_view::directory::Directory;
 
 use crate::{
-    GatewayError, RotatingKeys, TerminalsConfig, directory::Directory, dispatch::RecordKeys,
-    errors, metrics::Metrics, trust::ExpiringClients,
+    config::{RotatingKeys, TerminalsConfig},
+    errors,
+    metrics::Metrics,
+    trust::ExpiringClients,
 };
 use keys::Keys;
 use national_id::{CardError, NationalIdError};
@@ -57,35 +62,35 @@ use token::TokenError;
 
 /// A device that has logged in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Session {
+pub struct Session {
     /// As at the time of login.
-    pub(crate) site: SaleSite,
-    pub(crate) device: DeviceId,
+    pub site: SaleSite,
+    pub device: DeviceId,
     /// The key with which it logged in.
-    pub(crate) key: KeyId,
+    pub key: KeyId,
     /// Unix milliseconds.
-    pub(crate) expires_ms: i64,
+    pub expires_ms: i64,
 }
 
 /// The person of a request, in one program.
-pub(crate) struct Person {
+pub struct Person {
     /// Under the pepper that was current when the call began.
-    pub(crate) citizen: CitizenKey,
-    pub(crate) record: RecordKeys,
+    pub citizen: CitizenKey,
+    pub record: RecordKeys,
     /// Of the ID.
-    pub(crate) id_scheme: IdScheme,
+    pub id_scheme: IdScheme,
     /// Also tells the schemes apart that the program defines.
-    pub(crate) scheme_tag: SchemeTag,
-    pub(crate) claims: Claims,
+    pub scheme_tag: SchemeTag,
+    pub claims: Claims,
     /// Of the card that was shown; `None`: the ID was typed.
-    pub(crate) card_serial: Option<u32>,
+    pub card_serial: Option<u32>,
     /// What the clerk should look at.
-    pub(crate) warnings: Vec<v1::Warning>,
+    pub warnings: Vec<v1::Warning>,
 }
 
 impl Person {
     /// The person with this key, as a shard is asked about them.
-    pub(crate) const fn query(&self, citizen: CitizenKey) -> HolderQuery {
+    pub const fn query(&self, citizen: CitizenKey) -> HolderQuery {
         let (program, claims) = (self.record.program, self.claims);
         HolderQuery::new(citizen, program, claims, self.id_scheme, self.card_serial)
     }
@@ -93,7 +98,7 @@ impl Person {
 
 /// Takes a national ID out of its message. Must be the first thing that is done with a request, so that the ID is
 /// overwritten however the call ends.
-pub(crate) fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
+pub fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
     let id = field.take()?;
     Some(ClearId {
         scheme: id.scheme,
@@ -102,23 +107,23 @@ pub(crate) fn take_id(field: &mut Option<v1::CitizenId>) -> Option<ClearId> {
 }
 
 /// Authenticates callers, and identifies the holders that they ask about.
-pub(crate) struct Auth {
+pub struct Auth {
     cluster_id: String,
     former_cluster_ids: Vec<String>,
     keys: watch::Sender<Arc<Keys>>,
-    pub(crate) session_lifetime: Duration,
-    pub(crate) expiring: ExpiringClients,
+    pub session_lifetime: Duration,
+    pub expiring: ExpiringClients,
     directory: Arc<Directory>,
     env: Env,
 }
 
 impl Auth {
-    pub(crate) fn new(
+    pub fn new(
         config: &TerminalsConfig,
         cluster_id: String,
         directory: Arc<Directory>,
         env: Env,
-    ) -> Result<Auth, GatewayError> {
+    ) -> Result<Auth, InvalidKeys> {
         let keys = Keys::new(&config.keys.first, &cluster_id)?;
         keys.log();
         Ok(Auth {
@@ -133,7 +138,7 @@ impl Auth {
     }
 
     /// The newest keys.
-    pub(crate) fn keys(&self) -> Arc<Keys> {
+    pub fn keys(&self) -> Arc<Keys> {
         self.keys.borrow().clone()
     }
 
@@ -143,7 +148,7 @@ impl Auth {
     }
 
     /// Uses each change of the keys. One that cannot be used changes nothing.
-    pub(crate) async fn follow_keys(
+    pub async fn follow_keys(
         self: Arc<Self>,
         mut changes: BoxStream<'static, Result<RotatingKeys, String>>,
         metrics: Arc<Metrics>,
@@ -198,7 +203,7 @@ impl Auth {
     }
 
     /// Refuses a session that has ended since it was verified.
-    pub(crate) fn check_end(&self, session: &Session) -> Result<(), Status> {
+    pub fn check_end(&self, session: &Session) -> Result<(), Status> {
         match self.env.unix_ms() < session.expires_ms {
             true => Ok(()),
             false => Err(invalid_token(TokenError::Expired)),
@@ -206,7 +211,7 @@ impl Auth {
     }
 
     /// The operator who calls, or the person for whom a console does; refuses everybody else.
-    pub(crate) fn operator<T>(&self, request: &Request<T>) -> Result<Operator, Status> {
+    pub fn operator<T>(&self, request: &Request<T>) -> Result<Operator, Status> {
         let refused = |why: String| to_status(ErrorReason::RoleRequired, why, &[], None);
         if let Some(staff) = Staff::stated_in(request).map_err(|it| refused(it.to_string()))? {
             // With an operator's certificate it is refused, and not ignored: the person would get that operator's roles.
@@ -223,7 +228,7 @@ impl Auth {
     }
 
     /// The connected system that calls; refuses everybody who lacks this role.
-    pub(crate) fn integration<T>(
+    pub fn integration<T>(
         &self,
         request: &Request<T>,
         role: IntegrationRole,
@@ -250,7 +255,7 @@ impl Auth {
     }
 
     /// Turns the ID of a request into a key.
-    pub(crate) fn person(
+    pub fn person(
         &self,
         id: Option<ClearId>,
         program: &str,
@@ -288,10 +293,7 @@ impl Auth {
     }
 
     /// The names in the audit log of the person with this ID: one for each pepper of this gateway.
-    pub(crate) fn pseudonyms(
-        &self,
-        ClearId { scheme, number }: ClearId,
-    ) -> Result<Vec<String>, Status> {
+    pub fn pseudonyms(&self, ClearId { scheme, number }: ClearId) -> Result<Vec<String>, Status> {
         let map = self.directory.view();
         let mut programs = map.iter().flat_map(|map| map.programs());
         let program = programs.find(|program| program.defined_scheme(&scheme).is_some());
@@ -303,7 +305,7 @@ impl Auth {
     }
 
     /// Refuses a field whose text has this ID, or the ID on this card. An invalid ID is left to [`Self::person`].
-    pub(crate) fn refuse_mention(
+    pub fn refuse_mention(
         &self,
         id: &ClearId,
         program: &str,
@@ -324,7 +326,7 @@ impl Auth {
     }
 
     /// Signs a card for the holder of an ID, or of another card.
-    pub(crate) fn issue_card(
+    pub fn issue_card(
         &self,
         ClearId { scheme, number }: ClearId,
         program: &Program,
@@ -385,7 +387,7 @@ impl Auth {
     }
 
     /// Who buys for the person. Only what the buyer's ID says about their day is kept.
-    pub(crate) fn proxy(
+    pub fn proxy(
         &self,
         proxy: Option<&v1::Proxy>,
         buyer: Option<ClearId>,
@@ -408,7 +410,7 @@ impl Auth {
     }
 
     /// Opens the sealed ID of a slip.
-    pub(crate) fn open_sealed(
+    pub fn open_sealed(
         &self,
         key_id: &str,
         sealed: &[u8],

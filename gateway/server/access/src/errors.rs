@@ -3,6 +3,7 @@
 use std::{borrow::Cow, num::NonZeroU32, time::Duration};
 
 use prost::decode_length_delimiter;
+use quorate_gateway_router::{dispatch::CallError, retry::Failure};
 use quorate_link::{Env, OperatorRole};
 use quorate_proto::{
     ids::{DeviceId, RequestId, ShardId},
@@ -15,14 +16,14 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::{dispatch::CallError, limits, readiness::NotReady, retry::Failure};
+use crate::{limits, readiness::NotReady};
 
 /// The message of [`ErrorReason::RecordSetAside`].
-pub(crate) const SET_ASIDE: &str = "this holder's record contradicts itself and was set aside, so nothing was done; other holders \
+pub const SET_ASIDE: &str = "this holder's record contradicts itself and was set aside, so nothing was done; other holders \
     are not affected; an operator must run `quorate admin record rebuild`";
 
 /// As [`reason_of`], for an error of this gateway. It allocates nothing, because every rejected call is counted by its reason.
-pub(crate) fn own_reason(status: &Status) -> Option<ErrorReason> {
+pub fn own_reason(status: &Status) -> Option<ErrorReason> {
     // `Status.details`, `Any.value`, `ErrorInfo.reason`.
     let details = fields(status.details(), 3).flat_map(|any| fields(any, 2));
     let mut names = details.flat_map(|detail| fields(detail, 1));
@@ -47,7 +48,7 @@ fn fields(mut message: &[u8], number: usize) -> impl Iterator<Item = &[u8]> {
 }
 
 /// A field of the request is wrong. The message is a sentence for people, who do not know the names of fields.
-pub(crate) fn wrong_field(
+pub fn wrong_field(
     reason: ErrorReason,
     field: &str,
     message: impl Into<Cow<'static, str>>,
@@ -56,21 +57,21 @@ pub(crate) fn wrong_field(
 }
 
 /// A field without a reason of its own is wrong.
-pub(crate) fn invalid(field: &str, message: impl Into<Cow<'static, str>>) -> Status {
+pub fn invalid(field: &str, message: impl Into<Cow<'static, str>>) -> Status {
     wrong_field(ErrorReason::InvalidField, field, message)
 }
 
-pub(crate) fn site_unknown() -> Status {
+pub fn site_unknown() -> Status {
     let message = "there is no such site";
     wrong_field(ErrorReason::UnknownSite, "site_code", message)
 }
 
-pub(crate) fn program_unknown() -> Status {
+pub fn program_unknown() -> Status {
     let message = "there is no such program";
     wrong_field(ErrorReason::UnknownProgram, "program", message)
 }
 
-pub(crate) fn plain(reason: ErrorReason, message: &'static str) -> Status {
+pub fn plain(reason: ErrorReason, message: &'static str) -> Status {
     to_status(reason, message, &[], None)
 }
 
@@ -81,7 +82,7 @@ pub(crate) fn deadline_passed() -> Status {
     )
 }
 
-pub(crate) fn message_too_large() -> Status {
+pub fn message_too_large() -> Status {
     plain(
         ErrorReason::MessageTooLarge,
         "the message is larger than this service accepts",
@@ -97,7 +98,7 @@ pub(crate) fn message_late() -> Status {
 }
 
 /// `device` is one of the terminals that are logged in; its session ends first.
-pub(crate) fn too_many_terminals(
+pub fn too_many_terminals(
     terminals_max: NonZeroU32,
     device: DeviceId,
     ends_in: Duration,
@@ -111,7 +112,7 @@ pub(crate) fn too_many_terminals(
 }
 
 /// The caller's certificate has none of these roles of operators.
-pub(crate) fn operator_role(needed: &[OperatorRole]) -> Status {
+pub fn operator_role(needed: &[OperatorRole]) -> Status {
     let names: Vec<_> = needed.iter().map(|role| role.name()).collect();
     let names = names.join(" or ");
     let message = format!("this call needs the certificate of an operator with the role {names}");
@@ -125,7 +126,7 @@ pub(crate) fn overloaded(wait: Duration) -> Status {
 }
 
 /// A device has looked up too many people.
-pub(crate) fn too_many_lookups(retry_after: Duration) -> Status {
+pub fn too_many_lookups(retry_after: Duration) -> Status {
     let message =
         "this device has asked about too many people without selling to them; nothing was done";
     to_status(ErrorReason::TooManyLookups, message, &[], Some(retry_after))
@@ -138,7 +139,7 @@ pub(crate) fn too_many_reads(retry_after: Duration) -> Status {
 }
 
 /// A fixed limit is reached.
-pub(crate) fn too_many(env: &Env) -> Status {
+pub fn too_many(env: &Env) -> Status {
     overloaded(spread(limits::RETRY_AFTER_OVERLOADED, env))
 }
 
@@ -149,14 +150,14 @@ pub(crate) fn busy_with_terminals(env: &Env) -> Status {
     to_status(ErrorReason::Overloaded, message, &[], Some(wait))
 }
 
-pub(crate) fn unavailable(env: &Env) -> Status {
+pub fn unavailable(env: &Env) -> Status {
     let message = "the shard has no reachable leader; nothing was done";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
 /// A device is revoked, but the shard of its key does not answer, and neither does the system shard.
-pub(crate) fn key_not_blocked(env: &Env) -> Status {
+pub fn key_not_blocked(env: &Env) -> Status {
     let message = "the device is revoked, and its site refuses it; other sites may still accept its key, because a shard \
         does not answer: repeat this when that shard is back";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
@@ -164,7 +165,7 @@ pub(crate) fn key_not_blocked(env: &Env) -> Status {
 }
 
 /// Some shards have rebuilt their records, and others have not answered.
-pub(crate) fn partly_rebuilt(rebuilt: u64) -> Status {
+pub fn partly_rebuilt(rebuilt: u64) -> Status {
     let message = format!(
         "not every shard has answered, so records may still be set aside (rebuilt so far: {rebuilt}); sending it again is safe"
     );
@@ -172,18 +173,18 @@ pub(crate) fn partly_rebuilt(rebuilt: u64) -> Status {
 }
 
 /// The cluster does not have its data yet.
-pub(crate) fn being_restored(env: &Env) -> Status {
+pub fn being_restored(env: &Env) -> Status {
     let message = "a backup is being restored into this cluster, and nobody can buy before it is complete; nothing was done";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
-pub(crate) fn pepper_missing(needed: PepperName, env: &Env) -> Status {
+pub fn pepper_missing(needed: PepperName, env: &Env) -> Status {
     not_ready(NotReady::Pepper(needed), env)
 }
 
 /// Clients try another gateway.
-pub(crate) fn not_ready(why: NotReady, env: &Env) -> Status {
+pub fn not_ready(why: NotReady, env: &Env) -> Status {
     let message = format!("this gateway cannot sell, because {why}; nothing was done");
     try_another_gateway(message, env)
 }
@@ -211,7 +212,7 @@ fn spread(wait: Duration, env: &Env) -> Duration {
 }
 
 /// A call that was not answered. `request_id` is that of a write, which can be repeated with it.
-pub(crate) fn call(error: CallError, request_id: Option<RequestId>, env: &Env) -> Status {
+pub fn call(error: CallError, request_id: Option<RequestId>, env: &Env) -> Status {
     match error {
         CallError::Rejected(error) => rejected(error, request_id),
         CallError::Failed(Failure::OutcomeUnknown) => outcome_unknown(request_id),
@@ -226,7 +227,7 @@ pub(crate) fn call(error: CallError, request_id: Option<RequestId>, env: &Env) -
 }
 
 /// A shard without which the answer would be incomplete.
-pub(crate) fn at_shard(error: CallError, shard: ShardId, env: &Env) -> Status {
+pub fn at_shard(error: CallError, shard: ShardId, env: &Env) -> Status {
     let status = call(error, None, env);
     let reason = reason_of(&status).unwrap_or(ErrorReason::Internal);
     let message = format!("shard {shard} could not be read: {}", status.message());
@@ -234,13 +235,13 @@ pub(crate) fn at_shard(error: CallError, shard: ShardId, env: &Env) -> Status {
 }
 
 /// A shard that is missing in a backup.
-pub(crate) fn not_copied(shard: ShardId, why: &str, env: &Env) -> Status {
+pub fn not_copied(shard: ShardId, why: &str, env: &Env) -> Status {
     let message = format!("shard {shard} could not be copied: {why}");
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
-pub(crate) fn outcome_unknown(request_id: Option<RequestId>) -> Status {
+pub fn outcome_unknown(request_id: Option<RequestId>) -> Status {
     let message = match request_id {
         Some(_) => {
             "it may or may not have been recorded; send it again with the same request id to find out"

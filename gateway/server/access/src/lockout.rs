@@ -32,17 +32,14 @@ use tonic::Status;
 pub(crate) use site_reader::Found;
 use site_reader::{SiteReader, from_leader};
 
-use crate::{
-    auth::Session,
-    directory::Directory,
-    dispatch::{CallError, Dispatcher},
-    errors, limits,
-    sites::Snapshot,
-};
+use quorate_gateway_router::dispatch::{CallError, Dispatcher};
+use quorate_gateway_view::{directory::Directory, sites::Snapshot};
+
+use crate::{auth::Session, errors, limits};
 
 /// What a device may do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
+pub enum Access {
     /// Everything that terminals do.
     Full,
     /// Its site is suspended: it may upload slips.
@@ -53,7 +50,7 @@ pub(crate) enum Access {
 
 /// What a device wants to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub enum Purpose {
     /// Upload slips.
     Slips,
     /// Read the site's statement, which a closed shop needs for its last payment.
@@ -64,7 +61,7 @@ pub(crate) enum Purpose {
 
 impl Access {
     /// Refuses what the device may not do.
-    pub(crate) fn check(self, purpose: Purpose) -> Result<(), Status> {
+    pub fn check(self, purpose: Purpose) -> Result<(), Status> {
         match (self, purpose) {
             (Self::Full, _) | (Self::SlipsOnly, Purpose::Slips | Purpose::Statement) => Ok(()),
             (Self::SlipsOnly, Purpose::Other) => Err(errors::plain(
@@ -131,16 +128,16 @@ impl Answers {
 }
 
 /// Rejects revoked devices, suspended sites, and every terminal during a restore.
-pub(crate) struct Lockout {
+pub struct Lockout {
     directory: Arc<Directory>,
     snapshot: Arc<Snapshot>,
     env: Env,
     answers: Mutex<Answers>,
-    pub(crate) site_reader: SiteReader,
+    pub site_reader: SiteReader,
 }
 
 impl Lockout {
-    pub(crate) fn new(directory: Arc<Directory>, snapshot: Arc<Snapshot>, env: Env) -> Lockout {
+    pub fn new(directory: Arc<Directory>, snapshot: Arc<Snapshot>, env: Env) -> Lockout {
         Lockout {
             directory,
             snapshot,
@@ -169,7 +166,7 @@ impl Lockout {
     }
 
     /// Refuses a call that the device may not make. `deadline` is by the monotonic clock.
-    pub(crate) async fn check(
+    pub async fn check(
         &self,
         shards: &Dispatcher,
         session: &Session,
@@ -211,7 +208,7 @@ impl Lockout {
     }
 
     /// The keys of a device. If the site's shard has no leader, the answer of a replica counts if one of its keys `is_wanted`.
-    pub(crate) async fn device(
+    pub async fn device(
         &self,
         shards: &Dispatcher,
         site_code: SiteCode,
@@ -231,11 +228,7 @@ impl Lockout {
     }
 
     /// The revocation of a device that the site's shard may not have recorded yet. Gateways are not told its reason.
-    pub(crate) fn deferred_revocation(
-        &self,
-        site: SiteCode,
-        device: DeviceId,
-    ) -> Option<Revocation> {
+    pub fn deferred_revocation(&self, site: SiteCode, device: DeviceId) -> Option<Revocation> {
         let map = self.directory.view()?;
         map.view()
             .deferred
@@ -278,7 +271,7 @@ impl Lockout {
     }
 
     /// Notes what the site's shard has answered. `asked_at`: when it was asked, by the monotonic clock.
-    pub(crate) fn learn(&self, session: &Session, access: Access, asked_at: Duration) {
+    pub fn learn(&self, session: &Session, access: Access, asked_at: Duration) {
         let known = Known {
             access,
             at: asked_at,
@@ -342,6 +335,8 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
     use futures_util::FutureExt as _;
+    use quorate_gateway_router::nodes::{self, GrpcDial, Nodes};
+    use quorate_gateway_view::{directory::ClusterUpdate, fixtures::view};
     use quorate_link::{
         TlsClient,
         certs::CertificateAuthority,
@@ -350,10 +345,6 @@ mod tests {
     use quorate_proto::{ids::SiteType, sale::SaleSite, site::Region, status::reason_of};
 
     use super::*;
-    use crate::{
-        directory::{ClusterUpdate, tests::view},
-        nodes::{self, GrpcDial, Nodes},
-    };
 
     /// Stands still, except that waiting takes no real time. Counts milliseconds.
     #[derive(Clone, Default)]
@@ -388,7 +379,10 @@ mod tests {
             view: Some(view(1, "test", 1)),
             leaders: Vec::new(),
         });
-        let snapshot = Arc::new(Snapshot::new(env.clone(), None));
+        let snapshot = Arc::new(Snapshot::new(
+            env.clone(),
+            quorate_gateway_view::sites::Audience::Terminals,
+        ));
         let authority = CertificateAuthority::new("test").unwrap();
         let tls = TlsClient::anonymous(authority.cert_pem().as_bytes(), env).unwrap();
         let nodes = Nodes::new(nodes::Context {

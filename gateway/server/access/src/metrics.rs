@@ -21,10 +21,10 @@ use quorate_link::{
 };
 use quorate_proto::{admin::GetAdmissionResponse, ids::NodeId, internal::CallTally, v1};
 
-pub(crate) use backups::LastBackup;
+pub use backups::LastBackup;
 pub(crate) use calls::CallEnd;
 use calls::Calls;
-pub(crate) use monitor::Monitor;
+pub use monitor::Monitor;
 use tally::{BySiteType, Tally};
 
 /// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
@@ -34,16 +34,16 @@ pub fn metric_registry() -> Registry {
 }
 
 /// What a gateway counts.
-pub(crate) struct Metrics {
+pub struct Metrics {
     pub(crate) calls: Calls,
     /// By reason of denial. Repeated answers are not counted.
-    pub(crate) sale_verdicts: Tally,
-    pub(crate) check_verdicts: Tally,
-    pub(crate) sessions_opened: BySiteType,
-    pub(crate) slip_outcomes: Tally,
-    pub(crate) slip_rejections: Tally,
+    pub sale_verdicts: Tally,
+    pub check_verdicts: Tally,
+    pub sessions_opened: BySiteType,
+    pub slip_outcomes: Tally,
+    pub slip_rejections: Tally,
     /// Look-ups that were refused because the device had used up its budget.
-    pub(crate) lookups_refused: Counter,
+    pub lookups_refused: Counter,
     pub(crate) pauses: Counter,
     /// By reader and result. Only the cluster's authority makes new names of readers.
     holder_reads: Mutex<BTreeMap<(String, &'static str), u64>>,
@@ -72,7 +72,7 @@ struct Reading {
 }
 
 impl Metrics {
-    pub(crate) fn new() -> Metrics {
+    pub fn new() -> Metrics {
         let verdicts = || Tally::of(v1::DenialReason::as_str_name).with_unspecified_as("GRANTED");
         Metrics {
             calls: Calls::new(),

@@ -3,5 +3,5 @@
 mod lookups;
 mod paper_sales;
 
-pub(crate) use lookups::{LookupKind, Lookups, Refused};
-pub(crate) use paper_sales::{DeviceDay, PaperSales, TooMany};
+pub use lookups::{LookupKind, Lookups, Refused};
+pub use paper_sales::{DeviceDay, PaperSales, TooMany};

@@ -12,17 +12,18 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{pending, select};
 use parking_lot::Mutex;
+use quorate_gateway_router::{dispatch::Dispatcher, nodes::Reached};
+use quorate_gateway_view::start::Start;
+use quorate_gateway_view::{directory::Directory, sites::Snapshot};
 use quorate_link::Env;
 use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
 
-use crate::{
-    auth::Auth, directory::Directory, dispatch::Dispatcher, limits, nodes::Reached, sites::Snapshot,
-};
+use crate::{auth::Auth, limits};
 
 /// Why a gateway cannot sell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NotReady {
+pub enum NotReady {
     #[error(
         "it has not found the cluster yet: check `seeds` and its log; `quorate open` founds a new one"
     )]
@@ -51,7 +52,7 @@ pub(crate) enum NotReady {
 
 impl NotReady {
     /// A gateway that reads the sites only keeps load balancers waiting: it sells to those who reach it.
-    pub(crate) fn unless_it_sells(self) -> State {
+    pub fn unless_it_sells(self) -> State {
         match self {
             Self::ReadingSites => Ok(()),
             why => Err(why),
@@ -63,7 +64,7 @@ impl NotReady {
 pub(crate) type State = Result<(), NotReady>;
 
 /// The current [`State`] of one gateway.
-pub(crate) struct Readiness {
+pub struct Readiness {
     state: watch::Sender<State>,
     /// By the monotonic clock.
     started_at: Duration,
@@ -75,7 +76,7 @@ pub(crate) struct Readiness {
 }
 
 impl Readiness {
-    pub(crate) fn new(state: State, env: Env) -> Arc<Readiness> {
+    pub fn new(state: State, env: Env) -> Arc<Readiness> {
         Arc::new(Readiness {
             state: watch::Sender::new(state),
             started_at: env.monotonic(),
@@ -85,7 +86,7 @@ impl Readiness {
         })
     }
 
-    pub(crate) fn state(&self) -> State {
+    pub fn state(&self) -> State {
         *self.state.borrow()
     }
 
@@ -93,7 +94,7 @@ impl Readiness {
         *self.reached.lock()
     }
 
-    pub(crate) fn subscribe(&self) -> watch::Receiver<State> {
+    pub fn subscribe(&self) -> watch::Receiver<State> {
         self.state.subscribe()
     }
 
@@ -125,14 +126,14 @@ impl Readiness {
     }
 
     /// Whether clients should reconnect. A load balancer would then choose another gateway, but it closes no open connection.
-    pub(crate) fn stays_unready(&self) -> bool {
+    pub fn stays_unready(&self) -> bool {
         let since = *self.unready_since.lock();
         since.is_some_and(|since| self.now() >= since + limits::UNREADY_TIME_MAX)
     }
 
     /// Completes when connections and streams that begin now should end for that reason. They last for some time in any case, because
     /// there may be no better gateway.
-    pub(crate) async fn dismissal(self: Arc<Self>) {
+    pub async fn dismissal(self: Arc<Self>) {
         self.env.sleep(limits::UNREADY_TIME_MAX).await;
         while !self.stays_unready() {
             self.env.sleep(limits::REACH_INTERVAL).await;
@@ -140,12 +141,12 @@ impl Readiness {
     }
 
     /// Reports [`NotReady::Stopping`] from now on.
-    pub(crate) fn stop(&self) {
+    pub fn stop(&self) {
         self.set(Err(NotReady::Stopping));
     }
 
     /// Keeps the state up to date. `auth` is `None` in a gateway for the public. Never returns.
-    pub(crate) async fn run(
+    pub async fn run(
         self: Arc<Self>,
         shards: Dispatcher,
         snapshot: Arc<Snapshot>,
@@ -156,7 +157,11 @@ impl Readiness {
         loop {
             let seen = shards.directory.revision();
             let state = self.assess(&shards, auth.as_deref(), &mut led_at);
-            let state = state.and_then(|()| start.assess(&shards.directory, &snapshot, self.now()));
+            let state = state.and_then(|()| {
+                let map = shards.directory.view().ok_or(NotReady::NoView)?;
+                let has_sites = start.has_sites(&map, &snapshot, self.now());
+                has_sites.then_some(()).ok_or(NotReady::ReadingSites)
+            });
             self.set(state);
             let interval = if state == Err(NotReady::ReadingSites) {
                 limits::SITES_CHECK_INTERVAL
@@ -242,42 +247,4 @@ fn is_led(shards: &Dispatcher, info: &ShardInfo) -> bool {
     shards.reaches_leader(info.shard)
         && leader.is_some_and(|leader| nodes.answers(leader.node))
         && 2 * answering.count() > info.replicas.len()
-}
-
-/// How far a gateway has come since its start.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Start {
-    Connecting,
-    /// Since this time, by the monotonic clock, nothing but sites is missing.
-    ReadingSites(Duration),
-    Done,
-}
-
-impl Start {
-    /// Call it only while the gateway is otherwise ready.
-    pub(crate) fn assess(
-        &mut self,
-        directory: &Directory,
-        snapshot: &Snapshot,
-        now: Duration,
-    ) -> State {
-        let since = match *self {
-            Start::Connecting => now,
-            Start::ReadingSites(since) => since,
-            Start::Done => return Ok(()),
-        };
-        let (map, feeds) = (directory.view().ok_or(NotReady::NoView)?, snapshot.feeds());
-        let arriving = feeds.values().filter(|feed| !feed.is_complete);
-        let arrived_at = arriving.fold(since, |last, feed| last.max(feed.received_at));
-        let is_awaited = |info: &ShardInfo| match feeds.get(&info.shard) {
-            Some(feed) if feed.is_complete => !snapshot.is_listed(feed),
-            _ => now < arrived_at + limits::SITES_SILENCE_MAX,
-        };
-        if map.shards().iter().any(is_awaited) {
-            *self = Start::ReadingSites(since);
-            return Err(NotReady::ReadingSites);
-        }
-        *self = Start::Done;
-        Ok(())
-    }
 }

@@ -6,13 +6,15 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use quorate_gateway_router::dispatch::Dispatcher;
+use quorate_gateway_view::versions::Feature;
 use quorate_link::{Env, limits::EXPIRY_WARNING, rotation::Certificates, tls::PeerInfo};
 use quorate_proto::{cluster::SettingChange, ids::ClusterVersion, time::LocalDay};
 
-use crate::{activity::Activity, auth::Auth, dispatch::Dispatcher, limits};
+use crate::{activity::Activity, auth::Auth, limits};
 
 /// Never returns.
-pub(crate) async fn follow(
+pub async fn follow(
     certificates: Arc<Certificates>,
     auth: Arc<Auth>,
     activity: Arc<Activity>,
@@ -28,8 +30,7 @@ pub(crate) async fn follow(
         let is_ahead = status.missing_change.is_empty() && history.mark() != from;
         activity.note_trust(status, auth.keys().files().into());
 
-        let can_remember =
-            map.is_some_and(|map| map.view().cluster_version >= ClusterVersion::SEVENTH);
+        let can_remember = map.is_some_and(|map| Feature::TrustHistory.is_on(&map));
         if let Some(to) = history.mark().filter(|_| is_ahead && can_remember) {
             let change = SettingChange::AdvanceTrust { from, to };
             let _repeated_if_it_fails = shards.nodes.propose(&change, limits::TRUST_INTERVAL).await;
@@ -40,7 +41,7 @@ pub(crate) async fn follow(
 
 /// The archivers and connected systems that call with a certificate which ends soon. No person reads their own warnings.
 #[derive(Default)]
-pub(crate) struct ExpiringClients(Mutex<BTreeMap<String, Expiring>>);
+pub struct ExpiringClients(Mutex<BTreeMap<String, Expiring>>);
 
 struct Expiring {
     /// Unix milliseconds.
@@ -51,7 +52,7 @@ struct Expiring {
 
 impl ExpiringClients {
     /// Notes the certificate of an authenticated call.
-    pub(crate) fn note(&self, name: &str, peer: Option<&PeerInfo>, env: &Env) {
+    pub fn note(&self, name: &str, peer: Option<&PeerInfo>, env: &Env) {
         let soon_ms = env.wall_time().machine_ms + EXPIRY_WARNING.as_millis() as i64;
         let expires_ms = peer.and_then(PeerInfo::certificate_expires_ms);
         let mut all = self.0.lock();

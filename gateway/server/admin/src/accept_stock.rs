@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     admin::AcceptStockRequest,
     command::GatewayCommand,
@@ -11,8 +14,6 @@ use quorate_proto::{
     stock::{AcceptStock, StockOffset},
 };
 use tonic::Status;
-
-use crate::{directory::Target, errors, parse, service::Shared};
 
 /// For the audit log.
 pub(super) fn describe(request: &AcceptStockRequest) -> String {
@@ -34,7 +35,6 @@ pub(super) async fn accept(
     deadline: Duration,
 ) -> Result<(), Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "offset")?;
     parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let offset = request.offset.unwrap_or_default();
     let site = match <[u8; 16]>::try_from(&offset.site_key[..]) {

@@ -11,6 +11,9 @@ use futures_util::{
     stream,
 };
 use jiff::Timestamp;
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_view::sites::{Scale, Scales};
 use quorate_proto::{
     activity::step_start_ms,
     admin::{
@@ -29,11 +32,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::status::time_for_nodes;
-use crate::{
-    errors, limits,
-    service::Shared,
-    sites::{Scale, Scales},
-};
+use crate::limits;
 
 pub(super) async fn get(
     shared: &Shared,

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{admin::ReportArchiveRequest, cluster::SettingChange, ids::ClusterVersion};
 use tonic::Status;
 
 use super::program;
-use crate::{errors, parse, service::Shared};
 
 /// Passes a report on. After the first one, the cluster misses its archiver.
 pub(super) async fn report(
@@ -17,9 +19,10 @@ pub(super) async fn report(
     let report = request.report;
     let report = report.ok_or_else(|| errors::invalid("report", "a report is required"))?;
     shared.activity.note_archive(report);
-    let is_news = shared.shards.directory.view().is_some_and(|map| {
-        !map.view().expects_archive() && map.view().cluster_version >= ClusterVersion::SIXTH
-    });
+    let is_news =
+        shared.shards.directory.view().is_some_and(|map| {
+            !map.view().expects_archive() && Feature::ArchiveExpected.is_on(&map)
+        });
     if is_news {
         expect(shared, true, deadline).await?;
     }
@@ -32,7 +35,6 @@ pub(super) async fn expect(
     deadline: Duration,
 ) -> Result<(), Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "expected")?;
     let change = SettingChange::ExpectArchive { expected };
     program::propose(shared, &change, "expected", deadline).await?;
     Ok(())

@@ -3,6 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::{Stream, stream::try_unfold};
+use quorate_gateway_access::methods::actions;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::dispatch::Answered;
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     admin::{self, ListAuditResponse},
     audit::{AuditEntry, ERASED, OperatorAction, POSITION},
@@ -12,21 +16,15 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{
-    Admitted,
-    permissions::{
-        END_LACKING, IMPORT_REGISTER, ISSUE_CARDS, PLAN_IMPORT, REPLACE_PEPPER, UNDO_IMPORT,
-    },
-};
-use crate::{directory::Target, dispatch::Answered, service::Shared};
+use crate::Admitted;
 
 /// The actions on tables of holders.
 const ON_TABLES: [&str; 5] = [
-    END_LACKING.action,
-    IMPORT_REGISTER.action,
-    ISSUE_CARDS.action,
-    PLAN_IMPORT.action,
-    UNDO_IMPORT.action,
+    actions::END_LACKING,
+    actions::IMPORT_REGISTER,
+    actions::ISSUE_CARDS,
+    actions::PLAN_IMPORT,
+    actions::UNDO_IMPORT,
 ];
 
 /// Begins the subject of a call about a sale whose holder the operator has not named.
@@ -101,7 +99,7 @@ async fn comparable_from(shared: &Shared, admitted: &Admitted) -> Result<u64, St
         return Ok(0);
     };
     let is_replacement = |it: &&AuditEntry| {
-        it.action.action == REPLACE_PEPPER.action && it.action.subject.contains(&oldest)
+        it.action.action == actions::REPLACE_PEPPER && it.action.subject.contains(&oldest)
     };
     // An earlier attempt may have failed, so the last one counts. Without any, no entry is known to be comparable.
     let (mut after, mut from) = (0, u64::MAX);

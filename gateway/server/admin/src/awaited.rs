@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     command::RecordSlip,
     limits::PAGE_ROWS_MAX,
@@ -9,8 +12,6 @@ use quorate_proto::{
     shard_map::ShardMap,
 };
 use tonic::Status;
-
-use crate::{dispatch::Answered, errors, service::Shared};
 
 /// The wanted slips of all shards. It ends early once it has more than one: no caller needs more.
 pub(super) async fn find(

@@ -9,6 +9,9 @@ use futures_util::{
     Stream, StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
+use quorate_gateway_access::{admission, errors};
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::{dispatch::Answered, nodes::NodeCallError};
 use quorate_proto::{
     admin::{
         CopyShardsRequest, CopyShardsResponse, RestoreBackupRequest, RestoreBackupResponse,
@@ -26,7 +29,7 @@ use quorate_proto::{
 use tonic::{Status, Streaming};
 
 use super::{Admitted, pepper, program};
-use crate::{admission, dispatch::Answered, errors, limits, nodes::NodeCallError, service::Shared};
+use crate::limits;
 
 type Copied = BoxStream<'static, Result<CopyShardsResponse, Status>>;
 

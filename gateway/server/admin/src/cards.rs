@@ -3,6 +3,12 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_gateway_access::methods::actions;
+use quorate_gateway_access::{
+    auth::{Printed, take_id},
+    errors,
+};
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
@@ -15,18 +21,8 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{
-    Unrecorded,
-    desk::Work,
-    holder,
-    permissions::{BLOCK_CARDS, ISSUE_CARDS},
-    subject,
-};
-use crate::{
-    auth::{Printed, take_id},
-    errors, limits, parse,
-    service::Shared,
-};
+use super::{Unrecorded, desk::Work, holder, subject};
+use crate::limits;
 
 /// Takes the IDs out of a request; see [`take_id`].
 pub(super) fn take_ids(request: &mut IssueCardsRequest) -> Vec<ClearId> {
@@ -79,7 +75,7 @@ pub(super) async fn issue(
     work.begin(shared, &admitted).await?;
     if ids.len() > 1 {
         admitted
-            .record_each(shared, ISSUE_CARDS.action, &holders)
+            .record_each(shared, actions::ISSUE_CARDS, &holders)
             .await?;
     }
     let cards = ids
@@ -125,8 +121,11 @@ pub(super) async fn replace(
     // The log has the same entries as for two calls, so a search for either action finds every card.
     let (holder, mut admitted) = (subject(&person), call.admitted);
     for (action, subject) in [
-        (BLOCK_CARDS.action, format!("{holder}: {}", request.reason)),
-        (ISSUE_CARDS.action, holder),
+        (
+            actions::BLOCK_CARDS,
+            format!("{holder}: {}", request.reason),
+        ),
+        (actions::ISSUE_CARDS, holder),
     ] {
         let call = Unrecorded { admitted, action };
         admitted = call.record(shared, &subject).await?;

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     actor,
     admin::{ListChangesResponse, PendingChange, Program, RequireApprovalResponse},
@@ -11,7 +12,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, program::propose};
-use crate::service::Shared;
 
 /// Changes that await approval, as far as this gateway knows.
 pub(super) fn list(map: &ShardMap) -> ListChangesResponse {
@@ -125,10 +125,10 @@ fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_gateway_view::fixtures::{program, view};
     use quorate_proto::program::ZoneRules;
 
     use super::*;
-    use crate::directory::tests::{program, view};
 
     #[test]
     fn a_pending_program_is_recognised_with_the_rules_of_its_zone() {

@@ -3,6 +3,13 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, stream::try_unfold};
+use quorate_gateway_access::{auth::Person, errors};
+use quorate_gateway_api::{
+    answers, parse,
+    service::{Shared, settle, slips::record::recorded},
+};
+use quorate_gateway_router::dispatch::{Answered, CallError};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
         CorrectSaleRequest, CorrectSaleResponse, ListCitizenSalesResponse, ReviewLargeSaleRequest,
@@ -21,13 +28,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, awaited};
-use crate::{
-    answers,
-    auth::Person,
-    dispatch::{Answered, CallError},
-    errors, parse,
-    service::{Shared, settle, slips::record::recorded},
-};
 
 /// Every sale of the person, page by page.
 pub(super) fn list(
@@ -167,7 +167,7 @@ async fn original_slip(
     let map = shared.shard_map(deadline).await?;
     let view = map.view();
     let previous = view.peppers.and_then(|it| person.record.previous(it));
-    let Some(citizen) = previous.filter(|_| view.cluster_version >= ClusterVersion::SIXTH) else {
+    let Some(citizen) = previous.filter(|_| Feature::KeptSlips.is_on(&map)) else {
         return Ok(None);
     };
     let record = RecordName::new(citizen, person.record.program);
@@ -193,7 +193,7 @@ pub(super) async fn review_at_site(
     let site = parse::site_code(&request.site_code)?;
     let by = correction(request.reason, request.case_number, admitted)?;
     let map = shared.shard_map(admitted.deadline).await?;
-    parse::require_version(&map, ClusterVersion::FOURTH, "site_code")?;
+    parse::require_version(&map, Feature::ReviewBySite.since(), "site_code")?;
     let is_it = |slip: &RecordSlip| slip.request_id == request_id && slip.sale.site.code == site;
     let found = awaited::find(shared, &map, is_it, admitted.deadline).await?;
     let sale = match &found[..] {

@@ -1,5 +1,7 @@
 //! Corrects the clock of a shard.
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::{SetClockBackRequest, SetClockBackResponse},
     command::{GatewayCommand, SetClockBack},
@@ -12,7 +14,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Admitted;
-use crate::{errors, parse, service::Shared};
 
 /// Sets the shard's clock back to its leader's time, if it is ahead.
 pub(super) async fn set_back(

@@ -5,6 +5,10 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_view::directory::Target;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
@@ -16,7 +20,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::program;
-use crate::{directory::Target, errors, limits, service::Shared};
+use crate::limits;
 
 /// Where a write is.
 pub(super) enum Written<T> {
@@ -39,7 +43,7 @@ pub(super) async fn write<T: TryFrom<Outcome>>(
         Ok(Written::InShard(written.await?.answer))
     };
     let map = shared.shard_map(deadline).await?;
-    if map.view().cluster_version < ClusterVersion::SECOND {
+    if !Feature::DeferredWrites.is_on(&map) {
         return in_shard(deadline).await;
     }
     let is_lost = map

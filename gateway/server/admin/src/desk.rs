@@ -1,5 +1,8 @@
 //! The guards of the help desk: counts what an operator is about to do, and stops what they may not.
 
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::directory::Target;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     actor,
     admin::HelpDeskGuards,
@@ -15,7 +18,7 @@ use sha2::{Digest as _, Sha256};
 use tonic::Status;
 
 use super::{Admitted, Unrecorded, deferred, program};
-use crate::{directory::Target, limits, parse, service::Shared};
+use crate::limits;
 
 /// One piece of work.
 pub(super) struct Work<'w> {
@@ -113,7 +116,7 @@ let advice = if self.action == DeskAction::Card { " (no card was blocked, which 
 
 /// Whether the cluster counts the work of its help desk.
 pub(super) fn is_counted(map: &ShardMap) -> bool {
-    map.view().cluster_version >= ClusterVersion::SEVENTH
+    Feature::DeskBudgets.is_on(map)
 }
 
 /// The guards of the cluster, as a message.
@@ -174,7 +177,6 @@ pub(super) async fn set_guards(
     let subject = format!("{}, registrars only: {registrars_only}", budgets.join(", "));
     let admitted = call.record(shared, &subject).await?;
     let map = shared.shard_map(admitted.deadline).await?;
-    parse::require_version(&map, ClusterVersion::SEVENTH, "guards")?;
     program::propose(
         shared,
         &SettingChange::GuardDesk(guards),

@@ -4,6 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost_types::Timestamp;
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     admin::{
         self, AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ListDevicesRequest,
@@ -25,7 +28,7 @@ use super::{
     deferred::{self, Written},
     key_holders,
 };
-use crate::{dispatch::Answered, errors, limits, parse, service::Shared};
+use crate::limits;
 
 /// The devices of a site. Without a leader, a replica answers: an operator needs the name of a device to revoke it.
 pub(super) async fn list(

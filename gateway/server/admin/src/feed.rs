@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::GetFeedResponse,
     command::GatewayCommand,
@@ -14,7 +16,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::{errors, limits, parse, service::Shared};
+use crate::limits;
 
 /// Sets the switch of every shard. A shard that is split meanwhile may have passed on the old position, so new ones follow.
 pub(super) async fn set(shared: &Shared, is_on: bool, deadline: Duration) -> Result<(), Status> {
@@ -84,6 +86,5 @@ pub(super) async fn get(shared: &Shared, deadline: Duration) -> Result<GetFeedRe
 async fn shards(shared: &Shared, deadline: Duration) -> Result<Vec<ShardId>, Status> {
     let is_settled = |map: &ShardMap| map.shards().iter().all(|info| info.splitting.is_none());
     let map = shared.shard_map_with(deadline, is_settled).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
     Ok(map.shards().iter().map(|info| info.shard).collect())
 }

@@ -3,6 +3,12 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{
+    parse,
+    service::{Shared, enrollment::key_conflict},
+};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
         CodeOrder, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
@@ -24,10 +30,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::report::Report;
-use crate::{
-    errors, limits, parse,
-    service::{Shared, enrollment::key_conflict},
-};
+use crate::limits;
 
 const NO_NUMBER: &str = "every till that can have a code has an open one; use one of these, or name its till to print it again";
 
@@ -46,8 +49,8 @@ pub(super) async fn issue_one(
         _ => WantedTills::Number(number),
     };
     let command = IssueCodes::new(site_code, wanted, shared.env().unix_ms(), CODE_DAYS_DEFAULT);
-    if shared.shard_map(deadline).await?.view().cluster_version < ClusterVersion::SIXTH {
-        // Such a cluster stores nothing about codes.
+    let map = shared.shard_map(deadline).await?;
+    if !Feature::EnrollmentCodes.is_on(&map) {
         let code = TillCode::new(number, 0, command.last_day);
         return Ok(printed(shared, &site_code, &code));
     }
@@ -64,7 +67,7 @@ pub(super) async fn issue(
     request: &IssueEnrollmentCodesRequest,
     deadline: Duration,
 ) -> Result<IssueEnrollmentCodesResponse, Status> {
-    check_request(shared, request.sites.len(), deadline).await?;
+    check_site_count(request.sites.len())?;
     let days = within("days", request.days, CODE_DAYS_MAX)?.unwrap_or(CODE_DAYS_DEFAULT);
     let now_ms = shared.env().unix_ms();
     let mut calls = Vec::new();
@@ -117,7 +120,7 @@ pub(super) async fn withdraw(
     request: &WithdrawEnrollmentCodesRequest,
     deadline: Duration,
 ) -> Result<WithdrawEnrollmentCodesResponse, Status> {
-    check_request(shared, request.sites.len(), deadline).await?;
+    check_site_count(request.sites.len())?;
     parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let mut named = BTreeSet::new();
     for site in &request.sites {
@@ -208,9 +211,7 @@ pub(super) fn subject<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> 
     }
 }
 
-async fn check_request(shared: &Shared, sites: usize, deadline: Duration) -> Result<(), Status> {
-    let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
+fn check_site_count(sites: usize) -> Result<(), Status> {
     if !(1..=CODE_SITES_MAX).contains(&sites) {
         let why = format!("a call names 1 to {CODE_SITES_MAX} sites");
         return Err(errors::invalid("sites", why));

@@ -1,9 +1,9 @@
 //! Passes an operator's request to found the cluster on to the nodes (`docs/internals/adr/0023`).
 
+use quorate_gateway_api::service::Shared;
 use quorate_proto::admin::FoundClusterResponse;
 
 use super::Admitted;
-use crate::service::Shared;
 
 /// Asks no node if this gateway has ever known the cluster: nodes that are empty then have lost their disks.
 pub(super) async fn found(shared: &Shared, admitted: &Admitted) -> FoundClusterResponse {

@@ -1,5 +1,6 @@
 //! Gives one holder more than the ration, once.
 
+use quorate_gateway_api::{answers, parse, service::Shared};
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{GrantRefusal, GrantRequest, GrantResponse},
@@ -14,7 +15,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Unrecorded, desk::Work, subject};
-use crate::{answers, parse, service::Shared};
 
 /// The holder's record keeps the case number. The reason and the operator's name are only in the audit log.
 pub(super) async fn give(
@@ -30,7 +30,6 @@ pub(super) async fn give(
     let case = parse::required_line("case_number", &request.case_number, CASE_NUMBER_BYTES_MAX)?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, &request.program)?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "program")?;
     let lines = granted_lines(program, &request.lines).map_err(parse::wrong_lines)?;
 
     let goods = lines.iter().map(|(product, steps)| {

@@ -3,6 +3,13 @@
 use std::time::Duration;
 
 use prost_types::Timestamp;
+use quorate_gateway_access::{auth::Person, errors};
+use quorate_gateway_api::{
+    answers, parse,
+    service::{Shared, holders},
+};
+use quorate_gateway_router::dispatch::Answered;
+use quorate_gateway_view::versions::Feature;
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
@@ -29,13 +36,6 @@ use super::{
     desk::{self, Work},
     subject,
 };
-use crate::{
-    answers,
-    auth::Person,
-    dispatch::Answered,
-    errors, parse,
-    service::{Shared, holders},
-};
 
 pub(super) async fn get(
     shared: &Shared,
@@ -47,7 +47,7 @@ pub(super) async fn get(
     let program = parse::program(&map, person.record.program.as_str())?;
     let reader = shared.reader(program.id(), None);
     let mut balance = None;
-    if map.view().cluster_version >= ClusterVersion::SIXTH {
+    if Feature::Balances.is_on(&map) {
         balance = Some(holders::balance(shared, person, admitted.deadline).await?);
     }
     let denied = |denial: register::DeniedSale| {
@@ -271,7 +271,7 @@ pub(super) async fn find(
     deadline: Duration,
 ) -> Result<Answered<HolderAnswer>, Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::FIFTH, "program")?;
+    parse::require_version(&map, Feature::Holders.since(), "program")?;
     let query = |citizen| Query::Holder {
         citizen,
         program: person.record.program,

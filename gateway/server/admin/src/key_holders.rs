@@ -6,6 +6,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::OtherSites,
     command::RevokeDevice,
@@ -21,7 +23,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::deferred;
-use crate::{limits, service::Shared};
+use crate::limits;
 
 /// `site` has revoked the key already. Repeating it completes what is missing.
 pub(super) async fn revoke_elsewhere(
@@ -72,7 +74,7 @@ async fn search(
     deadline: Duration,
 ) -> (Vec<KeyHolder>, usize) {
     let shards = map.shards().iter();
-    if map.view().cluster_version < ClusterVersion::SIXTH {
+    if !Feature::KeySearch.is_on(map) {
         return (Vec::new(), shards.len());
     }
     let searches = shards.map(|info| {

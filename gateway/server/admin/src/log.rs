@@ -9,6 +9,8 @@ use futures_util::{
     Stream, StreamExt as _,
     stream::{self, BoxStream, SelectAll},
 };
+use quorate_gateway_access::{errors, readiness::NotReady};
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::{FollowLogRequest, FollowLogResponse, FollowedCluster},
     backup::ClusterSettings,
@@ -22,14 +24,13 @@ use tokio::sync::Semaphore;
 use tonic::Status;
 
 use super::Admitted;
-use crate::{errors, limits, parse, readiness::NotReady, service::Shared};
+use crate::limits;
 
 /// The last entry that the archiver has of each shard.
 pub(super) type Positions = BTreeMap<ShardId, EntryId>;
 
 /// The positions of a request. Refuses a cluster that cannot be archived yet.
 pub(super) fn positions(request: &FollowLogRequest, map: &ShardMap) -> Result<Positions, Status> {
-    parse::require_version(map, ClusterVersion::FOURTH, "founding")?;
     if map.view().all_programs().next().is_none() || map.view().founding.is_none() {
         let why =
             "the cluster has no program yet, or is being restored: there is nothing to archive";

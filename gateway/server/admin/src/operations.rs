@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{
         self, CancelOperationResponse, Health, ListOperationsResponse, StartOperationRequest,
@@ -15,7 +17,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, program, status};
-use crate::{errors, service::Shared};
 
 /// What an operator wants to start, as the audit log names it.
 pub(super) fn subject(request: &StartOperationRequest) -> String {
@@ -112,8 +113,9 @@ fn explained(
 mod tests {
     use quorate_proto::{ids::ShardId, operation::Waiting};
 
+    use quorate_gateway_view::fixtures::view_with_programs;
+
     use super::*;
-    use crate::directory::tests::view_with_programs;
 
     #[test]
     fn an_operation_names_the_nodes_of_its_shard_that_are_down() {

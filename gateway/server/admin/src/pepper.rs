@@ -1,5 +1,9 @@
 //! Replaces the pepper, and retires the previous one.
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::{dispatch::CallError, retry::Failure};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{Peppers, RegisterTotals, RetirePepperRequest},
     cluster::SettingChange,
@@ -12,7 +16,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, program::propose, verify};
-use crate::{dispatch::CallError, errors, retry::Failure, service::Shared};
 
 /// The peppers, as far as this gateway knows.
 pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
@@ -63,8 +66,7 @@ pub(super) async fn retire(
     let map = shared.shard_map(admitted.deadline).await?;
     let previous = map.view().peppers.and_then(|peppers| peppers.previous);
     let has_registers = map.programs().iter().any(Program::is_extended);
-    // Before cluster version 6, plain programs never need a pepper for longer than it takes to abandon it.
-    let abandons = request.abandon_sales && map.view().cluster_version >= ClusterVersion::SIXTH;
+    let abandons = request.abandon_sales && Feature::PepperAbandonsSales.is_on(&map);
     let change = match previous.filter(|_| has_registers || abandons) {
         None => SettingChange::RetirePepper { proposed_at_ms: 0 },
         Some(previous) => {

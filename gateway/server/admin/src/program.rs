@@ -3,6 +3,10 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{answers, parse, service::Shared};
+use quorate_gateway_router::nodes::SystemError;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
         self, GetShadowCountsRequest, GetShadowCountsResponse, ListProgramsResponse,
@@ -20,7 +24,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, awaited, changes};
-use crate::{answers, errors, limits, nodes::SystemError, parse, service::Shared};
+use crate::limits;
 
 /// Adds a program or its next version.
 pub(super) async fn put(
@@ -38,7 +42,11 @@ pub(super) async fn put(
         program.id_schemes = schemes.map(ToString::to_string).collect();
     }
     if program.erase_after_days.is_some() {
-        parse::require_version(&map, ClusterVersion::FOURTH, "program.erase_after_days")?;
+        parse::require_version(
+            &map,
+            Feature::ErasurePeriods.since(),
+            "program.erase_after_days",
+        )?;
     } else {
         // A client that does not know the field must not shorten the period.
         program.erase_after_days = stored.and_then(Program::erase_after_days).map(u32::from);
@@ -74,7 +82,6 @@ pub(super) async fn set_default(
 ) -> Result<SetDefaultProgramResponse, Status> {
     let before = shared.shard_map(admitted.deadline).await?;
     let program = parse::program(&before, id)?.id();
-    parse::require_version(&before, ClusterVersion::THIRD, "program")?;
     let change = ProtectedChange::DefaultProgram { program };
     let map = changes::propose_protected(shared, &change, "program", admitted).await?;
     Ok(SetDefaultProgramResponse {
@@ -95,7 +102,6 @@ pub(super) async fn remove(
         return Ok(RemoveProgramResponse::default());
     }
     let program = parse::program(&before, id)?.id();
-    parse::require_version(&before, ClusterVersion::FOURTH, "program")?;
     let is_its = |slip: &RecordSlip| slip.sale.program == program;
     let slips = awaited::find(shared, &before, is_its, admitted.deadline).await?;
     if !slips.is_empty() {
@@ -188,7 +194,7 @@ pub(super) async fn version(
     if version == present.version() {
         return Ok(response(Some(present)));
     }
-    parse::require_version(map, ClusterVersion::SIXTH, "version")?;
+    parse::require_version(map, Feature::ProgramHistory.since(), "version")?;
     let program = present.id();
     let query = Query::ProgramVersion { program, version };
     let shards: Vec<_> = map.shards().iter().map(|info| info.shard).collect();

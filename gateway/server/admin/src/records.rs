@@ -6,6 +6,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use quorate_gateway_access::{auth::Person, errors};
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{self, ListSetAsideResponse, RebuildRecordsRequest},
@@ -21,7 +23,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::report::Report;
-use crate::{auth::Person, errors, limits, parse, service::Shared};
+use crate::limits;
 
 /// The records that a request names.
 pub(super) enum Wanted {
@@ -60,7 +62,6 @@ pub(super) async fn rebuild(
     deadline: Duration,
 ) -> Result<u64, Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
     let (name, program) = match wanted {
         Wanted::Person(person) => return rebuild_person(shared, &map, person, deadline).await,
         Wanted::Listed { name, program } => (name, program),

@@ -19,11 +19,14 @@ use futures_util::{
     stream::{BoxStream, unfold},
 };
 use jiff::civil::Date;
+use quorate_gateway_access::errors;
+use quorate_gateway_api::parse;
+use quorate_gateway_view::versions::Feature;
 use quorate_link::Env;
 use quorate_proto::{ids::ClusterVersion, program::Program, shard_map::ShardMap};
 use tonic::Status;
 
-use crate::{errors, limits, parse};
+use crate::limits;
 
 type Responses<Response> = BoxStream<'static, Result<Response, Status>>;
 
@@ -39,7 +42,7 @@ pub(super) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, St
 
 /// The same, for a call that needs cluster version 6.
 pub(super) fn program_of_sixth<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
-    parse::require_version(map, ClusterVersion::SIXTH, "program")?;
+    parse::require_version(map, Feature::NumberedImports.since(), "program")?;
     program(map, id)
 }
 

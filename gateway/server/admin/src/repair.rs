@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::{dispatch::Answered, nodes::repair::RepairError};
 use quorate_proto::{
     admin::{
         MendRepairRequest, MendRepairResponse, PlanRepairRequest, PlanRepairResponse,
@@ -14,7 +17,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Admitted;
-use crate::{dispatch::Answered, errors, nodes::repair::RepairError, service::Shared};
 
 pub(super) async fn plan(
     shared: &Shared,

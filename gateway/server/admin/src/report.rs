@@ -12,6 +12,8 @@ mod unsettled;
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     ids::{Epoch, ShardId},
     limits::PAGE_ROWS_MAX,
@@ -22,7 +24,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Admitted;
-use crate::{errors, limits, service::Shared};
+use crate::limits;
 
 pub(super) use daily::{Days, daily};
 pub(super) use flagged::{irregular, over_quota, read_range};

@@ -2,6 +2,8 @@
 
 use std::{num::NonZeroU32, time::Duration};
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::{
         ForgetSessionsRequest, ForgetSessionsResponse, LimitSessionsRequest, LimitSessionsResponse,
@@ -16,7 +18,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::program;
-use crate::{errors, parse, service::Shared};
 
 /// Sets the limit of a site type, or only returns what that would change.
 pub(super) async fn limit(

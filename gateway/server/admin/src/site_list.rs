@@ -1,14 +1,15 @@
 //! The list of all sites, from this gateway's snapshot.
 
 use futures_util::{Stream, StreamExt as _};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_view::sites::Site;
 use quorate_proto::{
     admin::{self, ListSitesResponse, ListedSite},
     shard_map::ShardMap,
     site::Coordinates,
 };
 use tonic::Status;
-
-use crate::{errors, service::Shared, sites::Site};
 
 /// In the order of their codes. Fails unless the sites of every shard are known.
 pub(super) fn list(

@@ -3,6 +3,12 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::{Stream, future::try_join_all, stream::try_unfold};
+use quorate_gateway_access::{admission, errors};
+use quorate_gateway_api::{
+    parse,
+    service::{Shared, enrollment},
+};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
         EnrollDeviceRequest, EnrollDeviceResponse, ImportSitesRequest, ImportSitesResponse,
@@ -17,10 +23,7 @@ use quorate_proto::{
 use tonic::{Status, Streaming};
 
 use super::{Admitted, devices};
-use crate::{
-    admission, errors, limits, parse,
-    service::{Shared, enrollment},
-};
+use crate::limits;
 
 /// Imports batch by batch. A batch with an invalid site changes nothing. If a site occurs twice, the later profile
 /// counts. An import that was interrupted can be repeated as a whole: what is there already counts as unchanged.
@@ -54,7 +57,7 @@ async fn put_batch(
     let map = shared.shard_map(deadline).await?;
     if let Some(index) = sites.iter().position(|site| site.region.is_long()) {
         let field = format!("sites[{index}].region");
-        parse::require_version(&map, ClusterVersion::SIXTH, &field)?;
+        parse::require_version(&map, Feature::LongRegions.since(), &field)?;
     }
     let put = shared.shards.directory.between_splits(map, |map| {
         let by_shard = group_by_shard(&map, sites.clone()).into_values();
@@ -159,8 +162,10 @@ pub(super) async fn suspend(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_gateway_api::parse::sites::tests::valid;
+    use quorate_gateway_view::fixtures::view;
+
     use super::*;
-    use crate::{directory::tests::view, parse::sites::tests::valid};
 
     #[test]
     fn sites_go_to_their_shards_in_order() {

@@ -13,6 +13,9 @@ use std::{
 
 use bytes::Bytes;
 use futures_util::future::join_all;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::{dispatch::Dispatcher, nodes::NodeCallError};
+use quorate_gateway_view::sites::Snapshot;
 use quorate_link::Env;
 use quorate_proto::{
     admin::{GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus, ShardStatus},
@@ -25,7 +28,7 @@ use quorate_proto::{
     time::timestamp,
 };
 
-use crate::{dispatch::Dispatcher, limits, nodes::NodeCallError, service::Shared, sites::Snapshot};
+use crate::limits;
 use gateways::Gateways;
 
 const UNRESPONSIVE: &str = "the system shard counts it as unresponsive";
@@ -41,7 +44,7 @@ pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> 
 }
 
 /// Asks every node. `own`: this gateway. `deadline` is by the monotonic clock.
-pub(crate) async fn cluster_status(
+pub async fn cluster_status(
     shards: &Dispatcher,
     snapshot: &Snapshot,
     own: GatewaySighting,

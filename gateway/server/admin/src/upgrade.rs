@@ -1,5 +1,6 @@
 //! Upgrades: the cluster version, and the versions that the nodes support.
 
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{NodeVersions, Upgrade},
     cluster::{NodeInfo, SettingChange},
@@ -8,7 +9,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{Admitted, program::propose};
-use crate::service::Shared;
 
 /// The versions, as far as this gateway knows.
 pub(super) fn get(map: &ShardMap) -> Upgrade {

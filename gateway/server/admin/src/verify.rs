@@ -19,6 +19,9 @@ mod stock;
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::future::join_all;
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{answers, service::Shared};
+use quorate_gateway_router::nodes::{NodeCallError, ReplicaSummary};
 use quorate_proto::{
     admin::{
         DenialCount, Health, RegisterTotals, ReplicaDigest, ShardVerification, Totals,
@@ -35,11 +38,7 @@ use tonic::Status;
 
 use self::{reports::Reporter, run::Run, state::Compared};
 use super::status::worst;
-use crate::{
-    answers, errors, limits,
-    nodes::{NodeCallError, ReplicaSummary},
-    service::Shared,
-};
+use crate::limits;
 
 const MOVED: &str = "it was moved meanwhile: verify again";
 

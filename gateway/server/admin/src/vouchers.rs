@@ -1,13 +1,13 @@
 //! Issues household vouchers.
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{IssueVouchersRequest, IssueVouchersResponse, Voucher},
     limits,
     status::ErrorReason,
 };
 use tonic::Status;
-
-use crate::{errors, service::Shared};
 
 pub(super) fn issue(
     shared: &Shared,

@@ -8,6 +8,7 @@ mod stock;
 use std::sync::Arc;
 
 use jiff::tz::TimeZone;
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     admin::DenialCount,
     counts::ReasonCounts,
@@ -21,16 +22,14 @@ use quorate_proto::{
     v1::{self, Decision},
 };
 
-use crate::dispatch::Answered;
-
 pub(crate) use allowances::allowances;
-pub(crate) use balance::{add_settlement, lines, settled, standings};
+pub use balance::{add_settlement, lines, settled, standings};
 pub(crate) use holder::holder_balance;
 pub(crate) use stock::{notice_set, site_sale, site_stock, stock_changed};
 
 /// Who sees a person's sales.
 #[derive(Clone, Debug)]
-pub(crate) struct Reader {
+pub struct Reader {
     /// The site of the terminal; `None`: an operator, who sees everything.
     pub(crate) own_site: Option<SiteCode>,
     /// Whether terminals see everything of other sites' sales, too.
@@ -57,7 +56,7 @@ impl Reader {
 }
 
 /// The answer to a request for these lines.
-pub(crate) fn verdict(
+pub fn verdict(
     answered: Answered<Verdict>,
     lines: impl Iterator<Item = Goods> + Clone,
     reader: &Reader,
@@ -92,7 +91,7 @@ pub(crate) fn verdict(
     }
 }
 
-pub(crate) fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
+pub fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     let own_site = reader.own_site.as_ref();
     let program = reader.program_with_lines();
     let purchase = |sale: &Sale| {
@@ -115,7 +114,7 @@ pub(crate) fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     sales.iter().map(purchase).collect()
 }
 
-pub(crate) fn voided(
+pub fn voided(
     answered: Answered<VoidOutcome>,
     reader: &Reader,
     request_id: RequestId,
@@ -138,7 +137,7 @@ pub(crate) fn voided(
     }
 }
 
-pub(crate) fn denial_counts(counts: &ReasonCounts) -> Vec<DenialCount> {
+pub fn denial_counts(counts: &ReasonCounts) -> Vec<DenialCount> {
     let count = |(reason, count)| DenialCount {
         reason: v1::DenialReason::from(reason).as_str_name().to_owned(),
         count,

@@ -1,11 +1,13 @@
 //! Requests as typed values. Every error names the field.
 
-pub(crate) mod dates;
-pub(crate) mod free_text;
-pub(crate) mod sites;
-pub(crate) mod slip;
+pub mod dates;
+pub mod free_text;
+pub mod sites;
+pub mod slip;
 pub(crate) mod stock;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_view::versions;
 use quorate_proto::{
     ids::{ClusterVersion, DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
     program::Program,
@@ -16,26 +18,24 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::errors;
-
-pub(crate) fn request_id(field: &str, text: &str) -> Result<RequestId, Status> {
+pub fn request_id(field: &str, text: &str) -> Result<RequestId, Status> {
     RequestId::parse(text).map_err(|error| {
         errors::wrong_field(ErrorReason::InvalidRequestId, field, error.to_string())
     })
 }
 
-pub(crate) fn site_code(text: &str) -> Result<SiteCode, Status> {
+pub fn site_code(text: &str) -> Result<SiteCode, Status> {
     SiteCode::parse(text)
         .map_err(|error| errors::invalid("site_code", format!("a site's code {error}")))
 }
 
-pub(crate) fn device_id(text: &str) -> Result<DeviceId, Status> {
+pub fn device_id(text: &str) -> Result<DeviceId, Status> {
     DeviceId::parse(text)
         .map_err(|error| errors::invalid("device_id", format!("a device's id {error}")))
 }
 
 /// What is wrong with the lines of a check, a sale or a settlement.
-pub(crate) fn wrong_lines(error: LinesError) -> Status {
+pub fn wrong_lines(error: LinesError) -> Status {
     match error.field() {
         field @ "quantity" => {
             errors::wrong_field(ErrorReason::InvalidQuantity, field, error.to_string())
@@ -45,7 +45,7 @@ pub(crate) fn wrong_lines(error: LinesError) -> Status {
 }
 
 /// The program of that id, which must exist.
-pub(crate) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
+pub fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
     let id = ProgramId::parse(id).ok();
     id.and_then(|id| map.program(&id)).ok_or_else(|| {
         let message = "there is no such program";
@@ -76,13 +76,9 @@ pub(crate) fn product(map: &ShardMap, text: &str) -> Result<ProductId, Status> {
 }
 
 /// Refuses what the cluster cannot do before its upgrade to `needed` is finished.
-pub(crate) fn require_version(
-    map: &ShardMap,
-    needed: ClusterVersion,
-    field: &str,
-) -> Result<(), Status> {
-    let version = map.view().cluster_version;
-    if version < needed {
+pub fn require_version(map: &ShardMap, needed: ClusterVersion, field: &str) -> Result<(), Status> {
+    if !versions::has_reached(map, needed) {
+        let version = map.view().cluster_version;
         let why = format!(
             "this needs cluster version {needed}, and the cluster is at {version}: an operator must finish the upgrade, unless the cluster was founded seconds ago"
         );
@@ -92,13 +88,13 @@ pub(crate) fn require_version(
 }
 
 /// A text as it is stored, if it passes [`text::line`]. It may be empty.
-pub(crate) fn line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
+pub fn line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
     let line = text::line(text, bytes_max);
     line.map_err(|fault| errors::invalid(field, format!("{} {fault}", named(field))))
 }
 
 /// As [`line`], but the text must not be blank.
-pub(crate) fn required_line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
+pub fn required_line(field: &str, text: &str, bytes_max: usize) -> Result<String, Status> {
     let line = text::required_line(text, bytes_max);
     line.map_err(|fault| errors::invalid(field, format!("{} {fault}", named(field))))
 }

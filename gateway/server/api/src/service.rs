@@ -1,30 +1,27 @@
-//! What terminals and operators call.
+//! What terminals and connected systems call, and the state that the operators' API shares with them.
 //!
 //! Every call goes the same way: it is admitted (`admission`), its caller identified (`auth`), its message parsed
 //! (`parse`) and sent to a shard (`dispatch`); the answer becomes a message again (`answers`). Nothing here decides
 //! about a ration.
 
-pub(crate) mod admin;
-pub(crate) mod card_page;
-pub(crate) mod connect;
-mod enrollment;
+pub mod enrollment;
 mod feed;
-mod generations;
-mod holders;
-mod http1_clients;
-mod pepper;
+pub mod holders;
+pub mod pepper;
 mod ration;
-mod server;
 mod sessions;
-mod settle;
-mod slips;
-mod statements;
-mod stock;
-pub(crate) mod till;
+pub mod settle;
+pub mod slips;
+pub mod statements;
+pub mod stock;
 
 use std::{sync::Arc, time::Duration};
 
 use jiff::tz::TimeZone;
+use quorate_gateway_access::{
+    admission::Call,
+    methods::{Callers, Method},
+};
 use quorate_link::{ClearId, Env, trace::Tracer};
 use quorate_proto::{
     command::GatewayCommand,
@@ -43,49 +40,52 @@ use quorate_proto::{
 use tokio::sync::Semaphore;
 use tonic::{Request, Status};
 
-pub(crate) use server::serve;
-
-use crate::{
+use quorate_gateway_access::{
     activity::Activity,
     admission::{self, Admission},
-    answers::Reader,
     auth::{Auth, Person, Session},
-    directory::Target,
-    dispatch::{Answered, Dispatcher},
-    errors, limits,
+    errors,
     lockout::{Lockout, Purpose},
     metrics::Metrics,
-    parse::free_text::{self, FreeText},
-    parse::harmless_id,
     quota::{LookupKind, Lookups, PaperSales, Refused},
     readiness::Readiness,
-    sites::Snapshot,
+};
+use quorate_gateway_router::dispatch::{Answered, Dispatcher};
+use quorate_gateway_view::{directory::Target, sites::Snapshot};
+
+use crate::{
+    answers::Reader,
+    limits, parse,
+    parse::{
+        free_text::{self, FreeText},
+        harmless_id,
+    },
 };
 
 /// What all services use.
-pub(crate) struct Shared {
-    pub(crate) activity: Arc<Activity>,
-    pub(crate) auth: Arc<Auth>,
-    pub(crate) admission: Arc<Admission>,
+pub struct Shared {
+    pub activity: Arc<Activity>,
+    pub auth: Arc<Auth>,
+    pub admission: Arc<Admission>,
     pub(crate) lookups: Lookups,
     pub(crate) paper_sales: PaperSales,
-    pub(crate) metrics: Arc<Metrics>,
-    /// See [`TerminalsConfig`](crate::TerminalsConfig).
+    pub metrics: Arc<Metrics>,
+    /// See [`TerminalsConfig`](quorate_gateway_access::config::TerminalsConfig).
     pub(crate) purchases_in_full: bool,
-    pub(crate) shards: Dispatcher,
+    pub shards: Dispatcher,
     /// Knows which sites are suspended. Session tokens do not, because a suspension must take effect before the next
     /// login.
-    pub(crate) snapshot: Arc<Snapshot>,
-    pub(crate) lockout: Arc<Lockout>,
-    pub(crate) tracer: Tracer,
-    pub(crate) readiness: Arc<Readiness>,
+    pub snapshot: Arc<Snapshot>,
+    pub lockout: Arc<Lockout>,
+    pub tracer: Tracer,
+    pub readiness: Arc<Readiness>,
     /// A permit for each verification that may run.
-    pub(crate) verifications: Semaphore,
+    pub verifications: Semaphore,
 }
 
 /// Implements every service, each in a module of its own.
 #[derive(Clone)]
-struct Services {
+pub struct Services {
     shared: Arc<Shared>,
 }
 
@@ -97,27 +97,29 @@ struct TerminalCall {
 }
 
 impl Shared {
-    fn env(&self) -> &Env {
+    pub fn env(&self) -> &Env {
         &self.shards.env
     }
 
+    /// The call of a terminal, unless its device or site is locked out, or the cluster is too old for it.
     async fn terminal_call<T: Sync>(&self, request: &Request<T>) -> Result<TerminalCall, Status> {
-        self.terminal_call_for(request, Purpose::Other).await
+        let call = Call::of(request);
+        let Callers::Terminals(purpose) = call.method.callers else {
+            unreachable!("{:?} is no method of terminals", call.method);
+        };
+        let deadline = self.admission.deadline(request, admission::TERMINAL)?;
+        let session = call.session()?;
+        self.check_access(&session, purpose, deadline).await?;
+        self.check_version(call.method, deadline).await?;
+        Ok(TerminalCall { session, deadline })
     }
 
-    /// The same for a call that a suspended site may be allowed to make.
-    async fn terminal_call_for<T: Sync>(
-        &self,
-        request: &Request<T>,
-        purpose: Purpose,
-    ) -> Result<TerminalCall, Status> {
-        let call = TerminalCall {
-            deadline: self.admission.deadline(request, admission::TERMINAL)?,
-            session: self.auth.session(request.metadata().as_ref())?,
+    /// Refuses a method that the cluster cannot serve before its upgrade is finished.
+    pub async fn check_version(&self, method: &Method, deadline: Duration) -> Result<(), Status> {
+        let Some((version, field)) = method.since else {
+            return Ok(());
         };
-        self.check_access(&call.session, purpose, call.deadline)
-            .await?;
-        Ok(call)
+        parse::require_version(&*self.shard_map(deadline).await?, version, field)
     }
 
     /// Refuses a revoked device, and a suspended site except for slips and its statement. Calls that take long check it again.
@@ -160,7 +162,7 @@ impl Shared {
     }
 
     /// The person of a slip, or of an operator's call.
-    async fn person(
+    pub async fn person(
         &self,
         id: Option<ClearId>,
         program: &str,
@@ -171,7 +173,7 @@ impl Shared {
     }
 
     /// See [`free_text::screen`].
-    fn screened<T: FreeText>(&self, mut request: Request<T>) -> Request<T> {
+    pub fn screened<T: FreeText>(&self, mut request: Request<T>) -> Request<T> {
         free_text::screen(request.get_mut(), self.shards.directory.view().as_deref());
         request
     }
@@ -189,12 +191,12 @@ impl Shared {
     }
 
     /// The newest shard map; waits for the first one.
-    async fn shard_map(&self, deadline: Duration) -> Result<Arc<ShardMap>, Status> {
+    pub async fn shard_map(&self, deadline: Duration) -> Result<Arc<ShardMap>, Status> {
         self.shard_map_with(deadline, |_| true).await
     }
 
     /// Waits for a shard map that meets the condition.
-    async fn shard_map_with(
+    pub async fn shard_map_with(
         &self,
         deadline: Duration,
         condition: impl Fn(&ShardMap) -> bool,
@@ -214,12 +216,12 @@ impl Shared {
     }
 
     /// Whether the cluster is being filled from a backup, as far as this gateway knows.
-    fn is_being_restored(&self) -> bool {
+    pub fn is_being_restored(&self) -> bool {
         self.shards.directory.is_being_restored()
     }
 
     /// A terminal of `own_site`, or an operator if that is `None`, to whom sales under a program are shown.
-    fn reader(&self, program: ProgramId, own_site: Option<SiteCode>) -> Reader {
+    pub fn reader(&self, program: ProgramId, own_site: Option<SiteCode>) -> Reader {
         let map = self.shards.directory.view();
         let (id, program) = (program, map.as_ref().and_then(|map| map.program(&program)));
         Reader {
@@ -283,7 +285,7 @@ impl Shared {
     }
 
     /// `request_id` is that of the command, if it has one.
-    async fn write<T: TryFrom<Outcome>>(
+    pub async fn write<T: TryFrom<Outcome>>(
         &self,
         target: impl Into<Target>,
         command: GatewayCommand,
@@ -295,7 +297,7 @@ impl Shared {
     }
 
     /// `command` makes the command for the person's key, which changes with the pepper.
-    async fn write_about<T: TryFrom<Outcome>>(
+    pub async fn write_about<T: TryFrom<Outcome>>(
         &self,
         person: &Person,
         command: impl Fn(CitizenKey) -> GatewayCommand,
@@ -309,7 +311,7 @@ impl Shared {
         answered.map_err(|error| errors::call(error, Some(request_id), self.env()))
     }
 
-    async fn read_about<T: TryFrom<Answer>>(
+    pub async fn read_about<T: TryFrom<Answer>>(
         &self,
         person: &Person,
         query: impl Fn(CitizenKey) -> Query,
@@ -322,7 +324,7 @@ impl Shared {
         answered.map_err(|error| errors::call(error, None, self.env()))
     }
 
-    async fn read<T: TryFrom<Answer>>(
+    pub async fn read<T: TryFrom<Answer>>(
         &self,
         target: impl Into<Target>,
         query: Query,

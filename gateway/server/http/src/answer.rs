@@ -7,19 +7,19 @@ use http::{
 
 use crate::limits;
 
-pub(crate) const JSON: &str = "application/json";
-pub(crate) const PROBLEM: &str = "application/problem+json";
+pub const JSON: &str = "application/json";
+pub const PROBLEM: &str = "application/problem+json";
 
 /// An answer before it becomes a response.
 #[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) status: StatusCode,
-    pub(crate) headers: HeaderMap,
-    pub(crate) body: Vec<u8>,
+pub struct Answer {
+    pub status: StatusCode,
+    pub headers: HeaderMap,
+    pub body: Vec<u8>,
 }
 
 impl Answer {
-    pub(crate) fn new(status: StatusCode, content_type: &'static str, body: Vec<u8>) -> Answer {
+    pub fn new(status: StatusCode, content_type: &'static str, body: Vec<u8>) -> Answer {
         let headers =
             HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
         Answer {
@@ -29,12 +29,12 @@ impl Answer {
         }
     }
 
-    pub(crate) fn ok(content_type: &'static str, body: Vec<u8>) -> Answer {
+    pub fn ok(content_type: &'static str, body: Vec<u8>) -> Answer {
         Answer::new(StatusCode::OK, content_type, body)
     }
 
     /// Without a body.
-    pub(crate) fn empty(status: StatusCode) -> Answer {
+    pub fn empty(status: StatusCode) -> Answer {
         Answer {
             status,
             headers: HeaderMap::new(),
@@ -42,13 +42,13 @@ impl Answer {
         }
     }
 
-    pub(crate) fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
+    pub fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
         self.headers.insert(name, value);
         self
     }
 
     /// Tells caches that a request with another value of this header may get another answer.
-    pub(crate) fn varies_by(self, header: &'static str) -> Answer {
+    pub fn varies_by(self, header: &'static str) -> Answer {
         // In one line: some caches read only the last of several.
         let all = match self.headers.get(VARY) {
             Some(others) => [others.as_bytes(), b", ", header.as_bytes()].concat(),
@@ -58,19 +58,19 @@ impl Answer {
     }
 
     /// For data that can change with the next sale: caches may keep it for a second.
-    pub(crate) fn briefly_cached(self) -> Answer {
+    pub fn briefly_cached(self) -> Answer {
         self.with(CACHE_CONTROL, HeaderValue::from_static("public, max-age=1"))
     }
 
     /// For data that does not change while this process runs.
-    pub(crate) fn long_cached(self) -> Answer {
+    pub fn long_cached(self) -> Answer {
         self.with(
             CACHE_CONTROL,
             HeaderValue::from_static("public, max-age=3600"),
         )
     }
 
-    pub(crate) fn retry_later(self) -> Answer {
+    pub fn retry_later(self) -> Answer {
         self.with(
             RETRY_AFTER,
             HeaderValue::from(limits::PUBLIC_RETRY_AFTER_SECONDS),

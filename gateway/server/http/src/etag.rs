@@ -11,18 +11,18 @@ use super::answer::Answer;
 
 /// A weak tag: answers with the same tag have the same rows, but may report a different age.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Tag(String);
+pub struct Tag(String);
 
 impl Tag {
     /// The tag of this content in the process of this epoch.
-    pub(crate) fn of(epoch: u32, content: impl Hash) -> Tag {
+    pub fn of(epoch: u32, content: impl Hash) -> Tag {
         let mut hasher = DefaultHasher::new();
         content.hash(&mut hasher);
         Tag(format!("W/\"{epoch:08x}-{:016x}\"", hasher.finish()))
     }
 
     /// The tag of a file with this digest. It is the same in every process and release.
-    pub(crate) fn of_digest(digest: &str) -> Tag {
+    pub fn of_digest(digest: &str) -> Tag {
         Tag(format!("W/\"{digest}\""))
     }
 
@@ -43,7 +43,7 @@ impl Tag {
     }
 
     /// `answer` with this tag, or `304 Not Modified` if the client has it.
-    pub(crate) fn answer(&self, headers: &HeaderMap, answer: impl FnOnce() -> Answer) -> Answer {
+    pub fn answer(&self, headers: &HeaderMap, answer: impl FnOnce() -> Answer) -> Answer {
         let answer = if self.is_known(headers) {
             Answer::empty(StatusCode::NOT_MODIFIED)
         } else {

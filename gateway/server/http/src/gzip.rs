@@ -12,17 +12,13 @@ use super::answer::Answer;
 use crate::limits;
 
 /// `answer`, compressed if that is worth it and the client accepts it.
-pub(crate) fn compress(answer: Answer, request: &HeaderMap) -> Answer {
+pub fn compress(answer: Answer, request: &HeaderMap) -> Answer {
     // The fastest level: the others save little and take several times as long.
     encode(answer, request, |body| gzip(body, Compression::fast()))
 }
 
 /// As [`compress`], for a body that never changes. `kept` has its compressed form after the first use.
-pub(crate) fn compress_once(
-    answer: Answer,
-    request: &HeaderMap,
-    kept: &OnceLock<Vec<u8>>,
-) -> Answer {
+pub fn compress_once(answer: Answer, request: &HeaderMap, kept: &OnceLock<Vec<u8>>) -> Answer {
     encode(answer, request, |body| {
         kept.get_or_init(|| gzip(body, Compression::default()))
             .clone()
@@ -68,7 +64,7 @@ mod tests {
     use flate2::read::GzDecoder;
 
     use super::*;
-    use crate::http::{answer::JSON, headers};
+    use crate::{answer::JSON, headers};
 
     fn list() -> Answer {
         Answer::ok(JSON, br#"{"name":"a pharmacy"},"#.repeat(1000))

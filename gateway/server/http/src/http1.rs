@@ -33,8 +33,8 @@ use tokio::{
     sync::watch,
 };
 
-pub(crate) use hyper::body::Incoming;
-pub(crate) use time_share::TimeShare;
+pub use hyper::body::Incoming;
+pub use time_share::TimeShare;
 
 use crate::limits;
 use in_turn::InTurn;
@@ -43,7 +43,7 @@ use raw_targets::EscapedTargets;
 use write_timeout::WriteTimeout;
 
 /// What answers a client's requests.
-pub(crate) type Handler<B> =
+pub type Handler<B> =
     Arc<dyn Fn(IpAddr, Request<Incoming>) -> BoxFuture<'static, Response<B>> + Send + Sync>;
 
 /// The two halves of an encrypted connection.
@@ -57,7 +57,7 @@ pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halv
 
 /// How a listener treats its connections.
 #[derive(Clone)]
-pub(crate) struct Options {
+pub struct Options {
     pub(crate) connections: Arc<Shares>,
     /// Time to send the head of a request. It includes the time for which a connection is idle. A listed reverse proxy has
     /// [`limits::PROXY_IDLE_MAX`] instead.
@@ -70,7 +70,7 @@ pub(crate) struct Options {
 
 impl Options {
     /// For pages that people visit.
-    pub(crate) fn new(connections_max: usize, handshake: Option<Handshake>) -> Self {
+    pub fn new(connections_max: usize, handshake: Option<Handshake>) -> Self {
         Self {
             connections: Shares::new(connections_max),
             idle_max: limits::PUBLIC_REQUEST_TIMEOUT,
@@ -81,7 +81,7 @@ impl Options {
 }
 
 /// Serves until `shutdown`, then drains.
-pub(crate) async fn serve<B>(
+pub async fn serve<B>(
     handler: Handler<B>,
     listener: Listener,
     connections_max: usize,
@@ -96,7 +96,7 @@ pub(crate) async fn serve<B>(
 }
 
 /// As [`serve`], with other options.
-pub(crate) async fn serve_with<B>(
+pub async fn serve_with<B>(
     handler: Handler<B>,
     listener: Listener,
     options: Options,
@@ -212,7 +212,7 @@ where
 }
 
 /// Answers the requests of one connection until `stopped`, and then finishes the one in progress. The terminals' listener uses it too.
-pub(crate) async fn serve_requests<B>(
+pub async fn serve_requests<B>(
     reader: impl AsyncRead + Unpin,
     writer: impl AsyncWrite + Unpin,
     answer: impl Fn(Request<Incoming>) -> BoxFuture<'static, Response<B>>,
@@ -242,7 +242,7 @@ where
 }
 
 /// Makes a response the last one of its connection, if `closes`.
-pub(crate) fn closing_if<B>(closes: bool, mut response: Response<B>) -> Response<B> {
+pub fn closing_if<B>(closes: bool, mut response: Response<B>) -> Response<B> {
     if closes {
         response
             .headers_mut()
@@ -262,7 +262,7 @@ fn too_many_requests<B: Default>() -> Response<B> {
 
 /// Why a connection ended early. Clients cause this, so it is logged at debug level only.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ConnectionError {
+pub enum ConnectionError {
     #[error("the socket failed: {0}")]
     Socket(#[from] io::Error),
     #[error("{0}")]

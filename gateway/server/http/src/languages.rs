@@ -31,14 +31,14 @@ pub struct Languages {
 pub struct Language {
     /// A BCP 47 tag.
     #[serde(rename = "language")]
-    pub(crate) tag: String,
+    pub tag: String,
     /// What it calls itself; empty if its file does not say.
-    pub(crate) name: String,
-    pub(crate) direction: Direction,
+    pub name: String,
+    pub direction: Direction,
     /// For people: who wrote the texts.
     origin: String,
-    pub(crate) public: Map<String, Value>,
-    pub(crate) till: Map<String, Value>,
+    pub public: Map<String, Value>,
+    pub till: Map<String, Value>,
     /// What is wrong with the operator's file, for each page; `None`: the language has no such file.
     #[serde(skip)]
     reviews: Option<[Review; 2]>,
@@ -136,7 +136,7 @@ impl Language {
     }
 
     /// Whether the operator has a file for it.
-    pub(crate) const fn is_added(&self) -> bool {
+    pub const fn is_added(&self) -> bool {
         self.reviews.is_some()
     }
 
@@ -172,7 +172,7 @@ impl Language {
 }
 
 /// The language of a tag: `es` of `es-PE`.
-pub(crate) fn primary(tag: &str) -> &str {
+pub fn primary(tag: &str) -> &str {
     tag.split('-').next().unwrap_or(tag)
 }
 

@@ -8,33 +8,34 @@ use http::{
 use http_body_util::Full;
 use quorate_proto::program::Program;
 
-use crate::http::answer::Answer;
+use crate::answer::Answer;
 
 /// A file at its path.
-pub(crate) struct File {
-    pub(crate) path: &'static str,
-    pub(crate) text: &'static str,
+pub struct File {
+    pub path: &'static str,
+    pub text: &'static str,
 }
 
-/// The [`File`] at a path: one of `gateway/web`, or several, one after the other.
-macro_rules! file {
-    ($path:literal, $($source:literal),+) => {
-        $crate::http::web::File {
+/// The [`File`] at a path: one of `gateway/web`, or several, one after the other. `$web` is that folder, relative to the calling
+/// crate.
+#[macro_export]
+macro_rules! web_file {
+    ($web:literal, $path:literal, $($source:literal),+) => {
+        $crate::web::File {
             path: $path,
-            text: concat!($(include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/web/", $source))),+),
+            text: concat!($(include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/", $web, "/", $source))),+),
         }
     };
 }
-pub(crate) use file;
 
 impl File {
-    pub(crate) fn answer(&self) -> Answer {
+    pub fn answer(&self) -> Answer {
         Answer::ok(content_type(self.path), self.text.into())
     }
 }
 
 /// The type of the file at this path.
-pub(crate) fn content_type(path: &str) -> &'static str {
+pub fn content_type(path: &str) -> &'static str {
     match path.rsplit_once('.') {
         Some((_, "bin")) => "application/octet-stream",
         Some((_, "css")) => "text/css; charset=utf-8",
@@ -49,13 +50,13 @@ pub(crate) fn content_type(path: &str) -> &'static str {
 /// Whether the pages of a program are those of Korea's mask scheme: Korean and English, with a mask as their icon.
 ///
 /// They were released for programs that cannot name languages or an icon, and suit only those in Korea.
-pub(crate) fn has_korean_pages(program: &Program) -> bool {
+pub fn has_korean_pages(program: &Program) -> bool {
     !program.is_extended() && matches!(program.time_zone(), "Asia/Seoul" | "ROK")
 }
 
 /// An answer to a page that handles secrets: the browser loads nothing for it from elsewhere, sends its address to nobody,
 /// and asks each time whether a file has changed. `trusted_types`: the policies with which it may load scripts.
-pub(crate) fn guarded(answer: Answer, trusted_types: &str) -> Answer {
+pub fn guarded(answer: Answer, trusted_types: &str) -> Answer {
     let policy = format!(
         "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; worker-src 'self'; \
          manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
@@ -70,7 +71,7 @@ pub(crate) fn guarded(answer: Answer, trusted_types: &str) -> Answer {
 }
 
 /// The response with this answer, for its own page only.
-pub(crate) fn respond(answer: Answer) -> Response<Full<Bytes>> {
+pub fn respond(answer: Answer) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::from(answer.body));
     *response.status_mut() = answer.status;
     *response.headers_mut() = answer.headers;

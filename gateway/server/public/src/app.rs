@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_http::languages::Languages;
+use quorate_gateway_view::{
+    directory::Directory,
+    sites::{Scale, Scales, Shown, Snapshot, Unrendered},
+};
 use quorate_link::Env;
 use quorate_proto::ids::ProductId;
 
@@ -14,15 +19,10 @@ use super::{
     search::KnownLandmark,
     today::Today,
 };
-use crate::{
-    config::{MapTiles, PublicConfig},
-    directory::Directory,
-    languages::Languages,
-    sites::{Scale, Scales, Shown, Snapshot, Unrendered},
-};
+use crate::config::{MapTiles, PublicConfig};
 
 /// The state that the handlers of the public API share.
-pub(crate) struct App {
+pub struct App {
     /// The product that is shown if a request names none; `None`: the default program's first one.
     product: Option<ProductId>,
     pub(super) landmarks: Vec<KnownLandmark>,
@@ -37,7 +37,7 @@ pub(crate) struct App {
 }
 
 impl App {
-    pub(crate) fn new(
+    pub fn new(
         config: PublicConfig,
         languages: &Languages,
         directory: Arc<Directory>,

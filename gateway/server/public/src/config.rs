@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_gateway_view::sites::Audience;
 use quorate_places::Landmark;
 use quorate_proto::ids::ProductId;
 
@@ -35,6 +36,16 @@ impl PublicConfig {
             landmarks: Vec::new(),
             tiles: None,
             levels_only: false,
+        }
+    }
+
+    /// Whom the gateway shows its sites.
+    #[must_use]
+    pub fn audience(&self) -> Audience {
+        if self.levels_only {
+            Audience::PublicLevels
+        } else {
+            Audience::Public
         }
     }
 }

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_proto::ids::ShardId;
-
-use crate::{
+use quorate_gateway_view::{
     directory::Directory,
-    limits,
     sites::{FeedStatus, Snapshot},
 };
+use quorate_proto::ids::ShardId;
+
+use crate::limits;
 
 /// The age of the data of all shards together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,12 +10,10 @@ mod query;
 mod rows;
 
 use http::StatusCode;
+use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_view::sites::SiteIndex;
 
 use super::app::App;
-use crate::{
-    http::answer::{Answer, JSON},
-    sites::SiteIndex,
-};
 use query::Query;
 
 /// Path under which the API is served.
@@ -62,8 +60,8 @@ fn error(status: StatusCode, code: &str, message: &str, details: &str) -> Answer
     Answer::new(status, JSON, format!(r#"{{"error":{error}}}"#).into())
 }
 
-/// Reads every parameter, for [`crate::decoders`].
-pub(crate) fn read(query: &str) {
+/// Reads every parameter, for the fuzzers.
+pub fn read(query: &str) {
     let query = Query::new(query);
     let _ = (query.place(), query.radius_m(), query.address());
     let _ = (query.page(), query.per_page());

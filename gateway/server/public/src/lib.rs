@@ -2,25 +2,29 @@
 //!
 //! It consists of the stock API of March 2020, which never changes (`legacy`), our own (`v1`), and a page for browsers.
 //! All of them answer from a [`Snapshot`] in memory, which the site feeds of the nodes fill; no request reaches a
-//! shard. Requests change nothing and need no key. TLS can be added by a proxy.
+//! shard, because this crate does not depend on the router. Requests change nothing and need no key. TLS can be added by a proxy.
+
+#![forbid(unsafe_code)]
 
 mod app;
 mod background;
+pub mod config;
 mod deltas;
 mod euc_kr;
 mod freshness;
-pub(crate) mod legacy;
+pub mod legacy;
+pub mod limits;
 mod offers;
 mod openapi;
-pub(crate) mod page;
+pub mod page;
 mod response;
 mod routes;
 mod search;
 mod today;
-pub(crate) mod v1;
+pub mod v1;
 
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 use std::{
     future::{Future, ready},
@@ -31,31 +35,24 @@ use std::{
 };
 
 use futures_util::{FutureExt as _, future::select};
+use quorate_gateway_http::http1::{self, Handler, TimeShare};
+use quorate_gateway_view::{directory::Directory, sites::Snapshot};
 use quorate_link::proxies::{Listener, Proxies};
 use tokio::{net::TcpListener, runtime::Builder, sync::oneshot};
 
-use crate::{
-    directory::Directory,
-    http::http1::{self, Handler, TimeShare},
-    sites::Snapshot,
-};
-pub(crate) use app::App;
+pub use app::App;
 use freshness::Freshness;
 use response::Body;
 
 /// Upper bound of the age of what the public sees; `None` until the sites of every shard are known. `now` is by the monotonic clock.
-pub(crate) fn data_age(
-    directory: &Directory,
-    snapshot: &Snapshot,
-    now: Duration,
-) -> Option<Duration> {
+pub fn data_age(directory: &Directory, snapshot: &Snapshot, now: Duration) -> Option<Duration> {
     let freshness = Freshness::of_cluster(directory, &snapshot.feeds(), now);
     freshness.lag_ms.map(Duration::from_millis)
 }
 
 /// As [`serve`], in a process that also serves terminals: on a thread of its own, and with a share of its time. A search can take as
 /// long as reading every site.
-pub(crate) async fn serve_apart(
+pub async fn serve_apart(
     app: App,
     connections_max: usize,
     (socket, proxies): (TcpListener, Arc<Proxies>),
@@ -80,7 +77,7 @@ pub(crate) async fn serve_apart(
 }
 
 /// Serves until `shutdown`, then finishes the requests in progress. `share`: `None` if this process serves nobody else.
-pub(crate) async fn serve(
+pub async fn serve(
     app: App,
     connections_max: usize,
     share: Option<TimeShare>,

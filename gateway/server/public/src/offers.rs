@@ -59,7 +59,7 @@ mod tests {
     use quorate_proto::program::{Product, ProgramDraft, sample};
 
     use super::*;
-    use crate::public::tests::{at, product};
+    use crate::tests::{at, product};
 
     fn program(id: &str, from: &str, products: &[&str]) -> Program {
         let product = |id: &&str| Product {

@@ -2,10 +2,10 @@
 
 use std::sync::LazyLock;
 
+use quorate_gateway_http::answer::{Answer, JSON};
 use utoipa::OpenApi;
 
 use super::v1;
-use crate::http::answer::{Answer, JSON};
 
 pub(super) const PATH: &str = "/v1/openapi.json";
 

@@ -27,20 +27,18 @@ use http::{
     HeaderMap, HeaderValue,
     header::{CONTENT_SECURITY_POLICY, REFERRER_POLICY},
 };
+use quorate_gateway_http::{answer::Answer, etag::Tag};
 
 use super::app::App;
-use crate::{
-    config::MapTiles,
-    http::{answer::Answer, etag::Tag},
-};
+use crate::config::MapTiles;
 use params::Params;
 pub(super) use texts::Texts;
 use view::View;
 
 const HTML: &str = "text/html; charset=utf-8";
 
-/// Reads the parameters of the page and the names of tiles, for [`crate::decoders`].
-pub(crate) fn read(target: &str) {
+/// Reads the parameters of the page and the names of tiles, for the fuzzers.
+pub fn read(target: &str) {
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let _ = Params::read(Some(query)).link("/");
     let _ = path.strip_prefix(tiles::PREFIX).and_then(tiles::parse);

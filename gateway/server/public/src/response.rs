@@ -12,9 +12,10 @@ use http::{
     },
 };
 use http_body_util::{BodyExt as _, Full, combinators::UnsyncBoxBody};
+use quorate_gateway_http::answer::Answer;
 use quorate_link::{Share, Shares};
 
-use crate::{http::answer::Answer, limits};
+use crate::limits;
 
 /// The body of every response.
 pub(super) type Body = UnsyncBoxBody<Bytes, Infallible>;
@@ -110,8 +111,9 @@ impl AsRef<[u8]> for Counted {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_gateway_http::answer::JSON;
+
     use super::*;
-    use crate::http::answer::JSON;
 
     /// In different networks.
     const CLIENTS: [IpAddr; 2] = [

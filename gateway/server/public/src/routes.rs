@@ -3,6 +3,7 @@
 use std::{net::IpAddr, sync::Arc};
 
 use http::{HeaderValue, Method, Request, Response, StatusCode, header::ALLOW};
+use quorate_gateway_http::{answer::Answer, gzip};
 
 use super::{
     app::App,
@@ -10,7 +11,6 @@ use super::{
     response::{self, Body},
     v1,
 };
-use crate::http::{answer::Answer, gzip};
 
 pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -> Response<Body> {
     let query = request.uri().query().map(euc_kr::to_utf8);

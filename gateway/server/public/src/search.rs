@@ -8,13 +8,11 @@ mod query;
 mod ranking;
 mod reading;
 
+use quorate_gateway_view::sites::{SiteIndex, region, spelling};
+use quorate_places::Landmark;
 use quorate_proto::site::Coordinates;
 
-use crate::{
-    config::Landmark,
-    limits,
-    sites::{SiteIndex, region, spelling},
-};
+use crate::limits;
 pub(super) use abroad::by_address;
 use query::Query;
 use reading::Reader;

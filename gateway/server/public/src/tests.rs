@@ -7,6 +7,11 @@ mod many;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use quorate_gateway_http::{answer::Answer, headers};
+use quorate_gateway_view::{
+    directory::{self, ClusterUpdate, Directory},
+    sites::Snapshot,
+};
 use quorate_link::Env;
 use quorate_proto::{
     encoding::encode,
@@ -17,12 +22,7 @@ use quorate_proto::{
 };
 
 use super::{app::App, legacy, page, v1};
-use crate::{
-    config::PublicConfig,
-    directory::{self, ClusterUpdate, Directory},
-    http::{answer::Answer, headers},
-    sites::Snapshot,
-};
+use crate::config::PublicConfig;
 
 /// Unix milliseconds of a time in Seoul.
 pub(super) fn at(time: &str) -> i64 {
@@ -58,7 +58,7 @@ pub(super) fn site(
             name: format!("약국 {code}"),
             address: address.to_owned(),
             site_type: SiteType::PHARMACY,
-            region: Region::new(crate::sites::region::region_of(address)).unwrap(),
+            region: Region::new(quorate_gateway_view::sites::region::region_of(address)).unwrap(),
             coordinates: place
                 .and_then(|(latitude, longitude)| Coordinates::new(latitude, longitude)),
         },
@@ -95,9 +95,9 @@ pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
 pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> {
     let env = Env::system();
     let directory = Arc::new(Directory::new("demo"));
-    let program = directory::tests::program("kr", "Asia/Seoul", &["mask", "soap"]);
+    let program = quorate_gateway_view::fixtures::program("kr", "Asia/Seoul", &["mask", "soap"]);
     directory.apply(ClusterUpdate {
-        view: Some(directory::tests::view_with_programs(
+        view: Some(quorate_gateway_view::fixtures::view_with_programs(
             1,
             "demo",
             1,
@@ -109,10 +109,10 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
         levels_only,
         ..PublicConfig::new(([127, 0, 0, 1], 0).into())
     };
-    let snapshot = Arc::new(Snapshot::new(env.clone(), Some(&config)));
+    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
     let app = Arc::new(App::new(
         config,
-        &crate::Languages::default(),
+        &quorate_gateway_http::languages::Languages::default(),
         directory,
         snapshot,
         env,

@@ -246,7 +246,7 @@ mod tests {
     use quorate_proto::program::{Digits, ProgramDraft, Rotation, sample};
 
     use super::*;
-    use crate::public::tests::at;
+    use crate::tests::at;
 
     /// Two a week. Birth years ending in 1 and 6 buy on Mondays, and so on; weekends and 5 May 2020 are open.
     fn program(window: WindowKind) -> Program {

@@ -3,7 +3,7 @@
 //! An invalid or unknown parameter is an error that names it. Times are RFC 3339 with the offset of the program's time
 //! zone. Every answer says how old its data can be.
 
-pub(crate) mod deltas;
+pub mod deltas;
 mod formats;
 pub(super) mod programs;
 mod query;
@@ -14,9 +14,9 @@ pub(super) mod status;
 pub(super) mod today;
 
 use http::StatusCode;
+use quorate_gateway_http::answer::{Answer, PROBLEM};
 use serde::Serialize;
 
-use crate::http::answer::{Answer, PROBLEM};
 use query::ParameterError;
 
 /// An error (RFC 9457).
@@ -46,8 +46,8 @@ pub(super) fn problem(status: StatusCode, detail: &str, parameter: Option<&str>)
     Answer::new(status, PROBLEM, body)
 }
 
-/// Reads the parameters of every path, for [`crate::decoders`].
-pub(crate) fn read(query: &str, accept: &str) {
+/// Reads the parameters of every path, for the fuzzers.
+pub fn read(query: &str, accept: &str) {
     let _ = query::SitesQuery::parse(Some(query), Some(accept));
     let _ = query::Pairs::new(Some(query)).finish(&[]);
 }

@@ -27,27 +27,30 @@ use quorate_proto::{
 
 pub use person::RecordKeys;
 
-use crate::{
+use quorate_gateway_view::{
     directory::{Directory, Revision, Route, Target},
+    route::Refused,
+};
+
+use crate::{
     limits,
     nodes::{
         Nodes,
         pipeline::{Lost, Outgoing, Pipeline, Reply, SubmitError, Waiting},
     },
     retry::{Attempt, Failure, Next, Progress},
-    route::Refused,
 };
 
 /// An answer, and where it was decided.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Answered<T> {
-    pub(crate) answer: T,
-    pub(crate) position: LogPosition,
+pub struct Answered<T> {
+    pub answer: T,
+    pub position: LogPosition,
 }
 
 /// Why there is no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CallError {
+pub enum CallError {
     /// The shard found the command or query wrong. Nothing was written, and repeating it cannot help.
     Rejected(CommandError),
     /// See [`Failure`].
@@ -87,10 +90,10 @@ impl ShardAnswer for Answer {
 
 /// Sends to shards, wherever they are.
 #[derive(Clone)]
-pub(crate) struct Dispatcher {
-    pub(crate) directory: Arc<Directory>,
-    pub(crate) nodes: Arc<Nodes>,
-    pub(crate) env: Env,
+pub struct Dispatcher {
+    pub directory: Arc<Directory>,
+    pub nodes: Arc<Nodes>,
+    pub env: Env,
 }
 
 /// Who may answer a command or query.
@@ -113,13 +116,13 @@ enum Tried<A> {
 
 impl Dispatcher {
     /// Whether the last known leader of a shard accepts commands now.
-    pub(crate) fn reaches_leader(&self, shard: ShardId) -> bool {
+    pub fn reaches_leader(&self, shard: ShardId) -> bool {
         let leader = self.directory.leader(shard);
         leader.is_some_and(|leader| self.nodes.is_open(leader.node))
     }
 
     /// Sends a command to its shard, which decides and records it. `deadline` is by the monotonic clock.
-    pub(crate) async fn write<T: TryFrom<Outcome>>(
+    pub async fn write<T: TryFrom<Outcome>>(
         &self,
         target: impl Into<Target>,
         command: &GatewayCommand,
@@ -143,7 +146,7 @@ impl Dispatcher {
     }
 
     /// Sends a query to its shard, which answers it. `deadline` is by the monotonic clock.
-    pub(crate) async fn read<T: TryFrom<Answer>>(
+    pub async fn read<T: TryFrom<Answer>>(
         &self,
         target: impl Into<Target>,
         query: &Query,
@@ -414,7 +417,7 @@ fn refused<A>(refusal: &Refusal, route: &Route) -> Tried<A> {
 }
 
 /// Reads a reply as the dispatcher does, for fuzzing.
-pub(crate) fn read_any(reply: Reply) {
+pub fn read_any(reply: Reply) {
     match reply {
         Reply::Write(write) => drop(decode::<Outcome>(&write.outcome)),
         Reply::Query(query) => drop(decode::<Answer>(&query.answer)),

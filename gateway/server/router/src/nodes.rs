@@ -4,9 +4,9 @@
 //! A node that leaves the view loses its connection, and commands in progress there are lost. Which node to use is
 //! decided by `route`, and when to try again by `retry`.
 
-pub(crate) mod calls;
+pub mod calls;
 mod connection;
-pub(crate) mod dial;
+pub mod dial;
 mod events;
 mod founding;
 mod grpc;
@@ -14,7 +14,7 @@ pub(crate) mod pipeline;
 mod probe;
 mod propose;
 mod reach;
-pub(crate) mod repair;
+pub mod repair;
 mod reports;
 mod seeds;
 mod sites;
@@ -33,19 +33,22 @@ use quorate_proto::{
     shard_map::ShardMap,
 };
 
-pub(crate) use calls::ReplicaSummary;
-pub(crate) use dial::{NodeCallError, SystemError};
-pub(crate) use grpc::GrpcDial;
-pub(crate) use reach::{Reach, Reached};
+pub use calls::ReplicaSummary;
+pub use dial::{NodeCallError, SystemError};
+pub use grpc::GrpcDial;
+pub use reach::{Reach, Reached};
+pub use reports::Reporter;
 
-use crate::{activity::Activity, directory::Directory, limits, sites::Snapshot};
+use quorate_gateway_view::{directory::Directory, sites::Snapshot};
+
+use crate::limits;
 use connection::{Connected, Contact};
 use dial::{Dial, NodeConnection};
 use pipeline::Pipeline;
 use probe::Prober;
 
 /// What every connection needs.
-pub(crate) struct Context {
+pub struct Context {
     pub(crate) cluster_id: String,
     pub(crate) directory: Arc<Directory>,
     /// Filled from the site feeds.
@@ -54,7 +57,7 @@ pub(crate) struct Context {
     /// False in a public gateway: nodes accept no commands from it.
     pub(crate) sends_commands: bool,
     /// What is reported to every node. `None` in a public gateway.
-    pub(crate) activity: Option<Arc<Activity>>,
+    pub(crate) activity: Option<Arc<dyn Reporter>>,
     pub(crate) reach: Reach,
     pub(crate) env: Env,
 }
@@ -62,7 +65,7 @@ pub(crate) struct Context {
 impl Context {
     /// Whether this gateway would sell if the nodes that answer it led all shards. Only then should leaders move towards it.
     fn could_sell(&self) -> bool {
-        self.reach.quorum_answers() && !self.activity.as_deref().is_some_and(Activity::lacks_pepper)
+        self.reach.quorum_answers() && !self.activity.as_deref().is_some_and(Reporter::lacks_pepper)
     }
 }
 
@@ -92,7 +95,7 @@ impl Drop for Link {
 }
 
 /// The gateway's connections, one for each node of the newest view.
-pub(crate) struct Nodes {
+pub struct Nodes {
     context: Arc<Context>,
     links: RwLock<BTreeMap<NodeId, Link>>,
     /// Those of [`Nodes::run`].
@@ -100,7 +103,7 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    pub(crate) fn new(context: Context) -> Arc<Nodes> {
+    pub fn new(context: Context) -> Arc<Nodes> {
         Arc::new(Nodes {
             context: Arc::new(context),
             links: RwLock::default(),
@@ -109,22 +112,22 @@ impl Nodes {
     }
 
     /// Whether this gateway tells its nodes that its calls keep waiting.
-    pub(crate) fn is_behind(&self) -> bool {
+    pub fn is_behind(&self) -> bool {
         self.context
             .activity
             .as_deref()
-            .is_some_and(Activity::is_behind)
+            .is_some_and(Reporter::is_behind)
     }
 
     /// Maintains a link to every node of the newest view, and reads a view from `seeds` (`host:port`) while too few nodes can
     /// be reached. Never returns.
-    pub(crate) async fn run(self: Arc<Nodes>, seeds: Vec<String>) {
+    pub async fn run(self: Arc<Nodes>, seeds: Vec<String>) {
         let seeds = self.seeds.get_or_init(|| seeds);
         join(self.follow_view(), seeds::run(&self, seeds)).await;
     }
 
     /// Lets every seed found the cluster. Returns the address of each one that did not take the request, and why.
-    pub(crate) async fn allow_founding(&self) -> Vec<(String, String)> {
+    pub async fn allow_founding(&self) -> Vec<(String, String)> {
         let seeds = self.seeds.get().map_or(&[][..], Vec::as_slice);
         seeds::allow_founding(&self.context, seeds).await
     }
@@ -135,7 +138,7 @@ impl Nodes {
     }
 
     /// Whether the node accepts commands now.
-    pub(crate) fn is_open(&self, node: NodeId) -> bool {
+    pub fn is_open(&self, node: NodeId) -> bool {
         self.links
             .read()
             .get(&node)
@@ -143,7 +146,7 @@ impl Nodes {
     }
 
     /// Whether the node has answered within the last few seconds (see [`probe`]). Always false in a public gateway.
-    pub(crate) fn answers(&self, node: NodeId) -> bool {
+    pub fn answers(&self, node: NodeId) -> bool {
         let links = self.links.read();
         links.get(&node).is_some_and(|it| it.prober.is_answered())
     }
@@ -155,7 +158,7 @@ impl Nodes {
     }
 
     /// How many nodes answer.
-    pub(crate) fn reached(&self) -> Reached {
+    pub fn reached(&self) -> Reached {
         let (is_majority, map) = (self.reaches_majority(), self.context.directory.view());
         let answers = |node| self.answers(node);
         map.map_or_else(Reached::default, |map| Reached {
@@ -166,13 +169,13 @@ impl Nodes {
     }
 
     /// Drops every link. Commands in progress are lost.
-    pub(crate) fn close(&self) {
+    pub fn close(&self) {
         let links = std::mem::take(&mut *self.links.write());
         drop(links);
     }
 
     /// Whether any node accepts commands now.
-    pub(crate) fn any_open(&self) -> bool {
+    pub fn any_open(&self) -> bool {
         self.links
             .read()
             .values()
@@ -180,13 +183,13 @@ impl Nodes {
     }
 
     /// Whether a node of another founding answers at the address of any node.
-    pub(crate) fn any_foreign(&self) -> bool {
+    pub fn any_foreign(&self) -> bool {
         let is_foreign = |link: &Link| matches!(*link.connected.borrow(), Contact::Foreign);
         self.links.read().values().any(is_foreign)
     }
 
     /// Whether the view has every scheduled change that is in force now (see [`reach`]).
-    pub(crate) fn has_current_view(&self) -> bool {
+    pub fn has_current_view(&self) -> bool {
         self.context.reach.is_current(self.context.env.monotonic())
     }
 

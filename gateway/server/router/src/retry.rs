@@ -78,7 +78,7 @@ pub(crate) enum Next {
 
 /// Why a call failed. Except with the first, nothing was recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
+pub enum Failure {
     /// It may have been recorded.
     OutcomeUnknown,
     /// The shard could not be reached in time.

@@ -13,6 +13,21 @@ use http::{
     header::{CACHE_CONTROL, RETRY_AFTER},
 };
 use http_body_util::{BodyExt as _, Limited};
+use quorate_gateway_access::{
+    admission::{self, HolderReader},
+    errors,
+};
+use quorate_gateway_api::{
+    parse,
+    service::{Shared, holders},
+};
+use quorate_gateway_http::{
+    answer::{Answer, JSON},
+    gzip,
+    http1::{self, Handler, Incoming, TimeShare},
+    languages::Languages,
+    web::{self, File},
+};
 use quorate_link::{ClearId, proxies::Listener, shares::Network};
 use quorate_proto::{
     card::{self, Card},
@@ -24,25 +39,18 @@ use serde_json::{Value, json};
 use tonic::Status;
 use zeroize::Zeroizing;
 
-use super::{
-    Shared, holders,
-    till::{
-        languages::{self, TextFile},
-        look,
-    },
+use super::till::{
+    languages::{self, TextFile},
+    look,
 };
-use crate::{
-    admission::{self, HolderReader},
-    errors,
-    http::{
-        answer::{Answer, JSON},
-        gzip,
-        http1::{self, Handler, Incoming, TimeShare},
-        web::{self, File, file},
-    },
-    languages::Languages,
-    limits, parse,
-};
+use crate::limits;
+
+/// A file of `gateway/web` at its path.
+macro_rules! file {
+    ($($names:literal),+) => {
+        quorate_gateway_http::web_file!("../web", $($names),+)
+    };
+}
 
 const FILES: &[File] = &[
     file!("/", "card/index.html"),

@@ -32,16 +32,17 @@ use http::{
 use http_body_util::{BodyExt as _, Full};
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, MethodDescriptor};
+use quorate_gateway_access::{
+    admission::{self, ErrorBodies, Gate, Guard, Malformed},
+    errors,
+};
 use quorate_proto::{FILE_DESCRIPTOR_SET, status::ErrorReason};
 use tonic::{Code, Status, body::Body, service::Routes};
 use tower::Service;
 
 pub use self::error::code;
 use self::head::{Call, Codec};
-use crate::{
-    admission::{self, ErrorBodies, Gate, Guard, Malformed},
-    errors, limits,
-};
+use crate::limits;
 
 const PACKAGE: &str = "quorate.v1";
 

@@ -10,9 +10,8 @@ use futures_util::{
     future::BoxFuture,
     stream::{self, BoxStream, FuturesUnordered},
 };
+use quorate_gateway_access::readiness::Readiness;
 use tokio::sync::{mpsc, oneshot};
-
-use crate::readiness::Readiness;
 
 /// Serves until `shutdown`, and returns when all calls are finished. `start` makes a server from its connections and its signal to stop.
 pub(super) async fn serve<'a, Connection: Send + 'static, E>(

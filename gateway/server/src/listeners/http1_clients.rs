@@ -6,16 +6,14 @@ use std::{convert::Infallible, sync::Arc};
 
 use futures_util::FutureExt as _;
 use http::{Request, Response};
+use quorate_gateway_access::readiness::Readiness;
+use quorate_gateway_http::http1::{self, Incoming};
 use quorate_link::{Env, TlsStream};
 use tokio::sync::watch;
 use tonic::{body::Body, transport::server::Connected as _};
 use tower::Service;
 
-use crate::{
-    http::http1::{self, Incoming},
-    limits,
-    readiness::Readiness,
-};
+use crate::limits;
 
 /// Serves each connection in a task of its own.
 pub(super) struct Http1Clients<S> {

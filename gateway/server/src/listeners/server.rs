@@ -1,6 +1,6 @@
 //! Serves all services on one listener: as gRPC, and those of `quorate.v1` also by the [Connect protocol](super::connect).
 //!
-//! The health service reports `SERVING` while the gateway can sell (see [`readiness`](crate::readiness)).
+//! The health service reports `SERVING` while the gateway can sell (see [`readiness`](quorate_gateway_access::readiness)).
 //! When it is stopped, calls in progress have [`limits::DRAIN_TIMEOUT`] to finish.
 
 use std::{
@@ -12,6 +12,12 @@ use futures_util::{
     FutureExt as _, TryStreamExt as _,
     future::{Either, join, select},
 };
+use quorate_gateway_access::{
+    admission::{ErrorBodies, Gate, OpenCalls},
+    readiness::Readiness,
+};
+use quorate_gateway_admin::AdminService;
+use quorate_gateway_api::service::{Services, Shared, pepper};
 use quorate_link::{TaskHandle, TlsServer, aging};
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
@@ -30,12 +36,8 @@ use tonic::{service::Routes, transport::Server};
 use tonic_health::{ServingStatus, server::HealthReporter};
 use tower::layer::layer_fn;
 
-use super::{Services, Shared, connect, generations, http1_clients::Http1Clients, pepper};
-use crate::{
-    admission::{ErrorBodies, Gate, OpenCalls},
-    limits,
-    readiness::Readiness,
-};
+use super::{connect, generations, http1_clients::Http1Clients};
+use crate::limits;
 
 /// Names that the health service knows: the process as a whole, and each service.
 const HEALTH_NAMES: [&str; 8] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, HOLDERS, ADMIN];
@@ -90,6 +92,7 @@ pub(crate) async fn serve(
         metrics: shared.metrics.clone(),
         env: env.clone(),
     };
+    let admin = AdminService::new(shared.clone());
     let services = Services { shared };
     let (small, large) = (
         limits::TERMINAL_MESSAGE_BYTES_MAX,
@@ -100,8 +103,8 @@ pub(crate) async fn serve(
     let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
     let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
     let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
-    let feed = FeedServer::new(services.clone()).max_decoding_message_size(large);
-    let admin = AdminServer::new(services).max_decoding_message_size(large);
+    let feed = FeedServer::new(services).max_decoding_message_size(large);
+    let admin = AdminServer::new(admin).max_decoding_message_size(large);
     let health = health.max_decoding_message_size(small);
     let reflection_v1 = reflection_v1.max_decoding_message_size(small);
     let reflection_v1alpha = reflection_v1alpha.max_decoding_message_size(small);

@@ -11,6 +11,17 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, header::CONTENT_TYPE};
+use quorate_gateway_access::{
+    admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
+    errors,
+    readiness::NotReady,
+};
+use quorate_gateway_api::service::{Services, Shared};
+use quorate_gateway_http::{
+    http1::{self, Handler, Incoming, TimeShare},
+    languages::Languages,
+    unbuffered, web,
+};
 use quorate_link::{Shares, proxies::Listener};
 use quorate_proto::{
     status::ErrorReason,
@@ -24,18 +35,8 @@ use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
 use self::files::Files;
-use super::{Services, Shared, connect};
-use crate::{
-    admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
-    errors,
-    http::{
-        http1::{self, Handler, Incoming, TimeShare},
-        unbuffered, web,
-    },
-    languages::Languages,
-    limits,
-    readiness::NotReady,
-};
+use super::connect;
+use crate::limits;
 
 /// Serves until `shutdown`, then finishes the requests in progress.
 pub(crate) async fn serve(

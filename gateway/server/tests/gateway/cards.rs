@@ -65,7 +65,7 @@ impl Fuel {
         let fuel = Fuel {
             cluster,
             files: files.unwrap(),
-            vectors: serde_json::from_str(include_str!("../../../proto/vectors/cards.json"))
+            vectors: serde_json::from_str(include_str!("../../../../proto/vectors/cards.json"))
                 .unwrap(),
         };
         fuel.use_keys(&[0, 1]).await;

@@ -19,7 +19,7 @@ use crate::route::{self, Refused};
 
 /// Which shard a command or query is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
+pub enum Target {
     /// The one that owns this position when it is sent.
     Position(RingPosition),
     /// This one.
@@ -52,22 +52,22 @@ impl From<ShardId> for Target {
 
 /// Who leads a shard. Ordered by election: in openraft, a replica with a higher id can replace the leader within a term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Leader {
-    pub(crate) term: u64,
-    pub(crate) replica: ReplicaId,
-    pub(crate) node: NodeId,
+pub struct Leader {
+    pub term: u64,
+    pub replica: ReplicaId,
+    pub node: NodeId,
 }
 
 /// What one node reports about the cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClusterUpdate {
-    pub(crate) view: Option<ShardMap>,
+pub struct ClusterUpdate {
+    pub view: Option<ShardMap>,
     pub(crate) leaders: Vec<(ShardId, Leader)>,
 }
 
 /// Why a view from a node cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ViewError {
+pub enum ViewError {
     #[error(transparent)]
     Encoding(#[from] DecodeError),
     #[error(transparent)]
@@ -76,7 +76,7 @@ pub(crate) enum ViewError {
 
 impl ClusterUpdate {
     /// Reads a node's event. If its view is invalid, the update has none, and the error is returned as well.
-    pub(crate) fn read(event: &ClusterEvent) -> (ClusterUpdate, Option<ViewError>) {
+    pub fn read(event: &ClusterEvent) -> (ClusterUpdate, Option<ViewError>) {
         let leaders = event
             .leaderships
             .iter()
@@ -103,7 +103,7 @@ impl ClusterUpdate {
     }
 
     /// Adds a later update of the same node.
-    pub(crate) fn append(&mut self, later: ClusterUpdate) {
+    pub fn append(&mut self, later: ClusterUpdate) {
         self.view = later.view.or(self.view.take());
         let is_replaced = |shard| later.leaders.iter().any(|(it, _)| *it == shard);
         self.leaders.retain(|(shard, _)| !is_replaced(*shard));
@@ -113,14 +113,14 @@ impl ClusterUpdate {
 
 /// Where to send a command or query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Route {
-    pub(crate) shard: ShardId,
-    pub(crate) epoch: Epoch,
-    pub(crate) node: NodeId,
+pub struct Route {
+    pub shard: ShardId,
+    pub epoch: Epoch,
+    pub node: NodeId,
     /// The newest leader known when the route was chosen, whether or not it is `node`.
     pub(crate) leader: Option<Leader>,
     /// That of the view from which the route was chosen.
-    pub(crate) policy_version: u64,
+    pub policy_version: u64,
 }
 
 #[derive(Default)]
@@ -135,18 +135,18 @@ struct State {
 
 /// A state of the directory that a caller has seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Revision(u64);
+pub struct Revision(u64);
 
 /// The newest known view of the cluster, and the leader of each shard.
-pub(crate) struct Directory {
+pub struct Directory {
     cluster_id: String,
     /// Whether the cluster was founded in order to be filled from a backup.
-    pub(crate) is_successor: bool,
+    pub is_successor: bool,
     state: watch::Sender<State>,
 }
 
 impl Directory {
-    pub(crate) fn new(cluster_id: &str) -> Directory {
+    pub fn new(cluster_id: &str) -> Directory {
         Directory {
             cluster_id: cluster_id.to_owned(),
             is_successor: false,
@@ -154,12 +154,12 @@ impl Directory {
         }
     }
 
-    pub(crate) fn cluster_id(&self) -> &str {
+    pub fn cluster_id(&self) -> &str {
         &self.cluster_id
     }
 
     /// Applies an update. Returns whether anything changed.
-    pub(crate) fn apply(&self, update: ClusterUpdate) -> bool {
+    pub fn apply(&self, update: ClusterUpdate) -> bool {
         if let Some(view) = &update.view
             && view.cluster_id() != self.cluster_id
         {
@@ -180,7 +180,7 @@ impl Directory {
     }
 
     /// Forgets the view and the leaders, and applies an update of another founding.
-    pub(crate) fn start_over(&self, update: ClusterUpdate) {
+    pub fn start_over(&self, update: ClusterUpdate) {
         self.state.send_modify(|state| {
             *state = State {
                 revision: state.revision + 1,
@@ -191,40 +191,40 @@ impl Directory {
     }
 
     /// Wakes the callers that wait for a change, because other nodes can be reached now.
-    pub(crate) fn notify(&self) {
+    pub fn notify(&self) {
         self.state.send_modify(|state| state.revision += 1);
     }
 
     /// The newest view.
-    pub(crate) fn view(&self) -> Option<Arc<ShardMap>> {
+    pub fn view(&self) -> Option<Arc<ShardMap>> {
         self.state.borrow().view.clone()
     }
 
     /// Whether the newest view says that the cluster is being filled from a backup, or waits for that.
-    pub(crate) fn is_being_restored(&self) -> bool {
+    pub fn is_being_restored(&self) -> bool {
         let state = self.state.borrow();
         let view = state.view.as_ref();
         view.is_some_and(|map| map.view().is_being_restored() || self.awaits_restore(map))
     }
 
     /// Whether the cluster is a successor that is still empty. Its answers, such as "no such site", would be final and wrong.
-    pub(crate) fn awaits_restore(&self, map: &ShardMap) -> bool {
+    pub fn awaits_restore(&self, map: &ShardMap) -> bool {
         let view = map.view();
         self.is_successor && view.restored.is_none() && view.all_programs().next().is_none()
     }
 
     /// The peppers that the newest view names.
-    pub(crate) fn peppers(&self) -> Option<Peppers> {
+    pub fn peppers(&self) -> Option<Peppers> {
         self.state.borrow().view.as_ref()?.view().peppers
     }
 
     /// The leader of a shard, if any node has reported one.
-    pub(crate) fn leader(&self, shard: ShardId) -> Option<Leader> {
+    pub fn leader(&self, shard: ShardId) -> Option<Leader> {
         self.state.borrow().leaders.get(&shard).copied()
     }
 
     /// Whether a view and a leader of each of its shards, the system shard included, are known.
-    pub(crate) fn is_complete(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         let state = self.state.borrow();
         state.view.as_ref().is_some_and(|view| {
             let has_leader = |shard: &ShardInfo| state.leaders.contains_key(&shard.shard);
@@ -233,19 +233,19 @@ impl Directory {
     }
 
     /// The current state, for [`Directory::changed_since`].
-    pub(crate) fn revision(&self) -> Revision {
+    pub fn revision(&self) -> Revision {
         Revision(self.state.borrow().revision)
     }
 
     /// Completes once anything has changed since `seen`.
-    pub(crate) async fn changed_since(&self, seen: Revision) {
+    pub async fn changed_since(&self, seen: Revision) {
         let mut receiver = self.state.subscribe();
         // The directory owns the sender, so waiting cannot fail.
         let _ = receiver.wait_for(|state| state.revision > seen.0).await;
     }
 
     /// Runs work that depends on the ranges of the shards, and starts it again if a shard is split meanwhile.
-    pub(crate) async fn between_splits<F: Future>(
+    pub async fn between_splits<F: Future>(
         &self,
         mut map: Arc<ShardMap>,
         work: impl Fn(Arc<ShardMap>) -> F,
@@ -267,7 +267,7 @@ impl Directory {
     }
 
     /// Where to send a command or query for `target`, after the refusal `refused`.
-    pub(crate) fn route(
+    pub fn route(
         &self,
         target: Target,
         refused: Option<Refused>,
@@ -282,7 +282,7 @@ impl Directory {
     }
 
     /// A route to each replica of the shard of `target`.
-    pub(crate) fn routes_to_replicas(&self, target: Target) -> Vec<Route> {
+    pub fn routes_to_replicas(&self, target: Target) -> Vec<Route> {
         let state = self.state.borrow();
         let Some(shard) = state.shard(target) else {
             return Vec::new();
@@ -292,7 +292,7 @@ impl Directory {
     }
 
     /// Whether since the choice of this route another node was elected to lead the shard.
-    pub(crate) fn is_superseded(&self, route: &Route) -> bool {
+    pub fn is_superseded(&self, route: &Route) -> bool {
         let leader = self.leader(route.shard);
         leader.is_some_and(|leader| leader.node != route.node && Some(leader) > route.leader)
     }
@@ -361,7 +361,7 @@ impl State {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use futures_util::FutureExt as _;
@@ -375,77 +375,7 @@ pub(crate) mod tests {
     };
 
     use super::*;
-
-    /// A view of three nodes, with the system shard and `shards` data shards on all of them.
-    pub(crate) fn view(version: u64, cluster_id: &str, shards: u32) -> ShardMap {
-        view_with_programs(version, cluster_id, shards, Vec::new())
-    }
-
-    pub(crate) fn view_with_programs(
-        version: u64,
-        cluster_id: &str,
-        shards: u32,
-        programs: Vec<Program>,
-    ) -> ShardMap {
-        let info = |shard: u32, range| ShardInfo {
-            shard: ShardId(shard),
-            range,
-            epoch: Epoch(u64::from(shard != 0)),
-            replicas: (1..=3).map(|id| (ReplicaId(id), NodeId(id))).collect(),
-            next_replica_id: ReplicaId(4),
-            forming: None,
-            refilling: Vec::new(),
-            joining: None,
-            splitting: None,
-            chosen_leader: None,
-            repair: None,
-        };
-        let data = (1..).zip(even_split(shards));
-        let data = data.map(|(shard, range)| info(shard, Some(range)));
-        let node = |id| NodeInfo {
-            id: NodeId(id),
-            incarnation: 1,
-            address: format!("127.0.0.1:{id}"),
-            zone: String::new(),
-            supported: SupportedVersions::default(),
-        };
-        let view = ClusterView {
-            version,
-            cluster_id: cluster_id.to_owned(),
-            nodes: (1..=3).map(node).collect(),
-            shards: std::iter::once(info(0, None)).chain(data).collect(),
-            programs,
-            ..ClusterView::default()
-        };
-        ShardMap::new(&view).unwrap()
-    }
-
-    /// A program with this id, time zone and products, whose only rule is closed.
-    pub(crate) fn program(id: &str, time_zone: &str, products: &[&str]) -> Program {
-        let message = admin::Program {
-            id: id.to_owned(),
-            time_zone: time_zone.to_owned(),
-            products: products
-                .iter()
-                .map(|id| admin::Product {
-                    id: (*id).to_owned(),
-                    name: String::new(),
-                    ..Default::default()
-                })
-                .collect(),
-            rules: vec![admin::RuleVersion {
-                id: "closed".to_owned(),
-                window: Some(admin::rule_version::Window::CalendarWeek(
-                    admin::CalendarWeek {},
-                )),
-                closed: true,
-                ..admin::RuleVersion::default()
-            }],
-            id_schemes: vec!["KR-RRN".to_owned()],
-            ..admin::Program::default()
-        };
-        Program::try_from(message).unwrap().with_version(1)
-    }
+    use crate::fixtures::view;
 
     fn leader(shard: u32, term: u64, node: u64) -> (ShardId, Leader) {
         let leader = Leader {

@@ -4,10 +4,10 @@ use quorate_proto::ids::{NodeId, ReplicaId};
 
 /// The last node that said it does not lead the shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Refused {
-    pub(crate) by: NodeId,
+pub struct Refused {
+    pub by: NodeId,
     /// The leader that it named.
-    pub(crate) hint: Option<NodeId>,
+    pub hint: Option<NodeId>,
 }
 
 /// The next node, or `None` if the caller should wait until the cluster changes.

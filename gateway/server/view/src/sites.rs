@@ -13,7 +13,7 @@ mod gazetteer;
 mod index;
 mod legacy_row;
 mod listing;
-pub(crate) mod plane;
+pub mod plane;
 mod scale;
 mod signs;
 mod site;
@@ -42,33 +42,33 @@ use quorate_proto::{
     text,
 };
 
-pub(crate) use areas::Area;
-pub(crate) use gazetteer::Gazetteer;
-pub(crate) use index::SiteIndex;
-pub(crate) use legacy_row::StockReport;
+pub use areas::Area;
+pub use gazetteer::Gazetteer;
+pub use index::SiteIndex;
+pub use legacy_row::StockReport;
 pub(crate) use listing::{Changes, Listing};
-pub(crate) use quorate_places::{region, romanize, spelling};
-pub(crate) use scale::{Scale, Scales};
-pub(crate) use site::{Shown, Site};
-pub(crate) use spatial::Near;
-pub(crate) use stock::{Level, Stock};
-pub(crate) use towns::Town;
+pub use quorate_places::{region, romanize, spelling};
+pub use scale::{Scale, Scales};
+pub use site::{Shown, Site};
+pub use spatial::Near;
+pub use stock::{Level, Stock};
+pub use towns::Town;
 
-use crate::{config::PublicConfig, limits};
+use crate::limits;
 use feed::{Feeds, RangeEnd};
 use site::Showing;
 
 /// The state of a shard's site feed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FeedStatus {
+pub struct FeedStatus {
     /// Whether all of the shard's sites are known.
-    pub(crate) is_complete: bool,
+    pub is_complete: bool,
     /// How many edits the index needs in order to have them all, once they are known.
     pub(crate) edits_needed: u64,
     /// When the last frame arrived, by the monotonic clock.
-    pub(crate) received_at: Duration,
+    pub received_at: Duration,
     /// The same instant in Unix milliseconds.
-    pub(crate) received_unix_ms: i64,
+    pub received_unix_ms: i64,
     /// When all of the shard's sites were last known, by the monotonic clock; `None`: never.
     pub(crate) complete_at: Option<Duration>,
     /// Where the shard's range ends.
@@ -76,11 +76,11 @@ pub(crate) struct FeedStatus {
     /// The time at its sender, Unix milliseconds: real time, or that of a trial's clock.
     pub(crate) sent_at_ms: i64,
     /// Age of the oldest sale that the shard had not yet delivered to its site, milliseconds.
-    pub(crate) outbox_lag_ms: u64,
+    pub outbox_lag_ms: u64,
 }
 
 /// An in-memory copy of all sites and their stock.
-pub(crate) struct Snapshot {
+pub struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, sites keep no details of their stock, no rows are rendered, and the listing stays empty.
     is_public: bool,
@@ -93,15 +93,26 @@ pub(crate) struct Snapshot {
     revoked_keys: RwLock<BTreeMap<KeyId, SiteCode>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
     showing: RwLock<Arc<Showing>>,
-    pub(crate) listing: Listing,
+    pub listing: Listing,
 }
 
 /// The rows after this site were rendered for other programs. See [`Snapshot::render_more`].
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Unrendered(SiteCode);
+pub struct Unrendered(SiteCode);
+
+/// Whom a gateway shows its sites.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// It has no public API.
+    Terminals,
+    /// The public sees levels of stock and their numbers.
+    Public,
+    /// The public sees only levels.
+    PublicLevels,
+}
 
 impl Snapshot {
-    pub(crate) fn new(env: Env, public: Option<&PublicConfig>) -> Snapshot {
+    pub fn new(env: Env, audience: Audience) -> Snapshot {
         let shown = Shown {
             program: None,
             product: None,
@@ -111,11 +122,11 @@ impl Snapshot {
         let showing = Showing {
             shown,
             scales: Scales::default(),
-            levels_only: public.is_some_and(|public| public.levels_only),
+            levels_only: audience == Audience::PublicLevels,
         };
         Snapshot {
             env,
-            is_public: public.is_some(),
+            is_public: audience != Audience::Terminals,
             applied: Mutex::default(),
             sites: RwLock::default(),
             suspended: RwLock::default(),
@@ -127,28 +138,28 @@ impl Snapshot {
     }
 
     /// Whether the site is suspended, according to the last report. False if there is none.
-    pub(crate) fn is_suspended(&self, site: &SiteCode) -> bool {
+    pub fn is_suspended(&self, site: &SiteCode) -> bool {
         self.suspended.read().contains(site)
     }
 
     /// Whether every known site is suspended.
-    pub(crate) fn are_all_suspended(&self) -> bool {
+    pub fn are_all_suspended(&self) -> bool {
         let sites = self.sites.read().len();
         self.suspended.read().len() >= sites
     }
 
     /// A site that has revoked this key, if one was reported.
-    pub(crate) fn revoked_at(&self, key: KeyId) -> Option<SiteCode> {
+    pub fn revoked_at(&self, key: KeyId) -> Option<SiteCode> {
         self.revoked_keys.read().get(&key).copied()
     }
 
     /// The site with this code, even if it is closed.
-    pub(crate) fn site(&self, code: &SiteCode) -> Option<Arc<Site>> {
+    pub fn site(&self, code: &SiteCode) -> Option<Arc<Site>> {
         self.sites.read().get(code).cloned()
     }
 
     /// The time of the ledger, which in a trial is not real time, Unix milliseconds. Real time until a node has sent its own.
-    pub(crate) fn now_ms(&self) -> i64 {
+    pub fn now_ms(&self) -> i64 {
         let feeds = self.feeds.read();
         let newest = feeds.values().max_by_key(|feed| feed.received_at);
         newest.map_or_else(
@@ -162,13 +173,13 @@ impl Snapshot {
     }
 
     /// When all sites of the shard were last known, by the monotonic clock; `None`: never, or the shard no longer has this site.
-    pub(crate) fn complete_at(&self, shard: ShardId, site: SiteKey) -> Option<Duration> {
+    pub fn complete_at(&self, shard: ShardId, site: SiteKey) -> Option<Duration> {
         let feed = *self.feeds.read().get(&shard)?;
         feed.complete_at.filter(|_| feed.range_end.keeps(site))
     }
 
     /// Applies a frame of a site feed.
-    pub(crate) fn apply(&self, frame: &SiteFrame) {
+    pub fn apply(&self, frame: &SiteFrame) {
         let shard = ShardId(frame.shard);
         let sites = read_sites(&frame.sites);
         let mut applied = self.applied.lock();
@@ -266,7 +277,7 @@ impl Snapshot {
     }
 
     /// Sets how stock is shown. If that differs from before, all rows must be rendered again, and this renders the first page of them.
-    pub(crate) fn show(&self, shown: Shown, scales: Scales) -> Option<Unrendered> {
+    pub fn show(&self, shown: Shown, scales: Scales) -> Option<Unrendered> {
         let known = self.showing.read().clone();
         let has_same_rows = known.shown.product == shown.product
             && known.shown.zone == shown.zone
@@ -283,7 +294,7 @@ impl Snapshot {
     }
 
     /// Renders the next page of rows. Sites with other stock than before count as changed.
-    pub(crate) fn render_more(&self, Unrendered(after): Unrendered) -> Option<Unrendered> {
+    pub fn render_more(&self, Unrendered(after): Unrendered) -> Option<Unrendered> {
         self.render_page(Some(after))
     }
 
@@ -299,12 +310,12 @@ impl Snapshot {
         page.last().map(|last| Unrendered(last.profile.code))
     }
 
-    pub(crate) fn shown(&self) -> Shown {
+    pub fn shown(&self) -> Shown {
         self.showing.read().shown.clone()
     }
 
     /// All sites, also the closed ones, in the order of their codes. Other tasks run between two pages.
-    pub(crate) fn pages(self: Arc<Self>) -> impl Stream<Item = Vec<Arc<Site>>> + Send {
+    pub fn pages(self: Arc<Self>) -> impl Stream<Item = Vec<Arc<Site>>> + Send {
         stream::unfold((self, None), |(snapshot, after)| async move {
             tokio::task::yield_now().await;
             let page = snapshot.page(after);
@@ -322,23 +333,23 @@ impl Snapshot {
     }
 
     /// The newest index of the open sites.
-    pub(crate) fn index(&self) -> Arc<SiteIndex> {
+    pub fn index(&self) -> Arc<SiteIndex> {
         self.listing.index()
     }
 
     /// The state of every feed that has sent a frame.
-    pub(crate) fn feeds(&self) -> BTreeMap<ShardId, FeedStatus> {
+    pub fn feeds(&self) -> BTreeMap<ShardId, FeedStatus> {
         self.feeds.read().clone()
     }
 
     /// Whether all sites of this feed are known, and the public can find them.
-    pub(crate) fn is_listed(&self, feed: &FeedStatus) -> bool {
+    pub fn is_listed(&self, feed: &FeedStatus) -> bool {
         feed.is_complete && self.listing.has_edits(feed.edits_needed)
     }
 }
 
 /// Decodes the sites of a frame. Invalid ones are logged and left out.
-pub(crate) fn read_sites(sites: &[Bytes]) -> Vec<SiteState> {
+pub fn read_sites(sites: &[Bytes]) -> Vec<SiteState> {
     let site = |bytes: &Bytes| {
         let site = encoding::decode_lenient("site", bytes);
         site.inspect_err(|error| tracing::error!(%error, "a node sent an invalid site"))

@@ -11,6 +11,12 @@ use http::{
     HeaderMap, HeaderValue, Method, Request, StatusCode,
     header::{CACHE_CONTROL, COOKIE, LOCATION, SET_COOKIE, STRICT_TRANSPORT_SECURITY},
 };
+use quorate_gateway_http::{
+    answer::Answer,
+    gzip,
+    http1::{self, Handler, Incoming},
+    web,
+};
 use quorate_link::{
     Env, Staff,
     proxies::{Listener, Proxies, TrustedProxies},
@@ -18,16 +24,8 @@ use quorate_link::{
 use tokio::net::TcpListener;
 
 use super::{CALLS, answer_call, answer_file, is_from_page};
-pub use crate::http::http1::{Halves, Handshake};
-use crate::{
-    http::{
-        answer::Answer,
-        gzip,
-        http1::{self, Handler, Incoming},
-        web,
-    },
-    limits,
-};
+use crate::limits;
+pub use quorate_gateway_http::http1::{Halves, Handshake};
 
 /// Sends the browser to the provider.
 const SIGN_IN: &str = "/sign-in";

@@ -13,6 +13,7 @@ use quorate_common::{
     exit::Failure,
     keys,
 };
+use quorate_console::page::staff::Front;
 use quorate_console::{
     address,
     https::Identity,
@@ -20,7 +21,6 @@ use quorate_console::{
     provider::{Provider, Registration},
     sessions::Lifetimes,
 };
-use quorate_gateway::console::staff::Front;
 use quorate_link::{
     Env, IntegrationRole, OperatorRole, certs::Certificate, proxies::TrustedProxies,
 };

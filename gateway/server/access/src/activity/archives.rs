@@ -28,7 +28,7 @@ pub(super) fn keep(kept: &mut Vec<ArchiveStatus>, mut report: ArchiveReport, now
 }
 
 /// By place, the newest reports of the archivers that still report. If none does, the last report.
-pub(crate) fn current<'a>(
+pub fn current<'a>(
     all: impl Iterator<Item = &'a ArchiveStatus>,
     now_ms: i64,
 ) -> Vec<ArchiveStatus> {

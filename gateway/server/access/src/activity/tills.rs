@@ -25,7 +25,7 @@ type Till = (SiteCode, DeviceId);
 type Part = HashMap<Till, AtomicU64>;
 
 /// The last calls of at most [`TILLS_MAX`] tills. Only a till's first call allocates memory or takes an exclusive lock.
-pub(crate) struct Tills {
+pub struct Tills {
     parts: [RwLock<Part>; TILL_TABLE_PARTS],
 }
 

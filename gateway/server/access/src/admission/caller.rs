@@ -10,7 +10,7 @@ use crate::auth::Session;
 
 /// A call of a terminal, as far as it is known before its message is read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Caller {
+pub struct Caller {
     pub(super) class: Class,
     pub(super) kind: Kind,
     pub(super) source: Source,
@@ -40,7 +40,7 @@ pub(super) enum Lane {
 
 /// What a call is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub enum Kind {
     /// A sale: the customer is waiting.
     Sale,
     /// A settlement or a void of a sale.
@@ -79,7 +79,7 @@ pub(super) enum Group {
 
 impl Caller {
     /// A terminal with a session.
-    pub(crate) fn new(session: &Session, kind: Kind) -> Self {
+    pub fn new(session: &Session, kind: Kind) -> Self {
         Self {
             class: Class::Sites(session.site.site_type),
             kind,

@@ -2,60 +2,44 @@
 
 use std::time::Duration;
 
-use http::{HeaderMap, HeaderValue};
-
 use crate::limits;
 
-pub(crate) const HEADER: &str = "grpc-timeout";
+pub const HEADER: &str = "grpc-timeout";
 
 /// How long calls of a service may take.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TimeLimits {
+pub struct TimeLimits {
     /// For calls without a deadline.
     pub(crate) default: Duration,
     /// Longest deadline that is honoured.
-    pub(crate) max: Duration,
+    pub max: Duration,
 }
 
 /// For terminals.
-pub(crate) const TERMINAL: TimeLimits = TimeLimits {
+pub const TERMINAL: TimeLimits = TimeLimits {
     default: limits::CALL_TIMEOUT_DEFAULT,
     max: limits::CALL_TIMEOUT_MAX,
 };
 
 /// For operators.
-pub(crate) const OPERATOR: TimeLimits = TimeLimits {
+pub const OPERATOR: TimeLimits = TimeLimits {
     default: limits::ADMIN_TIMEOUT_DEFAULT,
     max: limits::ADMIN_TIMEOUT_MAX,
 };
 
-/// The time within which the answer must be sent; zero: the deadline has passed. As in other gRPC implementations, a
-/// header that cannot be parsed counts as absent.
-pub(crate) fn time_for_answer(header: Option<&[u8]>, allowed: TimeLimits) -> Duration {
-    let requested = header.and_then(read).unwrap_or(allowed.default);
-    let granted = requested.min(allowed.max);
+/// The time within which the answer must be sent; zero: the deadline has passed. `timeout`: what the caller allows.
+pub fn time_for_answer(timeout: Option<Duration>, allowed: TimeLimits) -> Duration {
+    let granted = timeout.unwrap_or(allowed.default).min(allowed.max);
     granted - limits::ANSWER_MARGIN_MAX.min(granted / 10)
 }
 
 /// Whether the deadline has passed already. Nodes count in whole milliseconds, so less than one counts as zero.
-pub(crate) fn has_passed(header: &[u8]) -> bool {
-    read(header).is_some_and(|time| time < limits::TIME_LEFT_MIN)
+pub(super) fn has_passed(timeout: Duration) -> bool {
+    timeout < limits::TIME_LEFT_MIN
 }
 
-/// Takes the time for which a call has waited off its header, if that is a millisecond or more.
-pub(crate) fn shorten(headers: &mut HeaderMap, waited: Duration) {
-    if waited.as_millis() > 0
-        && let Some(time) = headers.get(HEADER).and_then(|it| read(it.as_bytes()))
-    {
-        let left = time.saturating_sub(waited).min(OPERATOR.max);
-        if let Ok(value) = HeaderValue::try_from(format!("{}m", left.as_millis())) {
-            headers.insert(HEADER, value);
-        }
-    }
-}
-
-/// One to eight digits and a unit.
-fn read(header: &[u8]) -> Option<Duration> {
+/// Reads the header: one to eight digits and a unit. As in other gRPC implementations, anything else counts as no header.
+pub fn read(header: &[u8]) -> Option<Duration> {
     let (unit, digits) = header.split_last()?;
     if digits.is_empty() || digits.len() > 8 {
         return None;
@@ -108,7 +92,9 @@ mod tests {
     #[test]
     fn the_answer_is_sent_before_the_deadline() {
         let ms = Duration::from_millis;
-        let terminal = |header: Option<&str>| time_for_answer(header.map(str::as_bytes), TERMINAL);
+        let terminal = |header: Option<&str>| {
+            time_for_answer(header.and_then(|it| read(it.as_bytes())), TERMINAL)
+        };
         assert_eq!(terminal(Some("100m")), ms(90));
         assert_eq!(terminal(Some("2S")), ms(1850));
         assert_eq!(terminal(None), ms(4850));
@@ -120,7 +106,11 @@ mod tests {
     #[test]
     fn less_than_a_millisecond_counts_as_passed() {
         for (header, passed) in [("0S", true), ("999u", true), ("1m", false), ("x", false)] {
-            assert_eq!(has_passed(header.as_bytes()), passed, "{header}");
+            assert_eq!(
+                read(header.as_bytes()).is_some_and(has_passed),
+                passed,
+                "{header}"
+            );
         }
     }
 }

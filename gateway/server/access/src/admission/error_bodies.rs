@@ -24,14 +24,14 @@ use crate::limits;
 
 /// The errors that the clients of one listener have not taken yet.
 #[derive(Clone)]
-pub(crate) struct ErrorBodies {
+pub struct ErrorBodies {
     /// The listener runs its [`OpenCalls::close_stalled`].
-    pub(crate) open: Arc<OpenCalls>,
+    pub open: Arc<OpenCalls>,
     env: Env,
 }
 
 /// What is needed to answer one request with an error.
-pub(crate) struct Rejectable {
+pub struct Rejectable {
     error_bodies: ErrorBodies,
     peer: Option<PeerInfo>,
     /// Shared with the request.
@@ -39,13 +39,13 @@ pub(crate) struct Rejectable {
 }
 
 impl ErrorBodies {
-    pub(crate) fn new(env: Env) -> ErrorBodies {
+    pub fn new(env: Env) -> ErrorBodies {
         let open = OpenCalls::new(env.clone());
         ErrorBodies { open, env }
     }
 
     /// Keeps access to the body of a request, which the guard may drop.
-    pub(crate) fn prepare(&self, request: &mut Request<Body>) -> Rejectable {
+    pub fn prepare(&self, request: &mut Request<Body>) -> Rejectable {
         let body = std::mem::take(request.body_mut());
         let body = Arc::new(Mutex::new(body.into_data_stream().fuse()));
         let shared = body.clone();
@@ -61,7 +61,7 @@ impl ErrorBodies {
 
 impl Rejectable {
     /// Returns the error when the request has ended. If too many errors are waiting, returns its headers alone and at once.
-    pub(crate) async fn reject(self, error: Response<Body>) -> Response<Body> {
+    pub async fn reject(self, error: Response<Body>) -> Response<Body> {
         let ErrorBodies { open, env } = &self.error_bodies;
         let network = network_of(self.peer.as_ref().and_then(PeerInfo::address));
         let Ok(call) = open.open(Owner::Network(network), self.peer.clone()) else {

@@ -1,6 +1,6 @@
 //! Stands in front of all services. The message of a terminal's call is received before the call is admitted, so that a
 //! slow client does not hold a place, and decoded afterwards. The error of the decoder for messages that are too large
-//! gets a reason of the error table.
+//! gets a reason of the error table. What applies to a call is in its row of the [`methods`], and the handler gets a [`Call`].
 
 use std::{
     convert::Infallible,
@@ -23,7 +23,7 @@ use tonic::{Code, Status, body::Body};
 use tower::Service;
 
 use super::{
-    Admission, Caller, Kind, Permit, deadline, majority,
+    Admission, Call, Caller, Kind, Permit, deadline, majority,
     message::{self, Limit, Timed},
     metadata,
     open_calls::{OpenCall, OpenCalls, Owner, network_of},
@@ -33,32 +33,22 @@ use crate::{
     activity::Tills,
     auth::{Auth, Session},
     errors, limits,
-    lockout::{Lockout, Purpose},
+    lockout::Lockout,
+    methods::{self, Callers, Method},
     metrics::{CallEnd, Metrics},
     readiness::{NotReady, Readiness},
 };
 
-const SESSIONS: &str = "/quorate.v1.Sessions/";
-
-const CHECK: &str = "/quorate.v1.Ration/Check";
-
-const HEALTH: &str = "/grpc.health.v1.Health/Check";
-
-const HOLDERS: &str = "/quorate.v1.Holders/";
-
-/// The one call that a gateway takes before it knows a cluster.
-const FOUND_CLUSTER: &str = "/quorate.admin.v1.Admin/FoundCluster";
-
 /// What the guard needs to know a caller.
 #[derive(Clone)]
-pub(crate) struct Gate {
+pub struct Gate {
     pub(crate) auth: Arc<Auth>,
-    pub(crate) admission: Arc<Admission>,
+    pub admission: Arc<Admission>,
     pub(crate) open_calls: Arc<OpenCalls>,
     pub(crate) lockout: Arc<Lockout>,
     pub(crate) tills: Arc<Tills>,
     pub(crate) tracer: Tracer,
-    pub(crate) readiness: Arc<Readiness>,
+    pub readiness: Arc<Readiness>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) env: Env,
 }
@@ -66,7 +56,7 @@ pub(crate) struct Gate {
 /// Where a call comes from whose connection may carry those of other clients: a till's, or one that a proxy has forwarded. It is an
 /// extension of the request, and takes precedence over [`PeerInfo`].
 #[derive(Clone, Copy)]
-pub(crate) struct ClientAddress(pub(crate) IpAddr);
+pub struct ClientAddress(pub IpAddr);
 
 /// A call that may go on to its service.
 struct Admitted {
@@ -77,7 +67,7 @@ struct Admitted {
 
 /// Middleware that receives a call's message before the call is admitted.
 #[derive(Clone)]
-pub(crate) struct Guard<S> {
+pub struct Guard<S> {
     service: S,
     /// Shared, because the guard is cloned for every call.
     gate: Arc<Gate>,
@@ -109,24 +99,20 @@ where
             gate.env.monotonic().saturating_sub(waited.own),
             waited.class,
         );
-        let expects_sale = inlet.filter(|_| request.uri().path() == CHECK);
-        let is_sale = kind_of(request.uri().path()) == Some(Kind::Sale);
-        let asks_for_reach =
-            request.uri().path() == HEALTH && majority::is_needed(request.headers());
+        let method = methods::find(request.uri().path());
+        let expects_sale = inlet.filter(|_| method.precedes_a_sale);
+        let is_sale = method.lane == Some(Kind::Sale);
+        let asks_for_reach = method.reports_reach && majority::is_needed(request.headers());
         let peer = own_connection(&mut request);
-        let (owner, session) = gate.identify(&request);
-        let span = gate.trace(&request, owner);
+        let (owner, session) = gate.identify(&request, method);
+        let span = gate.trace(&request, method, owner);
         let answer = span.around(async move {
             let site_type = session.as_ref().ok().map(|it| it.site.site_type);
             let calls = &gate.metrics.calls;
             let meter = calls.start(request.uri().path(), site_type, &gate.env);
             let counted = gate.admission.reject_rate.count(owner, peer).await;
-            let session = match session {
-                Ok(ref session) => Ok(session),
-                Err(status) => Err(status),
-            };
             let Admitted { call, permit } = match gate
-                .admit(&mut request, (arrived_at, unread), owner, session)
+                .admit(&mut request, method, (arrived_at, unread), owner, &session)
                 .await
             {
                 Ok(admitted) => admitted,
@@ -165,12 +151,16 @@ where
 
 impl Gate {
     /// Puts a guard in front of services.
-    pub(crate) fn guard<S>(&self, service: S) -> Guard<S> {
+    pub fn guard<S>(&self, service: S) -> Guard<S> {
         let gate = Arc::new(self.clone());
         Guard { service, gate }
     }
 
-    fn identify(&self, request: &Request<Body>) -> (Owner, Result<Session, Status>) {
+    fn identify(
+        &self,
+        request: &Request<Body>,
+        method: &Method,
+    ) -> (Owner, Result<Session, Status>) {
         let session = self.auth.session(request.headers());
         if let Ok(session) = &session {
             let till = (session.site.code, session.device);
@@ -184,13 +174,12 @@ impl Gate {
             }
         }
         let peer = request.extensions().get::<PeerInfo>();
-        let is_login = request.uri().path().starts_with(SESSIONS);
         let has_certificate = peer.is_some_and(PeerInfo::has_certificate);
         let network = network_of(address_of(request));
         let owner = match &session {
             Ok(session) => Owner::Device(session.site.code, session.device),
-            Err(_) if is_login => Owner::Login(network),
-            Err(_) if has_certificate && request.uri().path().starts_with(HOLDERS) => {
+            Err(_) if method.callers == Callers::Devices => Owner::Login(network),
+            Err(_) if has_certificate && method.callers == Callers::HolderApps => {
                 Owner::HolderApp(network)
             }
             Err(_) if has_certificate => Owner::Operator(network),
@@ -200,11 +189,11 @@ impl Gate {
     }
 
     /// Only sales and look-ups with a valid session are traced, so that unauthenticated callers cannot use up the samples.
-    fn trace(&self, request: &Request<Body>, owner: Owner) -> Span {
+    fn trace(&self, request: &Request<Body>, method: &Method, owner: Owner) -> Span {
         let is_traced = self.tracer.is_on()
             && matches!(owner, Owner::Device(..))
             && matches!(
-                kind_of(request.uri().path()),
+                method.lane,
                 Some(Kind::Sale | Kind::Correction | Kind::Check)
             );
         if is_traced {
@@ -219,44 +208,42 @@ impl Gate {
     async fn admit(
         &self,
         request: &mut Request<Body>,
+        method: &'static Method,
         (arrived_at, unread): (Duration, Duration),
         owner: Owner,
-        session: Result<&Session, Status>,
+        session: &Result<Session, Status>,
     ) -> Result<Admitted, Status> {
         metadata::check(request)?;
         let headers = request.headers();
-        let timeout = headers
-            .get(deadline::HEADER)
-            .map(http::HeaderValue::as_bytes);
+        let timeout = headers.get(deadline::HEADER);
+        let timeout = timeout.and_then(|it| deadline::read(it.as_bytes()));
         if timeout.is_some_and(deadline::has_passed) {
             return Err(errors::deadline_passed());
         }
-        let path = request.uri().path();
-        let is_terminal = path.starts_with("/quorate.v1.");
+        let needs_nodes = method.callers.are_clients();
         let time = deadline::time_for_answer(timeout, deadline::TERMINAL);
         let waited = || self.env.monotonic().saturating_sub(arrived_at);
         let time_left = || time.saturating_sub(waited());
-        if path.starts_with("/quorate.") && path != FOUND_CLUSTER {
-            let admitted = self.readiness.admit(is_terminal, time_left()).await;
+        if method.needs_cluster {
+            let admitted = self.readiness.admit(needs_nodes, time_left()).await;
             admitted.map_err(|why| errors::not_ready(why, &self.env))?;
             if majority::is_needed(headers) {
                 majority::check(self.readiness.reached(), &self.env)?;
             }
             self.auth.check_peppers()?;
         }
-        if is_terminal {
+        if needs_nodes {
             self.lockout.check_cluster()?;
         }
         let peer = request.extensions().get::<PeerInfo>().cloned();
-        let caller = self.caller(path, session, address_of(request))?;
-        // Answers to operators may take minutes on a slow line. Strangers only get errors from this service.
-        let in_time = !path.starts_with("/quorate.admin.v1.Admin/");
+        let caller = self.caller(method, session, address_of(request))?;
+        // Answers to operators may take minutes on a slow line. Unauthenticated callers only get errors from this service.
+        let in_time = !method.callers.are_operators();
         let call = self.open_calls.open(owner, peer.filter(|_| in_time));
         if let (Err(_), Some(caller)) = (&call, caller) {
             self.admission.count_rejection(caller);
         }
         let call = call?;
-        let streams = takes_a_stream(path);
         let body = std::mem::take(request.body_mut());
         let (body, permit) = match caller {
             Some(caller) => {
@@ -273,15 +260,20 @@ impl Gate {
                 (body, Some(permit))
             }
             None => {
-                let limit = match streams {
-                    true => Limit::NextPart(limits::STREAM_SILENCE_MAX),
-                    false => Limit::Whole(limits::MESSAGE_TIMEOUT),
+                let limit = if method.takes_a_stream {
+                    Limit::NextPart(limits::STREAM_SILENCE_MAX)
+                } else {
+                    Limit::Whole(limits::MESSAGE_TIMEOUT)
                 };
                 (Body::new(Timed::new(body, limit, self.env.clone())), None)
             }
         };
         *request.body_mut() = body;
-        deadline::shorten(request.headers_mut(), waited());
+        request.extensions_mut().insert(Call {
+            method,
+            session: session.clone(),
+            timeout: timeout.map(|it| it.saturating_sub(waited())),
+        });
         Ok(Admitted { call, permit })
     }
 
@@ -310,23 +302,19 @@ impl Gate {
     /// Who calls; `None` if the call has a limit of its own.
     fn caller(
         &self,
-        path: &str,
-        session: Result<&Session, Status>,
+        method: &Method,
+        session: &Result<Session, Status>,
         address: Option<SocketAddr>,
     ) -> Result<Option<Caller>, Status> {
-        Ok(match kind_of(path) {
-            None => None,
-            Some(Kind::Login) => Some(Caller::login(address)),
-            Some(kind) => {
-                let session = session?;
-                let purpose = match path {
-                    "/quorate.v1.Stock/GetStatement" => Purpose::Statement,
-                    _ => Purpose::Other,
-                };
-                self.lockout.check_known(session, purpose)?;
-                Some(Caller::new(session, kind))
-            }
-        })
+        let Some(kind) = method.lane else {
+            return Ok(None);
+        };
+        let Callers::Terminals(purpose) = method.callers else {
+            return Ok(Some(Caller::login(address)));
+        };
+        let session = session.as_ref().map_err(Status::clone)?;
+        self.lockout.check_known(session, purpose)?;
+        Ok(Some(Caller::new(session, kind)))
     }
 }
 
@@ -364,36 +352,6 @@ fn address_of(request: &Request<Body>) -> Option<SocketAddr> {
     }
 }
 
-/// What a method is for; `None` for those with limits of their own.
-fn kind_of(path: &str) -> Option<Kind> {
-    let (service, method) = path.trim_start_matches('/').split_once('/')?;
-    match (service, method) {
-        ("quorate.v1.Ration", "WaitForCapacity") => None,
-        // It needs no node, so answering it costs no more than rejecting it.
-        ("quorate.v1.Sessions", "GetChallenge") => None,
-        ("quorate.v1.Ration", "Record") => Some(Kind::Sale),
-        ("quorate.v1.Ration", "Void" | "Settle") => Some(Kind::Correction),
-        ("quorate.v1.Ration" | "quorate.v1.Stock", _) => Some(Kind::Check),
-        ("quorate.v1.Sessions", _) => Some(Kind::Login),
-        _ => None,
-    }
-}
-
-/// Whether clients send any number of messages, some of them later.
-fn takes_a_stream(path: &str) -> bool {
-    [
-        "/UploadSlips",
-        "/ImportSites",
-        "/ImportRegister",
-        "/ImportRows",
-        "/RestoreBackup",
-        "/RunVerification",
-        "/ServerReflectionInfo",
-    ]
-    .iter()
-    .any(|method| path.ends_with(method))
-}
-
 fn end_of(response: &Response<Body>) -> CallEnd {
     if response.headers().contains_key(Status::GRPC_STATUS) {
         let status = response.extensions().get::<Status>();
@@ -410,7 +368,7 @@ fn response_with_reason(response: Response<Body>) -> Response<Body> {
 }
 
 /// The status of a message that could not be decoded. Only the decoder uses `OUT_OF_RANGE`; the error table does not.
-pub(crate) fn with_reason(status: Status) -> Status {
+pub fn with_reason(status: Status) -> Status {
     match status.code() {
         Code::OutOfRange => errors::message_too_large(),
         _ => status,
@@ -431,16 +389,17 @@ mod tests {
     use futures_util::stream;
     use http_body_util::StreamBody;
     use hyper::body::Frame;
+    use quorate_gateway_view::{directory::Directory, sites::Snapshot};
     use quorate_link::Env;
     use quorate_proto::status::{ErrorReason, reason_of};
 
     use super::*;
     use crate::{
-        RotatingKeys, TerminalsConfig, admission::replay::VirtualClock, directory::Directory,
-        sites::Snapshot,
+        admission::replay::VirtualClock,
+        config::{RotatingKeys, TerminalsConfig},
     };
 
-    /// Answers every call with this code and its own headers, and counts them.
+    /// Answers every call with this code and what the guard has handed on, and counts them.
     #[derive(Clone)]
     struct Inner {
         code: Code,
@@ -459,7 +418,9 @@ mod tests {
         fn call(&mut self, request: Request<Body>) -> Self::Future {
             self.calls.fetch_add(1, Relaxed);
             let mut response = Status::new(self.code, "inner").into_http();
-            response.headers_mut().extend(request.headers().clone());
+            response
+                .extensions_mut()
+                .extend(request.extensions().clone());
             ready(Ok(response))
         }
     }
@@ -477,7 +438,7 @@ mod tests {
         let config = TerminalsConfig {
             listen: ([127, 0, 0, 1], 0).into(),
             tills: None,
-            holders: crate::HoldersConfig::default(),
+            holders: crate::config::HoldersConfig::default(),
             keys: RotatingKeys {
                 peppers: vec![[1; 32].into()],
                 voucher_keys: vec![[4; 32].into()],
@@ -501,7 +462,10 @@ mod tests {
             tills: Arc::default(),
             lockout: Arc::new(Lockout::new(
                 directory,
-                Arc::new(Snapshot::new(env.clone(), None)),
+                Arc::new(Snapshot::new(
+                    env.clone(),
+                    quorate_gateway_view::sites::Audience::Terminals,
+                )),
                 env.clone(),
             )),
             readiness: Readiness::new(Ok(()), env.clone()),
@@ -523,20 +487,6 @@ mod tests {
     }
 
     #[test]
-    fn every_stream_of_an_operator_may_take_its_time() {
-        let admin = include_str!("../../../proto/quorate/admin/v1/admin.proto");
-        let rpcs = admin
-            .lines()
-            .filter_map(|it| it.trim().strip_prefix("rpc "));
-        let rpcs: Vec<_> = rpcs.filter_map(|it| it.split_once('(')).collect();
-        assert!(!rpcs.is_empty());
-        for (name, request) in rpcs {
-            let is_stream = request.starts_with("stream ");
-            assert_eq!(takes_a_stream(&format!("/{name}")), is_stream, "{name}");
-        }
-    }
-
-    #[test]
     fn a_call_past_its_deadline_does_not_reach_the_service() {
         let passed = (Some(ErrorReason::DeadlinePassed), Code::DeadlineExceeded, 0);
         assert_eq!(call(Code::NotFound, Some("0m")), passed);
@@ -547,7 +497,7 @@ mod tests {
     const DELAY: Duration = Duration::from_millis(200);
 
     /// The timeout that the service sees of a login with one second. The result of `delay` is dropped after [`DELAY`].
-    fn timeout_after<T>(delay: impl FnOnce(&Gate, &mut Request<Body>) -> T) -> http::HeaderValue {
+    fn timeout_after<T>(delay: impl FnOnce(&Gate, &mut Request<Body>) -> T) -> Option<Duration> {
         let clock = Arc::new(VirtualClock::default());
         let gate = gate(Env {
             clock: clock.clone(),
@@ -562,7 +512,8 @@ mod tests {
         assert!((&mut call).now_or_never().is_none(), "it does not wait");
         clock.run_until(DELAY, &mut stream::empty::<()>());
         drop(held);
-        call.now_or_never().unwrap().unwrap().headers()[deadline::HEADER].clone()
+        let response = call.now_or_never().unwrap().unwrap();
+        response.extensions().get::<Call>().unwrap().timeout
     }
 
     #[test]
@@ -572,7 +523,7 @@ mod tests {
             let admit = || gate.admission.admit(other, Duration::MAX).now_or_never();
             std::iter::from_fn(|| admit()?.ok()).collect::<Vec<_>>()
         });
-        assert_eq!(timeout, "800m");
+        assert_eq!(timeout, Some(Duration::from_millis(800)));
     }
 
     #[test]
@@ -582,20 +533,20 @@ mod tests {
             let late = gate.env.clock.sleep(DELAY).map(|()| frame);
             *request.body_mut() = Body::new(StreamBody::new(late.into_stream()));
         });
-        assert_eq!(timeout, "800m");
+        assert_eq!(timeout, Some(Duration::from_millis(800)));
     }
 
     #[test]
     fn the_wait_after_a_flood_counts_against_the_deadline() {
         let timeout = timeout_after(|gate, request| {
-            let (owner, _) = gate.identify(request);
+            let (owner, _) = gate.identify(request, methods::find(request.uri().path()));
             let ahead = limits::UNSERVED_CALLS_AHEAD_MAX + DELAY;
             let calls = ahead.as_nanos() / limits::UNSERVED_CALL_INTERVAL.as_nanos();
             let begin = |_| gate.admission.reject_rate.count(owner, None).now_or_never();
             // All begin before the first one counts.
             drop((0..calls).map(begin).collect::<Vec<_>>());
         });
-        assert_eq!(timeout, "800m");
+        assert_eq!(timeout, Some(Duration::from_millis(800)));
     }
 
     #[test]
@@ -615,7 +566,8 @@ mod tests {
             request
                 .extensions_mut()
                 .insert(ClientAddress(address.into()));
-            gate.identify(&request).0
+            gate.identify(&request, methods::find(request.uri().path()))
+                .0
         };
         assert_eq!(owner([192, 0, 2, 1]), owner([192, 0, 2, 2]));
         assert_ne!(owner([192, 0, 2, 1]), owner([198, 51, 100, 1]));

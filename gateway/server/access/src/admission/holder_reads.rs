@@ -15,7 +15,7 @@ use crate::{errors, limits, metrics::Metrics};
 
 /// Who reads.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum HolderReader<'a> {
+pub enum HolderReader<'a> {
     /// The connected system with this name.
     System(&'a str),
     /// A visitor of the page for cards.
@@ -23,7 +23,7 @@ pub(crate) enum HolderReader<'a> {
 }
 
 /// The right of a read to be served.
-pub(crate) struct ReadPermit {
+pub struct ReadPermit {
     admission: Arc<Admission>,
     started: Started,
 }
@@ -49,7 +49,7 @@ enum Budget {
 
 impl Admission {
     /// Admits a read until the permit is dropped, and counts it.
-    pub(crate) fn admit_read(
+    pub fn admit_read(
         self: &Arc<Self>,
         reader: HolderReader<'_>,
         metrics: &Metrics,

@@ -20,7 +20,7 @@ pub(crate) struct Lists {
 }
 
 /// The place of one list, until it is dropped.
-pub(crate) struct ListPlace {
+pub struct ListPlace {
     lists: Arc<Lists>,
     device: Device,
 }

@@ -1,11 +1,12 @@
 //! Turns an operator's call away from a gateway that is cut off, if the caller has another gateway to ask. See [`quorate_proto::reach`].
 
 use http::{HeaderMap, HeaderValue};
+use quorate_gateway_router::nodes::Reached;
 use quorate_link::Env;
 use quorate_proto::reach::{HAS_MAJORITY_HEADER, NEEDS_MAJORITY_HEADER, NODES_REACHED_HEADER};
 use tonic::{Status, metadata::MetadataValue};
 
-use crate::{errors, nodes::Reached};
+use crate::errors;
 
 pub(super) fn is_needed(request: &HeaderMap) -> bool {
     request.contains_key(NEEDS_MAJORITY_HEADER)

@@ -25,7 +25,7 @@ pub(super) async fn receive(body: Body, time: Duration, env: &Env) -> Result<Bod
 }
 
 /// The same without a time limit, for a body that has one or has arrived.
-pub(crate) async fn collect(mut body: Body) -> Result<Bytes, Status> {
+pub async fn collect(mut body: Body) -> Result<Bytes, Status> {
     let mut message = BytesMut::new();
     let mut only = Bytes::new();
     while let Some(frame) = body.frame().await {

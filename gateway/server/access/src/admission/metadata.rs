@@ -17,7 +17,7 @@ const OVERHEAD_BYTES: usize = 32;
 /// An extension of a request in which a layer before the guard has found this error. The guard returns it, so that the request is
 /// counted like any other that is not served.
 #[derive(Clone)]
-pub(crate) struct Malformed(pub(crate) Status);
+pub struct Malformed(pub Status);
 
 pub(super) fn check<B>(request: &Request<B>) -> Result<(), Status> {
     if let Some(Malformed(status)) = request.extensions().get() {

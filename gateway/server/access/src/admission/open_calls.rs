@@ -66,7 +66,7 @@ pub(super) fn network_of(address: Option<SocketAddr>) -> Network {
 }
 
 /// Tracks each call from its first byte until the client has read the answer.
-pub(crate) struct OpenCalls {
+pub struct OpenCalls {
     state: Mutex<State>,
     env: Env,
 }
@@ -97,7 +97,7 @@ pub(crate) struct OpenCall {
 }
 
 impl OpenCalls {
-    pub(crate) fn new(env: Env) -> Arc<OpenCalls> {
+    pub fn new(env: Env) -> Arc<OpenCalls> {
         Arc::new(OpenCalls {
             state: Mutex::default(),
             env,
@@ -137,7 +137,7 @@ impl OpenCalls {
     }
 
     /// Disconnects clients that do not take their answers. Never returns.
-    pub(crate) async fn close_stalled(self: Arc<Self>) {
+    pub async fn close_stalled(self: Arc<Self>) {
         loop {
             self.env.sleep(limits::STALLED_CHECK_INTERVAL).await;
             let stalled = self.stalled(self.env.monotonic());
@@ -204,7 +204,7 @@ impl Drop for OpenCall {
 
 /// The body of a response. The server asks for the next part when the client has taken the last one.
 struct Answer {
-    body: Body,
+    pub body: Body,
     call: OpenCall,
 }
 

@@ -5,17 +5,16 @@ use quorate_link::trace::{Span, TraceParent, Tracer, Value};
 use quorate_proto::status::{ErrorReason, reason_of};
 use tonic::{Code, Status};
 
-use crate::contract;
+use crate::methods;
 
 /// Begins the span of a call, if it is sampled. An invalid `traceparent` counts as none.
 pub(super) fn begin<B>(tracer: &Tracer, request: &Request<B>) -> Span {
-    let path = request.uri().path();
-    let Some(method) = contract::METHODS.iter().find(|method| method.path == path) else {
+    let Some((path, _)) = methods::BY_PATH.get_key_value(request.uri().path()) else {
         return Span::default();
     };
     let parent = request.headers().get(TraceParent::HEADER);
     let parent = parent.and_then(|parent| parent.to_str().ok()?.parse().ok());
-    tracer.sample(method.path.trim_start_matches('/'), parent)
+    tracer.sample(path.trim_start_matches('/'), parent)
 }
 
 /// Ends it with the call's status. An error has that in the headers.

@@ -24,20 +24,20 @@ const TAG_BYTES: usize = 32;
 const CHALLENGE_BYTES: usize = BODY_BYTES + TAG_BYTES;
 
 /// Issues and checks challenges.
-pub(crate) struct Challenger {
+pub struct Challenger {
     /// One for each key. The first issues, all check.
     keyed: Vec<KeyedMac>,
 }
 
 /// A challenge and when it expires, Unix milliseconds.
-pub(crate) struct Challenge {
-    pub(crate) bytes: [u8; CHALLENGE_BYTES],
-    pub(crate) expires_ms: i64,
+pub struct Challenge {
+    pub bytes: [u8; CHALLENGE_BYTES],
+    pub expires_ms: i64,
 }
 
 /// Why a challenge is not accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ChallengeError {
+pub enum ChallengeError {
     /// Issued by another cluster, or for another site or device.
     #[error("the challenge was not issued for this site and device")]
     Foreign,
@@ -48,7 +48,7 @@ pub(crate) enum ChallengeError {
 
 impl Challenger {
     /// With at least one key.
-    pub(crate) fn new(token_keys: &[Zeroizing<[u8; 32]>], cluster_id: &str) -> Challenger {
+    pub fn new(token_keys: &[Zeroizing<[u8; 32]>], cluster_id: &str) -> Challenger {
         let keyed = |token_key: &Zeroizing<[u8; 32]>| {
             let mut keyed = mac::keyed(&mac::derive(token_key, "quorate challenge v1"));
             update_with_length(&mut keyed, cluster_id.as_bytes());
@@ -60,7 +60,7 @@ impl Challenger {
     }
 
     /// A new challenge for this device.
-    pub(crate) fn issue(&self, site: &SiteCode, device: &DeviceId, env: &Env) -> Challenge {
+    pub fn issue(&self, site: &SiteCode, device: &DeviceId, env: &Env) -> Challenge {
         let lifetime_ms = limits::CHALLENGE_LIFETIME.as_millis() as i64;
         let expires_ms = env.unix_ms().saturating_add(lifetime_ms);
         let mut bytes = [0; CHALLENGE_BYTES];
@@ -73,7 +73,7 @@ impl Challenger {
     }
 
     /// Checks that the challenge was issued for this device and has not expired.
-    pub(crate) fn check(
+    pub fn check(
         &self,
         challenge: &[u8],
         site: &SiteCode,
@@ -111,19 +111,19 @@ fn update_with_length(mac: &mut KeyedMac, part: &[u8]) {
 }
 
 /// Reads a device's public key. A weak key is refused: forged signatures would be valid under it.
-pub(crate) fn public_key(bytes: &[u8]) -> Option<VerifyingKey> {
+pub fn public_key(bytes: &[u8]) -> Option<VerifyingKey> {
     let key = VerifyingKey::from_bytes(bytes.try_into().ok()?).ok()?;
     (!key.is_weak()).then_some(key)
 }
 
 /// Whether the device with this public key signed this challenge.
-pub(crate) fn signed_challenge(public: &[u8], challenge: &[u8], signature: &[u8]) -> bool {
+pub fn signed_challenge(public: &[u8], challenge: &[u8], signature: &[u8]) -> bool {
     signed_by(public, &[SIGNED_PREFIX, challenge].concat(), signature)
 }
 
 /// Whether the device with this public key signed this message, which must start with a prefix that no other kind of
 /// message has. Strict: refuses weak keys and non-canonical signatures.
-pub(crate) fn signed_by(public: &[u8], message: &[u8], signature: &[u8]) -> bool {
+pub fn signed_by(public: &[u8], message: &[u8], signature: &[u8]) -> bool {
     let Some(key) = public_key(public) else {
         return false;
     };

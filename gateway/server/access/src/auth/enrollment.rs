@@ -30,15 +30,15 @@ const LENGTH: usize = 12;
 const GROUP: usize = 4;
 
 /// A text that has the form of a code.
-pub(crate) struct TypedCode {
+pub struct TypedCode {
     /// The site that it names.
-    pub(crate) site: SiteCode,
+    pub site: SiteCode,
     given: [u8; LENGTH],
 }
 
 impl TypedCode {
     /// Ignores case, spaces and hyphens among the last characters.
-    pub(crate) fn parse(code: &str) -> Option<Self> {
+    pub fn parse(code: &str) -> Option<Self> {
         let is_between = |byte: &u8| matches!(byte, b'-' | b' ');
         let mut rest = code.trim_end().as_bytes();
         let mut given = [0; LENGTH];
@@ -60,7 +60,7 @@ impl TypedCode {
 }
 
 /// Issues and recognises codes.
-pub(crate) struct EnrollmentCodes {
+pub struct EnrollmentCodes {
     /// One for each key. The first issues, all are accepted.
     keyed: Vec<KeyedMac>,
 }
@@ -77,14 +77,14 @@ impl EnrollmentCodes {
     }
 
     /// The text of a code.
-    pub(crate) fn text(&self, site: &SiteCode, code: &TillCode) -> String {
+    pub fn text(&self, site: &SiteCode, code: &TillCode) -> String {
         let letters = letters(&self.keyed[0], site, code);
         let groups = letters.chunks(GROUP).map(String::from_utf8_lossy);
         format!("{site}-{}", groups.collect::<Vec<_>>().join("-"))
     }
 
     /// The number of the device, if the code was issued, and has neither expired nor been withdrawn. `codes` are those of its site.
-    pub(crate) fn read(&self, typed: &TypedCode, codes: &SiteCodes, now_ms: i64) -> Option<u16> {
+    pub fn read(&self, typed: &TypedCode, codes: &SiteCodes, now_ms: i64) -> Option<u16> {
         let TypedCode { site, given } = typed;
         let today = day_of(now_ms);
         let days = today..today + i64::from(CODE_DAYS_MAX);

@@ -16,15 +16,15 @@ use super::{
     Cards, Challenger, CitizenHasher, NationalId, Tokens, Vouchers, enrollment::EnrollmentCodes,
     mac,
 };
-use crate::{GatewayError, RotatingKeys, limits};
+use crate::{config::RotatingKeys, limits};
 
 /// The replaceable keys that all gateways of a cluster share.
-pub(crate) struct Keys {
-    pub(crate) challenger: Challenger,
-    pub(crate) tokens: Tokens,
-    pub(crate) enrollment_codes: EnrollmentCodes,
-    pub(crate) vouchers: Vouchers,
-    pub(crate) cards: Cards,
+pub struct Keys {
+    pub challenger: Challenger,
+    pub tokens: Tokens,
+    pub enrollment_codes: EnrollmentCodes,
+    pub vouchers: Vouchers,
+    pub cards: Cards,
     peppers: Vec<Pepper>,
     /// The first is published.
     sealing: Vec<SealingSecret>,
@@ -42,7 +42,7 @@ struct Pepper {
 }
 
 impl Keys {
-    pub(crate) fn new(keys: &RotatingKeys, cluster_id: &str) -> Result<Keys, GatewayError> {
+    pub(crate) fn new(keys: &RotatingKeys, cluster_id: &str) -> Result<Keys, InvalidKeys> {
         check("token_keys", &keys.token_keys)?;
         check("sealing_keys", &keys.sealing_keys)?;
         if keys.voucher_keys.is_empty() {
@@ -77,16 +77,16 @@ impl Keys {
     }
 
     /// In the order of the file.
-    pub(crate) fn pepper_names(&self) -> impl Iterator<Item = PepperName> {
+    pub fn pepper_names(&self) -> impl Iterator<Item = PepperName> {
         self.peppers.iter().map(|pepper| pepper.name)
     }
 
     /// The pepper for a new cluster.
-    pub(crate) fn first_pepper(&self) -> PepperName {
+    pub fn first_pepper(&self) -> PepperName {
         self.peppers[0].name
     }
 
-    pub(crate) fn has_pepper(&self, name: PepperName) -> bool {
+    pub fn has_pepper(&self, name: PepperName) -> bool {
         self.pepper_names().any(|own| own == name)
     }
 
@@ -102,17 +102,13 @@ impl Keys {
     }
 
     /// The key from which the terminals of a site derive the request ids of paper lists; `None`: there is no such pepper.
-    pub(crate) fn paper_list_key(
-        &self,
-        name: PepperName,
-        site: &SiteCode,
-    ) -> Option<Zeroizing<[u8; 32]>> {
+    pub fn paper_list_key(&self, name: PepperName, site: &SiteCode) -> Option<Zeroizing<[u8; 32]>> {
         let pepper = self.peppers.iter().find(|pepper| pepper.name == name)?;
         Some(mac::derive(&pepper.paper_lists, site.as_str()))
     }
 
     /// The key to which new slips are sealed.
-    pub(crate) fn published(&self) -> &SealingKey {
+    pub fn published(&self) -> &SealingKey {
         self.sealing[0].public()
     }
 
@@ -124,7 +120,7 @@ impl Keys {
     }
 
     /// The names of the keys in each file.
-    pub(crate) fn files(&self) -> [KeyFile; 5] {
+    pub fn files(&self) -> [KeyFile; 5] {
         let peppers = self.pepper_names().map(|name| name.to_string());
         let sealing = self.sealing.iter().map(|it| it.public().id().to_owned());
         [
@@ -155,14 +151,24 @@ impl Keys {
     }
 }
 
-fn check(field: &'static str, keys: &[Zeroizing<[u8; 32]>]) -> Result<(), GatewayError> {
+/// A list of [`RotatingKeys`] is empty, too long, or has a key twice.
+#[derive(Debug, thiserror::Error)]
+#[error("{field} {}", Self::WHY)]
+pub struct InvalidKeys {
+    /// The name of the list.
+    pub field: &'static str,
+}
+
+impl InvalidKeys {
+    /// What the list must be.
+    pub const WHY: &str = "must hold 1 to 8 keys, and none twice";
+}
+
+fn check(field: &'static str, keys: &[Zeroizing<[u8; 32]>]) -> Result<(), InvalidKeys> {
     let twice = (1..keys.len()).any(|index| keys[..index].contains(&keys[index]));
     match (1..=limits::KEYS_MAX).contains(&keys.len()) && !twice {
         true => Ok(()),
-        false => Err(GatewayError::Config {
-            field,
-            why: "must hold 1 to 8 keys, and none twice",
-        }),
+        false => Err(InvalidKeys { field }),
     }
 }
 
@@ -194,7 +200,7 @@ mod tests {
 
     use super::*;
 
-    fn keys(token: &[u8], sealing: &[u8]) -> Result<Keys, GatewayError> {
+    fn keys(token: &[u8], sealing: &[u8]) -> Result<Keys, InvalidKeys> {
         let keys = |bytes: &[u8]| bytes.iter().map(|byte| [*byte; 32].into()).collect();
         let keys = RotatingKeys {
             peppers: keys(&[1]),

@@ -17,15 +17,15 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 use super::mac::{self, KeyedMac};
-pub(crate) use card::{CardError, Cards, Printed};
+pub use card::{CardError, Cards, Printed};
 pub use national_id::korean_check_digit;
-pub(crate) use voucher::Vouchers;
+pub use voucher::Vouchers;
 
 /// A shorter ID is too likely to be a part of an innocent text.
 const MENTION_CHARACTERS_MIN: usize = 6;
 
 /// A well-formed national ID.
-pub(crate) struct NationalId {
+pub struct NationalId {
     pub(crate) scheme: IdScheme,
     /// The name of a scheme that the program defines.
     defined_as: Option<String>,
@@ -40,7 +40,7 @@ pub(crate) struct NationalId {
 /// What is wrong with an ID. The field at fault is the scheme for [`NationalIdError::Scheme`] and the number for all
 /// others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum NationalIdError {
+pub enum NationalIdError {
     /// Not supported.
     #[error(transparent)]
     Scheme(UnknownIdScheme),
@@ -76,7 +76,7 @@ impl NationalId {
     ///
     /// # Errors
     /// Names the problem and never repeats the ID.
-    pub(crate) fn parse(
+    pub fn parse(
         scheme: &str,
         number: Zeroizing<String>,
         now_unix_ms: i64,
@@ -130,7 +130,7 @@ impl NationalId {
 }
 
 /// Turns IDs into keys. Only gateways can, because only they have the pepper.
-pub(crate) struct CitizenHasher {
+pub struct CitizenHasher {
     keyed: KeyedMac,
 }
 

@@ -25,7 +25,7 @@ use super::{Session, mac};
 use crate::limits;
 
 /// Seals and opens tokens.
-pub(crate) struct Tokens {
+pub struct Tokens {
     /// The first seals, all open.
     keys: Vec<SymmetricKey<V4>>,
     assertion: String,
@@ -59,7 +59,7 @@ impl Opened {
 
 /// Why a token is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum TokenError {
+pub enum TokenError {
     /// Damaged, forged, or of another cluster.
     #[error("the session token is not valid here; open a session")]
     Invalid,
@@ -88,7 +88,7 @@ struct Claims<'a> {
 
 impl Tokens {
     /// With at least one key.
-    pub(crate) fn new(token_keys: &[Zeroizing<[u8; 32]>], cluster_id: &str) -> Tokens {
+    pub fn new(token_keys: &[Zeroizing<[u8; 32]>], cluster_id: &str) -> Tokens {
         let key = |token_key: &Zeroizing<[u8; 32]>| {
             let key = mac::derive(token_key, "quorate session token v1");
             SymmetricKey::from(&*key).expect("the library accepts 32 bytes")
@@ -101,7 +101,7 @@ impl Tokens {
     }
 
     /// Seals a session. `None` if a time is beyond the calendar or the library has no randomness.
-    pub(crate) fn seal(&self, session: &Session, now_ms: i64) -> Option<String> {
+    pub fn seal(&self, session: &Session, now_ms: i64) -> Option<String> {
         let claims = Claims {
             sub: session.site.code.as_str(),
             dev: session.device.as_str(),
@@ -117,7 +117,7 @@ impl Tokens {
     }
 
     /// Opens a token.
-    pub(crate) fn verify(&self, token: &str, now_ms: i64) -> Result<Session, TokenError> {
+    pub fn verify(&self, token: &str, now_ms: i64) -> Result<Session, TokenError> {
         let known = self.opened.lock().get(token);
         let session = match known {
             Some(session) => session,
@@ -150,7 +150,7 @@ impl Tokens {
 }
 
 /// The session that a decrypted token describes.
-pub(crate) fn session_of(claims: &str) -> Option<Session> {
+pub fn session_of(claims: &str) -> Option<Session> {
     let claims: Claims<'_> = serde_json::from_str(claims).ok()?;
     Some(Session {
         site: SaleSite {

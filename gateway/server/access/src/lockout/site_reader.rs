@@ -7,34 +7,32 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use parking_lot::Mutex;
+use quorate_gateway_router::dispatch::{CallError, Dispatcher};
 use quorate_proto::{
     cluster::{ClusterView, ShardInfo},
     ids::{ShardId, SiteCode, SiteKey},
     query::{Answer, Query},
 };
 
-use crate::{
-    dispatch::{CallError, Dispatcher},
-    limits,
-};
+use crate::limits;
 
 /// The answer of a site's shard.
-pub(crate) struct Found<T> {
-    pub(crate) answer: T,
+pub struct Found<T> {
+    pub answer: T,
     /// Whether it is the leader's, and so has every change that was acknowledged.
-    pub(crate) is_current: bool,
+    pub is_current: bool,
 }
 
 /// Reads from the shards of sites, and remembers whose leaders did not answer.
 #[derive(Default)]
-pub(crate) struct SiteReader {
+pub struct SiteReader {
     /// When that was last noticed, by the monotonic clock.
     silent: Mutex<BTreeMap<ShardId, Duration>>,
 }
 
 impl SiteReader {
     /// The leader's answer, or that of a replica if it `is_enough`. `deadline` is by the monotonic clock.
-    pub(crate) async fn read<T: TryFrom<Answer>>(
+    pub async fn read<T: TryFrom<Answer>>(
         &self,
         shards: &Dispatcher,
         site: SiteCode,

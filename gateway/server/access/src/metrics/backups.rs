@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_router::dispatch::{CallError, Dispatcher};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     audit::{AuditEntry, POSITION},
     limits::PAGE_ROWS_MAX,
@@ -11,15 +13,11 @@ use quorate_proto::{
 };
 use tokio::sync::{Notify, watch};
 
-use crate::{
-    directory::Target,
-    dispatch::{CallError, Dispatcher},
-    limits,
-};
+use crate::limits;
 
 /// When the last backup was completed.
 #[derive(Default)]
-pub(crate) struct LastBackup {
+pub struct LastBackup {
     completed_ms: watch::Sender<Option<i64>>,
     scraped: Notify,
 }
@@ -42,7 +40,7 @@ impl LastBackup {
     }
 
     /// Never returns.
-    pub(crate) async fn follow(self: Arc<Self>, shards: Dispatcher) {
+    pub async fn follow(self: Arc<Self>, shards: Dispatcher) {
         let mut progress = Progress::default();
         loop {
             self.scraped.notified().await;

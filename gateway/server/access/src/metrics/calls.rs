@@ -21,10 +21,8 @@ use quorate_proto::{
 };
 
 use super::tally::{SITE_TYPES, index_of, site_type_label};
-use crate::{contract, limits};
+use crate::limits;
 
-const TERMINALS: &str = "quorate.v1";
-const OPERATORS: &str = "quorate.admin.v1";
 const RECORD: &str = "/quorate.v1.Ration/Record";
 const CHECK: &str = "/quorate.v1.Ration/Check";
 const LOGIN: [&str; 2] = [
@@ -79,13 +77,15 @@ pub(crate) struct CallMeter<'c> {
 impl Calls {
     pub(super) fn new() -> Calls {
         let mut methods = BTreeMap::new();
-        for method in contract::METHODS.iter() {
-            let rows = match &*method.package {
-                TERMINALS => SITE_TYPES,
-                OPERATORS => 1,
+        for (path, method) in crate::methods::BY_PATH.iter() {
+            let rows = match method.callers {
+                callers if callers.are_clients() => SITE_TYPES,
+                callers if callers.are_operators() => 1,
                 _ => continue,
             };
-            methods.insert(method.path.clone(), Method::new(method.name.clone(), rows));
+            // The label has no package: `Ration/Record`.
+            let name = path.rsplit('.').next().unwrap_or(path);
+            methods.insert(path.clone(), Method::new(name.to_owned(), rows));
         }
         let other = Method::new("other".to_owned(), 1);
         Calls { methods, other }

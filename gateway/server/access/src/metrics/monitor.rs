@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_gateway_router::dispatch::Dispatcher;
 use quorate_link::{
     Certificates,
     monitoring::{Monitored, Page},
@@ -9,13 +10,13 @@ use quorate_link::{
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::{LastBackup, Metrics, Reading};
-use crate::{activity::Activity, admission::Admission, dispatch::Dispatcher, readiness::Readiness};
+use crate::{activity::Activity, admission::Admission, readiness::Readiness};
 
 /// Returns the age of the public data; `None` while it is incomplete.
 type DataAge = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
 
 /// The parts of a gateway that are monitored.
-pub(crate) struct Monitor {
+pub struct Monitor {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) certificates: Arc<Certificates>,
     pub(crate) readiness: Arc<Readiness>,

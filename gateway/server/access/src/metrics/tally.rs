@@ -12,7 +12,7 @@ const ENUM_NUMBERS: i32 = 256;
 pub(super) const SITE_TYPES: usize = 100;
 
 /// A counter for each value of an enum of the contract.
-pub(crate) struct Tally(Vec<Count>);
+pub struct Tally(Vec<Count>);
 
 struct Count {
     number: i32,
@@ -40,7 +40,7 @@ impl Tally {
     }
 
     /// Counts the value with this number, if it has a counter.
-    pub(crate) fn add(&self, number: i32) {
+    pub fn add(&self, number: i32) {
         if let Some(value) = self.0.iter().find(|value| value.number == number) {
             value.count.fetch_add(1, Relaxed);
         }
@@ -70,14 +70,14 @@ impl Count {
 }
 
 /// A counter for each type of site.
-pub(crate) struct BySiteType([AtomicU64; SITE_TYPES]);
+pub struct BySiteType([AtomicU64; SITE_TYPES]);
 
 impl BySiteType {
     pub(super) fn new() -> BySiteType {
         BySiteType([const { AtomicU64::new(0) }; SITE_TYPES])
     }
 
-    pub(crate) fn add(&self, site_type: SiteType) {
+    pub fn add(&self, site_type: SiteType) {
         self.0[index_of(Some(site_type))].fetch_add(1, Relaxed);
     }
 

@@ -23,7 +23,7 @@ use crate::{auth::Session, limits};
 
 /// What a device asks about a person.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum LookupKind {
+pub enum LookupKind {
     /// A check or a list.
     Read,
     /// A sale until it is granted, and each attempt to undo one: the answer says what the person has left.
@@ -33,7 +33,7 @@ pub(crate) enum LookupKind {
 }
 
 /// Each device's budget of look-ups without a sale.
-pub(crate) struct Lookups {
+pub struct Lookups {
     /// What one look-up takes from a budget.
     price: Duration,
     budgets: Mutex<HashMap<Key, Budget>>,
@@ -66,7 +66,7 @@ impl Budget {
 }
 
 /// Marks a sale as undecided until it is dropped.
-pub(crate) struct UndecidedSale<'a> {
+pub struct UndecidedSale<'a> {
     lookups: &'a Lookups,
     key: Key,
 }
@@ -82,16 +82,16 @@ impl Drop for UndecidedSale<'_> {
 
 /// A look-up that is not allowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Refused {
+pub struct Refused {
     /// When the next one is.
-    pub(crate) retry_after: Duration,
+    pub retry_after: Duration,
     /// Set once an hour for a device: the refusals that have not been logged.
-    pub(crate) to_log: Option<u64>,
+    pub to_log: Option<u64>,
 }
 
 impl Lookups {
     /// `per_minute`: 1 or more.
-    pub(crate) fn new(per_minute: u32) -> Lookups {
+    pub fn new(per_minute: u32) -> Lookups {
         Lookups {
             price: Duration::from_secs(60) / per_minute.max(1),
             budgets: Mutex::default(),
@@ -99,7 +99,7 @@ impl Lookups {
     }
 
     /// Takes a look-up from the device's budget. `person` is `None` if the ID was not valid.
-    pub(crate) fn take(
+    pub fn take(
         &self,
         session: &Session,
         kind: LookupKind,
@@ -130,7 +130,7 @@ impl Lookups {
     }
 
     /// Notes that a sale has taken its look-up, and may give it back in a moment.
-    pub(crate) fn undecided_sale(&self, session: &Session) -> UndecidedSale<'_> {
+    pub fn undecided_sale(&self, session: &Session) -> UndecidedSale<'_> {
         let key = key(session, LookupKind::Sale);
         if let Some(budget) = self.budgets().get_mut(&key) {
             budget.undecided += 1;
@@ -139,7 +139,7 @@ impl Lookups {
     }
 
     /// Whether the budget is used up, but an undecided sale may yet give its look-up back. It is then too early to refuse.
-    pub(crate) fn awaits_sales(&self, session: &Session, kind: LookupKind, now: Duration) -> bool {
+    pub fn awaits_sales(&self, session: &Session, kind: LookupKind, now: Duration) -> bool {
         self.budgets()
             .get(&key(session, kind))
             .is_some_and(|budget| {
@@ -148,7 +148,7 @@ impl Lookups {
     }
 
     /// Gives back every look-up of this person at the counter: the device has served them.
-    pub(crate) fn served(&self, session: &Session, person: CitizenKey) {
+    pub fn served(&self, session: &Session, person: CitizenKey) {
         let mut budgets = self.budgets();
         for kind in [LookupKind::Read, LookupKind::Sale] {
             if let Some(budget) = budgets.get_mut(&key(session, kind)) {
@@ -161,7 +161,7 @@ impl Lookups {
     }
 
     /// Makes the look-up of a void final. Otherwise the next sale to the person would pay for it, and could be undone in turn.
-    pub(crate) fn undone(&self, session: &Session, person: CitizenKey) {
+    pub fn undone(&self, session: &Session, person: CitizenKey) {
         if let Some(budget) = self.budgets().get_mut(&key(session, LookupKind::Sale))
             && let Some(last) = budget.people.iter_mut().rfind(|it| **it == Some(person))
         {
@@ -170,7 +170,7 @@ impl Lookups {
     }
 
     /// Gives back one look-up of this person: the call revealed nothing, or its line was recorded.
-    pub(crate) fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
+    pub fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
         if let Some(budget) = self.budgets().get_mut(&key(session, kind))
             && let Some(index) = budget.people.iter().rposition(|it| *it == Some(person))
         {

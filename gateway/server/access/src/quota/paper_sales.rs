@@ -17,21 +17,21 @@ use crate::limits;
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 
 /// Each device's daily quota of paper sales.
-pub(crate) struct PaperSales {
+pub struct PaperSales {
     per_day_max: u32,
     counts: Mutex<HashMap<DeviceDay, Count>>,
 }
 
 /// A device and the day of its sales.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct DeviceDay {
+pub struct DeviceDay {
     site: SiteCode,
     device: DeviceId,
     day: i64,
 }
 
 impl DeviceDay {
-    pub(crate) fn new(site: SiteCode, device: DeviceId, sold_at_ms: i64) -> DeviceDay {
+    pub fn new(site: SiteCode, device: DeviceId, sold_at_ms: i64) -> DeviceDay {
         DeviceDay {
             site,
             device,
@@ -48,14 +48,14 @@ struct Count {
 
 /// The device has recorded as many sales of that day as it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TooMany {
-    pub(crate) per_day_max: u32,
+pub struct TooMany {
+    pub per_day_max: u32,
     /// Set once for a device and day.
-    pub(crate) is_first: bool,
+    pub is_first: bool,
 }
 
 impl PaperSales {
-    pub(crate) fn new(per_day_max: u32) -> PaperSales {
+    pub fn new(per_day_max: u32) -> PaperSales {
         PaperSales {
             per_day_max,
             counts: Mutex::default(),
@@ -63,7 +63,7 @@ impl PaperSales {
     }
 
     /// Counts a sale before it is recorded.
-    pub(crate) fn take(&self, of: DeviceDay) -> Result<(), TooMany> {
+    pub fn take(&self, of: DeviceDay) -> Result<(), TooMany> {
         let mut counts = self.counts();
         if counts.len() >= limits::PAPER_SALE_DAYS_MAX && !counts.contains_key(&of) {
             // No device may be refused for want of memory.
@@ -81,7 +81,7 @@ impl PaperSales {
     }
 
     /// Counts a sale no longer: it was not recorded, or had been before.
-    pub(crate) fn give_back(&self, of: DeviceDay) {
+    pub fn give_back(&self, of: DeviceDay) {
         let mut counts = self.counts();
         if let Some(count) = counts.get_mut(&of) {
             count.sales = count.sales.saturating_sub(1);

@@ -4,6 +4,8 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_access::{auth::take_id, errors};
+use quorate_gateway_api::service::Shared;
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::RefusedRow,
@@ -19,7 +21,7 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::sender::{self, Row};
-use crate::{auth::take_id, errors, limits, service::Shared};
+use crate::limits;
 
 /// A row as it has arrived. Its ID is overwritten however the call ends.
 pub(super) struct Sent<Values> {

@@ -1,6 +1,9 @@
 //! Begins and lists numbered imports, and sets their guards. The shard of the audit log decides every step.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     actor,
     admin::{
@@ -24,11 +27,10 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::super::{Admitted, Unrecorded};
-use crate::{directory::Target, errors, parse, service::Shared};
 
 const KEEPER: Target = Target::Position(POSITION);
 
-pub(in crate::service::admin) async fn begin(
+pub(crate) async fn begin(
     shared: &Shared,
     request: &BeginImportRequest,
     call: Unrecorded,
@@ -53,13 +55,12 @@ pub(in crate::service::admin) async fn begin(
     Ok(to_message(&import, program))
 }
 
-pub(in crate::service::admin) async fn list(
+pub(crate) async fn list(
     shared: &Shared,
     request: &ListImportsRequest,
     admitted: &Admitted,
 ) -> Result<ListImportsResponse, Status> {
     let map = shared.shard_map(admitted.deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
     let named = Some(&request.program).filter(|it| !it.is_empty());
     let program = named.map(|id| super::program(&map, id)).transpose()?;
     let or_all = |number: u32, all: u32| if number == 0 { all } else { number.min(all) };
@@ -81,7 +82,7 @@ pub(in crate::service::admin) async fn list(
 }
 
 /// For the audit log.
-pub(in crate::service::admin) fn describe_guards(request: &SetImportGuardsRequest) -> String {
+pub(crate) fn describe_guards(request: &SetImportGuardsRequest) -> String {
     let parts = [
         request
             .approval_required
@@ -96,13 +97,12 @@ pub(in crate::service::admin) fn describe_guards(request: &SetImportGuardsReques
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-pub(in crate::service::admin) async fn set_guards(
+pub(crate) async fn set_guards(
     shared: &Shared,
     request: &SetImportGuardsRequest,
     admitted: &Admitted,
 ) -> Result<ImportGuards, Status> {
     let map = shared.shard_map(admitted.deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "")?;
     if request.mass_change_percent > Some(100) {
         return Err(errors::invalid("mass_change_percent", "must be 0 to 100"));
     }

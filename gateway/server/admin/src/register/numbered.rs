@@ -7,6 +7,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use futures_util::{StreamExt as _, stream::try_unfold};
 use jiff::civil::Date;
+use quorate_gateway_access::methods::actions;
+use quorate_gateway_access::{admission, errors};
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{
         EffectExample, EffectKind, ImportEffect, ImportRowsRequest, ImportRowsResponse, RowValues,
@@ -23,16 +26,13 @@ use quorate_proto::{
 use tonic::{Status, Streaming};
 
 use super::{
-    super::{
-        Admitted, Unrecorded, holder_in,
-        permissions::{IMPORT_REGISTER, PLAN_IMPORT},
-    },
     Responses,
     batch::{self, Checked, Sent},
     imports,
     sender::{Job, Sender, Written},
 };
-use crate::{admission, errors, limits, service::Shared};
+use crate::limits;
+use crate::{Admitted, Unrecorded, holder_in};
 
 /// The rows of a request, and which batch they are.
 type Batch = (u32, Vec<Sent<Option<RowValues>>>);
@@ -54,7 +54,7 @@ enum Purpose {
 }
 
 /// Returns a response for each request. A plan enters the audit log here, and an import did when it began.
-pub(in crate::service::admin) async fn import(
+pub(crate) async fn import(
     shared: Arc<Shared>,
     mut requests: Streaming<ImportRowsRequest>,
     call: Unrecorded,
@@ -157,15 +157,13 @@ impl Stream {
                 .iter()
                 .map(|it| holder_in(&it.row.citizen, program))
                 .collect();
-            let permission = if is_write {
-                IMPORT_REGISTER
+            let action = if is_write {
+                actions::IMPORT_REGISTER
             } else {
-                PLAN_IMPORT
+                actions::PLAN_IMPORT
             };
             self.admitted.deadline = shared.env().monotonic() + limits::REGISTER_COMMAND_TIMEOUT;
-            self.admitted
-                .record_each(shared, permission.action, &holders)
-                .await?;
+            self.admitted.record_each(shared, action, &holders).await?;
         }
         let sender = Sender {
             shared,

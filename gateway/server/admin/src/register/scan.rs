@@ -3,6 +3,9 @@
 //! Invariants: the import remembers how far its walk is, so any gateway can continue it; no page is sent while this gateway rejects
 //! terminals.
 
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     admin::{
         ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest, FlaggedSlip,
@@ -26,7 +29,7 @@ use super::{
     super::{Admitted, Unrecorded},
     imports, sender,
 };
-use crate::{directory::Target, errors, limits, parse, service::Shared};
+use crate::limits;
 
 #[derive(Clone, Copy)]
 enum Mode {
@@ -34,7 +37,7 @@ enum Mode {
     Change,
 }
 
-pub(in crate::service::admin) async fn count(
+pub(crate) async fn count(
     shared: &Shared,
     request: &CountRegisterRequest,
     admitted: &Admitted,
@@ -96,7 +99,7 @@ pub(in crate::service::admin) async fn count(
     })
 }
 
-pub(in crate::service::admin) async fn end_lacking(
+pub(crate) async fn end_lacking(
     shared: &Shared,
     request: &EndLackingRequest,
     call: Unrecorded,
@@ -105,7 +108,7 @@ pub(in crate::service::admin) async fn end_lacking(
     work(shared, import, Step::EndLacking, "", call).await
 }
 
-pub(in crate::service::admin) async fn undo(
+pub(crate) async fn undo(
     shared: &Shared,
     request: &UndoImportRequest,
     call: Unrecorded,

@@ -6,6 +6,12 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::{
+    dispatch::{CallError, RecordKeys},
+    retry::Failure,
+};
 use quorate_proto::{
     command::GatewayCommand,
     ids::{CitizenKey, ProgramId},
@@ -21,12 +27,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::{
-    dispatch::{CallError, RecordKeys},
-    errors, limits,
-    retry::Failure,
-    service::Shared,
-};
+use crate::limits;
 
 /// A valid row.
 pub(super) struct Row {

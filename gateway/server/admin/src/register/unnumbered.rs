@@ -7,6 +7,9 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt as _, stream::try_unfold};
 use jiff::civil::Date;
+use quorate_gateway_access::{admission, errors};
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{self, ImportRegisterRequest, ImportRegisterResponse},
     ids::{ClusterVersion, ProgramId},
@@ -22,7 +25,6 @@ use super::{
     imports,
     sender::{Job, Sender, Written},
 };
-use crate::{admission, errors, service::Shared};
 
 type Batch = Vec<Sent<admin::Entitlement>>;
 
@@ -37,7 +39,7 @@ struct Import {
 }
 
 /// Records the import in the audit log, and returns a response for each request.
-pub(in crate::service::admin) async fn import(
+pub(crate) async fn import(
     shared: Arc<Shared>,
     mut requests: Streaming<ImportRegisterRequest>,
     call: Unrecorded,
@@ -49,7 +51,7 @@ pub(in crate::service::admin) async fn import(
     let admitted = call.record(&shared, &subject(&first, date)).await?;
     let map = shared.shard_map(admitted.deadline).await?;
     let program = super::program(&map, &first.program)?;
-    let has_guards = map.view().cluster_version >= ClusterVersion::SIXTH;
+    let has_guards = Feature::NumberedImports.is_on(&map);
     if has_guards
         && !first.dry_run
         && imports::state(&shared, &admitted)

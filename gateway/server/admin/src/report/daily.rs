@@ -3,6 +3,11 @@
 use std::{collections::VecDeque, sync::Arc};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::{
+    answers,
+    parse::{self, dates},
+};
 use quorate_proto::{
     admin::{DailyCounts, ExceptionCount, ProductCount, ReportDailyRequest, ReportDailyResponse},
     counts::{DayCounts, DayKey},
@@ -15,17 +20,14 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::{
-    answers, errors, limits,
-    parse::{self, dates},
-};
+use crate::limits;
 
 /// As yyyymmdd: the end of the calendar.
 const LAST_DATE: u32 = 99_991_231;
 
 /// Which days of which program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::service::admin) struct Days {
+pub(crate) struct Days {
     program: ProgramId,
     /// As yyyymmdd, inclusive.
     first: u32,
@@ -33,10 +35,7 @@ pub(in crate::service::admin) struct Days {
 }
 
 impl Days {
-    pub(in crate::service::admin) fn read(
-        message: &ReportDailyRequest,
-        map: &ShardMap,
-    ) -> Result<Days, Status> {
+    pub(crate) fn read(message: &ReportDailyRequest, map: &ShardMap) -> Result<Days, Status> {
         let program = parse::program(map, &message.program)?.id();
         let date = |field, text: &str, open| match text {
             "" => Ok(open),
@@ -58,7 +57,7 @@ impl Days {
 }
 
 /// Ends with the last day, or with the first error.
-pub(in crate::service::admin) fn daily(
+pub(crate) fn daily(
     report: Arc<Report>,
     days: Days,
 ) -> impl Stream<Item = Result<ReportDailyResponse, Status>> + Send + 'static {
@@ -225,6 +224,7 @@ fn message((key, counts): (DayKey, DayCounts), map: &ShardMap) -> DailyCounts {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_gateway_view::fixtures::{program, view_with_programs};
     use quorate_proto::{
         ids::SiteType,
         site::Region,
@@ -232,7 +232,6 @@ mod tests {
     };
 
     use super::*;
-    use crate::directory::tests::{program, view_with_programs};
 
     fn row(date: u32, region: &str, sales: u64) -> (DayKey, DayCounts) {
         let key = DayKey {

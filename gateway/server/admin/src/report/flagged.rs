@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::{Stream, TryStreamExt as _};
 use prost_types::Timestamp;
+use quorate_gateway_access::errors;
 use quorate_proto::{
     admin::{IrregularSale, OverQuotaSale, ReportIrregularResponse, ReportOverQuotaResponse},
     query::{Query, TimeRange},
@@ -16,13 +17,12 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::errors;
 
 /// A line of a sale with its site, if that was imported.
 type Row = (Option<SiteProfile>, ListedSale);
 
 /// When the sales of a report were made.
-pub(in crate::service::admin) fn read_range(
+pub(crate) fn read_range(
     from: Option<Timestamp>,
     to: Option<Timestamp>,
 ) -> Result<TimeRange, Status> {
@@ -46,7 +46,7 @@ pub(in crate::service::admin) fn read_range(
 }
 
 /// Lines beyond the ration, and slips that await confirmation.
-pub(in crate::service::admin) fn over_quota(
+pub(crate) fn over_quota(
     report: Arc<Report>,
     sold: TimeRange,
 ) -> impl Stream<Item = Result<ReportOverQuotaResponse, Status>> + Send + 'static {
@@ -64,7 +64,7 @@ pub(in crate::service::admin) fn over_quota(
 }
 
 /// Lines that would have been denied online.
-pub(in crate::service::admin) fn irregular(
+pub(crate) fn irregular(
     report: Arc<Report>,
     sold: TimeRange,
 ) -> impl Stream<Item = Result<ReportIrregularResponse, Status>> + Send + 'static {

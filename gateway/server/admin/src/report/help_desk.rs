@@ -6,6 +6,9 @@ use futures_util::{
     StreamExt as _,
     stream::{self, BoxStream},
 };
+use quorate_gateway_access::errors;
+use quorate_gateway_api::parse::dates;
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     actor,
     admin::{HelpDeskDay, ReportHelpDeskRequest, ReportHelpDeskResponse},
@@ -20,10 +23,9 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::{directory::Target, errors, parse::dates};
 
 /// Ends with the last day, or with the first error.
-pub(in crate::service::admin) fn help_desk(
+pub(crate) fn help_desk(
     report: Arc<Report>,
     request: &ReportHelpDeskRequest,
 ) -> Result<BoxStream<'static, Result<ReportHelpDeskResponse, Status>>, Status> {

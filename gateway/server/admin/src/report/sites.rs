@@ -6,14 +6,14 @@ use futures_util::{
     StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
+use quorate_gateway_api::service::statements::{self, Wanted};
 use quorate_proto::{admin::ReportSitesResponse, books::StockStatement};
 use tonic::Status;
 
 use super::Report;
-use crate::service::statements::{self, Wanted};
 
 /// Ends with the last site, or with the first error.
-pub(in crate::service::admin) fn sites(
+pub(crate) fn sites(
     report: Arc<Report>,
     wanted: Wanted,
 ) -> BoxStream<'static, Result<ReportSitesResponse, Status>> {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use quorate_gateway_access::errors;
+use quorate_gateway_api::service::stock;
 use quorate_proto::{
     admin::{self, ReportUnsettledResponse},
     books::UnsettledSale,
@@ -14,10 +16,9 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::{errors, service::stock};
 
 /// Those of one site, or of all. Ends with the last shard, or with the first error.
-pub(in crate::service::admin) async fn unsettled(
+pub(crate) async fn unsettled(
     report: Arc<Report>,
     site: Option<SiteCode>,
 ) -> Result<BoxStream<'static, Result<ReportUnsettledResponse, Status>>, Status> {

@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use quorate_gateway_access::activity::archives;
 use quorate_proto::{
     admin::{ArchiveStatus, GatewayState, GatewayStatus},
     internal::{CallTally, GatewaySighting, GatewaySummary},
@@ -9,7 +10,7 @@ use quorate_proto::{
 };
 
 use super::Reports;
-use crate::{activity::archives, limits};
+use crate::limits;
 
 /// The gateways of the cluster, and their calls.
 #[derive(Default)]

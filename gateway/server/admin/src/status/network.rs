@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_gateway_router::nodes::NodeCallError;
 use quorate_proto::{
     admin::{GatewayState, Health, LinkStatus, NodeStatus},
     cluster::ShardInfo,
@@ -10,7 +11,6 @@ use quorate_proto::{
 };
 
 use super::{Reports, gateways::Gateways};
-use crate::nodes::NodeCallError;
 
 /// Every link of the nodes that have answered, with the node that reports it.
 pub(super) fn links(reports: &Reports) -> impl Iterator<Item = (NodeId, &LinkStatus)> {

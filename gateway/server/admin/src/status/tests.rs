@@ -1,7 +1,8 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use quorate_gateway_view::fixtures::{program, view_with_programs};
+
 use super::*;
-use crate::directory::tests::{program, view_with_programs};
 use quorate_proto::{
     admin::LinkStatus,
     cluster::AbsentReplica,

@@ -3,6 +3,8 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use futures_util::future::{join, join_all};
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     cluster::{SettingChange, ShardInfo},
     command::GatewayCommand,
@@ -12,11 +14,7 @@ use quorate_proto::{
 };
 
 use super::state::{Checkpoints, Verification};
-use crate::{
-    dispatch::Answered,
-    limits,
-    service::{Shared, admin::program},
-};
+use crate::{limits, program};
 
 /// Begins a verification: writes the checkpoints of all shards. Does so again if one is split meanwhile.
 pub(super) async fn begin(shared: &Shared, map: Arc<ShardMap>, deadline: Duration) -> Verification {

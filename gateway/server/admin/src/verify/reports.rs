@@ -6,6 +6,8 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{Stream, stream};
+use quorate_gateway_access::{admission, errors};
+use quorate_gateway_api::service::Shared;
 use quorate_link::Env;
 use quorate_proto::admin::{
     RunVerificationRequest, RunVerificationResponse, SavedVerification, StockDifferences,
@@ -18,10 +20,7 @@ use super::{
     run::Run,
     state::{LoadError, Loader, Verification},
 };
-use crate::{
-    admission, errors, limits,
-    service::{Shared, admin::Admitted},
-};
+use crate::{Admitted, limits};
 
 type Answer = Result<RunVerificationResponse, Status>;
 
@@ -43,7 +42,7 @@ struct Report {
 struct CallerGone;
 
 /// Continues the verification that the caller has saved, or begins one. It stops when the stream is dropped.
-pub(in crate::service::admin) fn start(
+pub(crate) fn start(
     shared: Arc<Shared>,
     saved: Streaming<RunVerificationRequest>,
     admitted: Admitted,

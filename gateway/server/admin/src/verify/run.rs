@@ -7,6 +7,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
+use quorate_gateway_api::service::Shared;
+use quorate_gateway_router::nodes::NodeCallError;
 use quorate_proto::{
     admin::{Health, ShardVerification, VerifyResponse},
     cluster::ShardInfo,
@@ -24,7 +26,7 @@ use super::{
     state::{Compared, Shard, Verification},
     verify_shard,
 };
-use crate::{limits, nodes::NodeCallError, service::Shared};
+use crate::limits;
 
 /// One call that works on a verification.
 #[derive(Clone, Copy)]

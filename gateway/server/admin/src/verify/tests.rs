@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use quorate_gateway_view::fixtures::program;
 use quorate_proto::{
     counts::{ReasonCounts, RecordTotals, ShardTotals},
     program::ZoneRules,
@@ -7,7 +8,6 @@ use quorate_proto::{
 };
 
 use super::*;
-use crate::directory::tests::program;
 
 fn summary(replica: u64, digest: u8) -> ReplicaSummary {
     let mut denials = ReasonCounts::default();

@@ -1,5 +1,6 @@
 //! The exact parts of answers: lines, the standing of each limit, and settlements.
 
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     ids::{RequestId, RuleId},
     outcome::SettleOutcome,
@@ -10,7 +11,6 @@ use quorate_proto::{
 };
 
 use super::Reader;
-use crate::dispatch::Answered;
 
 /// A verdict with only the fields of the balance, for a request of these lines.
 pub(super) fn verdict(
@@ -43,7 +43,7 @@ pub(super) fn verdict(
 }
 
 /// What is left of the limits of a rule. If this gateway does not know the rule, they are not described.
-pub(crate) fn standings(
+pub fn standings(
     standings: &[Standing],
     tightest: Option<u8>,
     rule: Option<RuleId>,
@@ -66,7 +66,7 @@ pub(crate) fn standings(
 ///
 /// A terminal written against 0.3.0 knows only `undone_at` and the verdict, so these say as much as is true: nothing more may be
 /// pumped, and a sale of which nothing was handed over is undone.
-pub(crate) fn add_settlement(
+pub fn add_settlement(
     response: &mut v1::RecordResponse,
     settlement: &Settlement,
     sale: &SaleRequest,
@@ -92,7 +92,7 @@ pub(crate) fn add_settlement(
     }
 }
 
-pub(crate) fn settled(
+pub fn settled(
     answered: Answered<SettleOutcome>,
     program: &Program,
     request_id: RequestId,
@@ -109,7 +109,7 @@ pub(crate) fn settled(
     }
 }
 
-pub(crate) fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
+pub fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
     let line = |line: &LineBalance| {
         let decimals = program.measure(Some(line.product)).decimals;
         v1::LineBalance {

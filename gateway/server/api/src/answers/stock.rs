@@ -1,5 +1,7 @@
 //! Answers about a site's stock and sales.
 
+use quorate_gateway_access::errors;
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     ids::{ProductId, RequestId},
     outcome::StockOutcome,
@@ -11,8 +13,6 @@ use quorate_proto::{
     v1,
 };
 use tonic::Status;
-
-use crate::{dispatch::Answered, errors};
 
 pub(crate) fn stock_changed(
     answered: Answered<StockOutcome>,

@@ -1,12 +1,11 @@
 //! Local dates and the instants at which they start and end.
 
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use quorate_gateway_access::errors;
 use tonic::Status;
 
-use crate::errors;
-
 /// A date such as "2020-03-11", and nothing else.
-pub(crate) fn date(field: &str, text: &str) -> Result<Date, Status> {
+pub fn date(field: &str, text: &str) -> Result<Date, Status> {
     // The library accepts other formats as well.
     let is_canonical = |date: &Date| date.to_string() == text;
     let date = text.parse().ok().filter(is_canonical);

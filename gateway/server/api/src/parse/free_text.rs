@@ -4,6 +4,7 @@
 //! ticket, so it stops no call: it is replaced by `[ID]`, and only if its shape is distinctive. The built-in schemes are refused by
 //! [`super::line`].
 
+use quorate_gateway_access::auth::Auth;
 use quorate_link::ClearId;
 use quorate_proto::{
     admin,
@@ -12,8 +13,6 @@ use quorate_proto::{
     v1,
 };
 use tonic::Status;
-
-use crate::auth::Auth;
 
 /// An ID of this length is longer than national telephone numbers and dates.
 const LONG_ID_CHARACTERS: usize = 12;
@@ -31,12 +30,12 @@ const WORDS_MAX: usize = 5;
 const TEXT_BYTES_MAX: usize = 2000;
 
 /// A request with a text that a person has written, and that is stored.
-pub(crate) trait FreeText {
+pub trait FreeText {
     fn text(&mut self) -> &mut String;
 }
 
 /// Such a request about one holder.
-pub(crate) trait AboutHolder: FreeText {
+pub trait AboutHolder: FreeText {
     /// The program, and the case number if there is one.
     fn program_and_case(&self) -> (&str, Option<&str>);
 }
@@ -92,7 +91,7 @@ pub(crate) fn screen(request: &mut impl FreeText, map: Option<&ShardMap>) {
 }
 
 /// Refuses the ID of the holder, and hides those of others.
-pub(crate) fn screen_about(
+pub fn screen_about(
     request: &mut impl AboutHolder,
     holder: Option<&ClearId>,
     auth: &Auth,

@@ -1,5 +1,6 @@
 //! Site profiles that operators import.
 
+use quorate_gateway_access::errors;
 use quorate_proto::{
     admin::{self, ImportSitesRequest},
     ids::{SiteCode, SiteType},
@@ -9,10 +10,10 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{line, required_line};
-use crate::{errors, limits};
+use crate::limits;
 
 /// Every site of a batch, or the first error.
-pub(crate) fn batch(request: ImportSitesRequest) -> Result<Vec<SiteProfile>, Status> {
+pub fn batch(request: ImportSitesRequest) -> Result<Vec<SiteProfile>, Status> {
     if request.sites.len() > limits::IMPORT_BATCH_SITES_MAX {
         let most = limits::IMPORT_BATCH_SITES_MAX;
         let message = format!("a batch has at most {most} sites");

@@ -10,7 +10,7 @@ use quorate_proto::{
 use crate::limits::SLIP_BYTES_MAX;
 
 /// A slip whose signature has not been checked.
-pub(crate) struct ParsedSlip {
+pub struct ParsedSlip {
     pub(crate) site: SiteCode,
     pub(crate) device: DeviceId,
     pub(crate) request_id: RequestId,
@@ -22,7 +22,7 @@ pub(crate) struct ParsedSlip {
 }
 
 /// Reads the fields that are needed to check the signature. An error starts with the name of the field.
-pub(crate) fn parse(slip: &v1::Slip) -> Result<ParsedSlip, String> {
+pub fn parse(slip: &v1::Slip) -> Result<ParsedSlip, String> {
     if slip.encoded_len() > SLIP_BYTES_MAX {
         return Err(format!("slip: has more than {SLIP_BYTES_MAX} bytes"));
     }

@@ -1,6 +1,8 @@
 //! Changes of a site's own stock.
 
 use jiff::tz::TimeZone;
+use quorate_gateway_access::errors;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     ids::{ClusterVersion, RequestId},
     limits::{STOCK_QUANTITY_MAX, STOCK_TEXT_BYTES_MAX},
@@ -17,7 +19,6 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::{dates, line, product, request_id, require_version};
-use crate::errors;
 
 pub(crate) fn received(
     message: ReceiveStockRequest,
@@ -92,7 +93,7 @@ pub(crate) fn held_changed(
     let product = product(map, &message.product)?;
     let delta = delta(message.delta, &message.decimal_delta, map.decimals(product))?;
     let change = StockChangeKind::HeldChanged(product, delta);
-    require_version(map, ClusterVersion::THIRD, "delta")?;
+    require_version(map, Feature::HeldStockChanges.since(), "delta")?;
     Ok((request_id, change))
 }
 
@@ -167,13 +168,13 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use jiff::tz::TimeZoneDatabase;
+    use quorate_gateway_view::fixtures::{program, view, view_with_programs};
     use quorate_proto::{
         ids::ProductId,
         status::{METADATA_FIELD, metadata_of, reason_of},
     };
 
     use super::*;
-    use crate::directory::tests::{program, view, view_with_programs};
 
     const ID: &str = "0190f3a2-7c1b-7d4e-8f00-1234567890ab";
 

@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::{
+    auth::{self, TypedCode},
+    errors,
+};
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     command::{GatewayCommand, PutDevice, RevokeDevice},
     fleet::{self, SiteCodes},
@@ -15,17 +20,12 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Shared;
-use crate::{
-    auth::{self, TypedCode},
-    dispatch::Answered,
-    errors,
-};
 
 const KEY_REVOKED: &str =
     "this key was revoked and can never be enrolled again; generate another one";
 
 /// Reads the key of a device.
-pub(super) fn public_key(bytes: &[u8]) -> Result<[u8; 32], Status> {
+pub fn public_key(bytes: &[u8]) -> Result<[u8; 32], Status> {
     let key = auth::public_key(bytes).ok_or_else(|| {
         let message = "an Ed25519 public key of 32 bytes that is not weak is required";
         errors::invalid("public_key", message)
@@ -35,11 +35,7 @@ pub(super) fn public_key(bytes: &[u8]) -> Result<[u8; 32], Status> {
 
 impl Shared {
     /// Registers a device. Returns whether it was there already.
-    pub(super) async fn enroll(
-        &self,
-        device: PutDevice,
-        deadline: Duration,
-    ) -> Result<bool, Status> {
+    pub async fn enroll(&self, device: PutDevice, deadline: Duration) -> Result<bool, Status> {
         let (site_code, public_key) = (device.site_code, device.public_key);
         // The revocation names no key, so it would hit the new one.
         if self
@@ -121,7 +117,7 @@ impl Shared {
     }
 
     /// The devices of a site, revoked ones included, and its codes; `None`: there is no such site.
-    pub(super) async fn devices(
+    pub async fn devices(
         &self,
         site_code: SiteCode,
         deadline: Duration,
@@ -139,6 +135,6 @@ impl Shared {
     }
 }
 
-pub(super) fn key_conflict(message: &'static str) -> Status {
+pub fn key_conflict(message: &'static str) -> Status {
     errors::wrong_field(ErrorReason::DeviceKeyConflict, "public_key", message)
 }

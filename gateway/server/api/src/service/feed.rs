@@ -5,6 +5,7 @@ mod events;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use quorate_gateway_access::{admission, errors};
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     feed::{FeedCursor, FeedPage},
@@ -17,7 +18,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared};
-use crate::{admission, errors, limits, parse};
+use crate::{limits, parse};
 
 #[tonic::async_trait]
 impl Feed for Services {
@@ -30,8 +31,10 @@ impl Feed for Services {
         let _permit = shared.admission.admit_operator(&reader.to_string())?;
         shared.admission.ensure_not_busy()?;
         let deadline = shared.admission.deadline(&request, admission::TERMINAL)?;
+        shared
+            .check_version(admission::Call::of(&request).method, deadline)
+            .await?;
         let map = shared.shard_map(deadline).await?;
-        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
         if map.view().is_being_restored() {
             return Err(errors::being_restored(shared.env()));
         }

@@ -2,6 +2,12 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::{
+    admission::{self, HolderReader, ReadPermit},
+    auth::{Person, take_id},
+    errors,
+};
+use quorate_gateway_view::versions::Feature;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     balance::BalanceAnswer,
@@ -17,12 +23,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared};
-use crate::{
-    admission::{self, HolderReader, ReadPermit},
-    answers,
-    auth::{Person, take_id},
-    errors, parse,
-};
+use crate::{answers, parse};
 
 #[tonic::async_trait]
 impl Holders for Services {
@@ -71,7 +72,7 @@ impl Holders for Services {
 }
 
 /// What the holder can buy now. The app, the page for cards and the help desk all get it from here.
-pub(super) async fn balance(
+pub async fn balance(
     shared: &Shared,
     person: &Person,
     deadline: Duration,
@@ -102,7 +103,7 @@ async fn read(
     deadline: Duration,
 ) -> Result<BalanceAnswer, Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, ClusterVersion::SIXTH, "program")?;
+    parse::require_version(&map, Feature::Balances.since(), "program")?;
     let query = |citizen| Query::Balance(person.query(citizen));
     Ok(shared.read_about(person, query, deadline).await?.answer)
 }

@@ -7,6 +7,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use quorate_gateway_access::errors;
 use quorate_proto::{
     cluster::SettingChange, ids::SiteCode, pepper::Peppers, time::timestamp,
     v1::PreviousPaperListKey,
@@ -14,10 +15,10 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Shared;
-use crate::{errors, limits};
+use crate::limits;
 
 /// Proposes this gateway's pepper until the cluster has one.
-pub(super) async fn name(shared: Arc<Shared>) {
+pub async fn name(shared: Arc<Shared>) {
     let directory = &shared.shards.directory;
     loop {
         let seen = directory.revision();
@@ -43,7 +44,7 @@ pub(super) async fn name(shared: Arc<Shared>) {
 
 impl Shared {
     /// Waits until the view names the peppers. A cluster without programs has none.
-    pub(super) async fn peppers(&self, deadline: Duration) -> Result<Peppers, Status> {
+    pub async fn peppers(&self, deadline: Duration) -> Result<Peppers, Status> {
         let map = self.shard_map_with(deadline, |map| {
             map.view().peppers.is_some() || map.programs().is_empty()
         });

@@ -1,5 +1,12 @@
 //! Check, record, void, settle and list, and the wait of a terminal that was rejected.
 
+use quorate_gateway_access::{
+    admission::{Caller, Kind},
+    auth::take_id,
+    errors,
+    quota::LookupKind,
+};
+use quorate_gateway_router::dispatch::Answered;
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSale, VoidSale},
@@ -18,15 +25,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared, settle};
-use crate::{
-    admission::{Caller, Kind},
-    answers,
-    auth::take_id,
-    dispatch::Answered,
-    errors, parse,
-    quota::LookupKind,
-    rule_periods,
-};
+use crate::{answers, parse, rule_periods};
 
 #[tonic::async_trait]
 impl Ration for Services {

@@ -10,6 +10,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_gateway_access::{
+    admission,
+    auth::{Session, signed_challenge},
+    errors,
+    lockout::{Access, Purpose},
+};
 use quorate_proto::{
     command::{CountSession, GatewayCommand},
     ids::{DeviceId, SiteCode, SiteType},
@@ -28,13 +34,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared};
-use crate::{
-    admission,
-    auth::{Session, signed_challenge},
-    errors, limits,
-    lockout::{Access, Purpose},
-    parse,
-};
+use crate::{limits, parse};
 
 #[tonic::async_trait]
 impl Sessions for Services {

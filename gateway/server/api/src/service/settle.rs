@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use quorate_gateway_access::auth::Person;
 use quorate_proto::{
     command::{GatewayCommand, SettleSale},
     ids::RequestId,
@@ -11,17 +12,17 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Shared;
-use crate::{answers, auth::Person, parse};
+use crate::{answers, parse};
 
 /// The request ids of a settlement.
 #[derive(Clone, Copy)]
-pub(super) struct Ids {
+pub struct Ids {
     pub(super) own: RequestId,
     pub(super) sale: RequestId,
 }
 
 impl Ids {
-    pub(super) fn read(own: &str, sale: &str) -> Result<Self, Status> {
+    pub fn read(own: &str, sale: &str) -> Result<Self, Status> {
         Ok(Self {
             own: parse::request_id("request_id", own)?,
             sale: parse::request_id("sale_request_id", sale)?,
@@ -29,7 +30,7 @@ impl Ids {
     }
 }
 
-pub(super) async fn settle(
+pub async fn settle(
     shared: &Shared,
     person: &Person,
     ids: Ids,

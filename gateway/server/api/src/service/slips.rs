@@ -14,7 +14,7 @@
 //! records every authentic one.
 
 mod ahead;
-pub(super) mod record;
+pub mod record;
 mod suspensions;
 
 use std::{pin::pin, sync::Arc, time::Duration};
@@ -23,6 +23,7 @@ use futures_util::{
     StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
+use quorate_gateway_access::{admission, auth::Session, errors};
 use quorate_proto::v1::{
     HandInSlipsRequest, RecordSlipsResponse, Slip, UploadSlipsRequest, UploadSlipsResponse,
     slips_server::Slips,
@@ -30,7 +31,7 @@ use quorate_proto::v1::{
 use tonic::{Request, Response, Status, Streaming};
 
 use super::Services;
-use crate::{admission, auth::Session, errors, limits};
+use crate::limits;
 use ahead::run_ahead;
 use record::Recorder;
 
@@ -45,7 +46,7 @@ impl Slips for Services {
         request: Request<Streaming<UploadSlipsRequest>>,
     ) -> Result<Response<Self::UploadSlipsStream>, Status> {
         let shared = &self.shared;
-        let session = shared.auth.session(request.metadata().as_ref())?;
+        let session = admission::Call::of(&request).session()?;
         let deadline = shared.admission.stream_deadline(&request)?;
         let slips = request.into_inner().map_ok(|message| message.slip);
         let slips = slips.map_err(admission::with_reason);
@@ -96,7 +97,7 @@ impl Services {
         request: Request<HandInSlipsRequest>,
         deadline: Option<Duration>,
     ) -> Result<Response<Answers>, Status> {
-        let session = self.shared.auth.session(request.metadata().as_ref())?;
+        let session = admission::Call::of(&request).session()?;
         let slips = request.into_inner().slips;
         if slips.len() > limits::SLIPS_HANDED_IN_MAX {
             let message = format!(

@@ -4,6 +4,8 @@ mod lines;
 
 use std::time::Duration;
 
+use quorate_gateway_access::errors;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     books::{StatementQuery, StatementScope, StockStatement},
     ids::{ClusterVersion, SiteCode},
@@ -18,28 +20,27 @@ use tonic::Status;
 
 use super::{Shared, stock};
 use crate::{
-    errors, limits,
+    limits,
     parse::{self, dates},
 };
 
 /// Which statements a caller wants.
 #[derive(Clone)]
-pub(super) struct Wanted {
-    pub(super) scope: StatementScope,
+pub struct Wanted {
+    pub scope: StatementScope,
     /// `None`: the products of all programs.
     program: Option<Program>,
 }
 
 impl Wanted {
     /// `site`: `None` for all sites.
-    pub(super) async fn read(
+    pub async fn read(
         shared: &Shared,
         request: &GetStatementRequest,
         site: Option<SiteCode>,
         deadline: Duration,
     ) -> Result<Self, Status> {
         let map = shared.shard_map(deadline).await?;
-        parse::require_version(&map, ClusterVersion::SIXTH, "")?;
         let (view, id) = (map.view(), request.program.as_str());
         // Statements outlive their program.
         let removed = view
@@ -72,18 +73,14 @@ impl Wanted {
                 by_day: request.by_day,
                 program: program
                     .map(Program::id)
-                    .filter(|_| view.cluster_version >= ClusterVersion::SEVENTH),
+                    .filter(|_| Feature::StatementsByProgram.is_on(&map)),
             },
             program: program.cloned(),
         })
     }
 
     /// The lines of these statements that are wanted.
-    pub(super) fn lines(
-        &self,
-        statements: &[StockStatement],
-        map: &ShardMap,
-    ) -> Vec<StatementLine> {
+    pub fn lines(&self, statements: &[StockStatement], map: &ShardMap) -> Vec<StatementLine> {
         let is_wanted = |it: &&StockStatement| {
             let program = self.program.as_ref();
             program.is_none_or(|program| program.has_product(it.product))
@@ -95,7 +92,7 @@ impl Wanted {
     }
 
     /// The next lines of one site, and where the page after them begins.
-    pub(super) async fn page_of(
+    pub async fn page_of(
         &self,
         shared: &Shared,
         site: SiteCode,
@@ -113,7 +110,7 @@ impl Wanted {
     }
 }
 
-pub(super) const fn query(scope: StatementScope, page: PageRequest) -> Query {
+pub const fn query(scope: StatementScope, page: PageRequest) -> Query {
     Query::Statements(StatementQuery { scope, page })
 }
 

@@ -5,6 +5,8 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::stream::{BoxStream, try_unfold};
+use quorate_gateway_access::{errors, lockout::Purpose};
+use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     command::GatewayCommand,
     ids::{RequestId, SiteCode},
@@ -23,7 +25,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared, TerminalCall, statements};
-use crate::{answers, dispatch::Answered, errors, lockout::Purpose, parse};
+use crate::{answers, parse};
 
 impl Services {
     /// `read` parses the message.
@@ -63,7 +65,7 @@ impl Services {
 }
 
 /// The site as its shard knows it now.
-pub(super) async fn find(
+pub async fn find(
     shared: &Shared,
     site_code: SiteCode,
     deadline: Duration,
@@ -156,9 +158,7 @@ impl Stock for Services {
         request: Request<GetStatementRequest>,
     ) -> Result<Response<GetStatementResponse>, Status> {
         let shared = &*self.shared;
-        let TerminalCall { session, deadline } = shared
-            .terminal_call_for(&request, crate::lockout::Purpose::Statement)
-            .await?;
+        let TerminalCall { session, deadline } = shared.terminal_call(&request).await?;
         let lines = statements::of_own_site(shared, request.get_ref(), session.site.code, deadline);
         Ok(Response::new(GetStatementResponse {
             lines: lines.await?,

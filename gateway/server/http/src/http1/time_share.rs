@@ -10,14 +10,14 @@ use quorate_link::{Env, shares::Network};
 use crate::{fair_lock::FairLock, limits};
 
 /// Limits the share of processor time that pages and lists take.
-pub(crate) struct TimeShare {
+pub struct TimeShare {
     /// When the last answer would have ended at the permitted pace. Monotonic time.
     due: FairLock<Duration>,
     env: Env,
 }
 
 impl TimeShare {
-    pub(crate) fn new(env: Env) -> TimeShare {
+    pub fn new(env: Env) -> TimeShare {
         TimeShare {
             due: FairLock::default(),
             env,
@@ -25,7 +25,7 @@ impl TimeShare {
     }
 
     /// Makes the answer for a client when it is its turn.
-    pub(crate) async fn run<T>(&self, client: IpAddr, answer: impl FnOnce() -> T) -> T {
+    pub async fn run<T>(&self, client: IpAddr, answer: impl FnOnce() -> T) -> T {
         let mut due = self.due.lock(Network::of(client)).await;
         let wait = due.saturating_sub(self.env.monotonic() + limits::PAGES_AHEAD_MAX);
         if !wait.is_zero() {

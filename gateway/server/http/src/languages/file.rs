@@ -27,7 +27,7 @@ pub struct LanguageFile {
 /// The direction in which a language is written, as in HTML.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Direction {
+pub enum Direction {
     Ltr,
     Rtl,
 }

@@ -9,8 +9,8 @@ const TESTED: &str = "a test reads every shipped language";
 macro_rules! files {
     ($($tag:literal),+) => {
         &[$([
-            include_str!(concat!("../../web/public/languages/", $tag, ".json")),
-            include_str!(concat!("../../web/till/languages/", $tag, ".json")),
+            include_str!(concat!("../../../../web/public/languages/", $tag, ".json")),
+            include_str!(concat!("../../../../web/till/languages/", $tag, ".json")),
         ]),+]
     };
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_view::sites::{Shown, Site, SiteIndex, StockReport};
 use quorate_proto::site::Coordinates;
 use serde::Serialize;
 
 use super::query::Query;
-use crate::sites::{Shown, Site, SiteIndex, StockReport};
 
 /// Approximate size of an answer with this number of rows, bytes.
 pub(super) fn bytes(rows: usize) -> usize {

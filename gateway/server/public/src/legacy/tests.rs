@@ -6,7 +6,7 @@ use quorate_proto::site::SiteState;
 use serde_json::Value;
 
 use super::*;
-use crate::public::tests::{app, at, frame, site, stock, text};
+use crate::tests::{app, at, frame, site, stock, text};
 
 /// Boseung pharmacy as recorded on 10 March 2020, one that has reported nothing, one without coordinates, and one that
 /// has stopped selling, with coordinates in whole degrees.
@@ -82,7 +82,7 @@ fn a_suspended_site_is_on_break() {
     }
     let row = app.snapshot.index().sites[0].clone();
     let shown = app.snapshot.shown();
-    let row: Value = serde_json::from_str(&crate::public::v1::rows::to_json(&row, &shown)).unwrap();
+    let row: Value = serde_json::from_str(&crate::v1::rows::to_json(&row, &shown)).unwrap();
     assert_eq!(
         (&row["level"], &row["suspended"]),
         (&"break".into(), &true.into())

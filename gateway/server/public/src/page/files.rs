@@ -8,22 +8,25 @@ use std::{
 
 use data_encoding::BASE64;
 use http::{HeaderValue, header::CACHE_CONTROL};
+use quorate_gateway_http::{answer::Answer, web::File};
 use sha2::{Digest as _, Sha256};
-
-use crate::http::{
-    answer::Answer,
-    web::{File, file},
-};
 
 /// In the page itself: on a slow line, each further request delays the list by half a second.
 const STYLE: &str = concat!(
-    include_str!("../../../web/shared/look.css"),
-    include_str!("../../../web/public/page.css")
+    include_str!("../../../../web/shared/look.css"),
+    include_str!("../../../../web/public/page.css")
 );
 
 /// Allows [`STYLE`], and no other style in a page.
 pub(super) static STYLE_SOURCE: LazyLock<String> =
     LazyLock::new(|| format!("'sha256-{}'", BASE64.encode(&Sha256::digest(STYLE))));
+
+/// A file of `gateway/web` at its path.
+macro_rules! file {
+    ($($names:literal),+) => {
+        quorate_gateway_http::web_file!("../../web", $($names),+)
+    };
+}
 
 const ALL: [File; 5] = [
     file!("/page.js", "public/page.js"),

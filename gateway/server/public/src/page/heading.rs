@@ -6,7 +6,7 @@ use super::{
     texts::{Phrase, Text},
     view::View,
 };
-use crate::{limits, public::search::Found};
+use crate::{limits, search::Found};
 
 /// The answer in words.
 pub(super) struct Said {

@@ -2,9 +2,10 @@
 
 use askama::Template;
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
+use quorate_gateway_http::web::has_korean_pages;
 
 use super::{files, render};
-use crate::{http::web::has_korean_pages, public::offers::Offer};
+use crate::offers::Offer;
 
 /// The symbol of a program that has none.
 const SYMBOL: &str = "📍";

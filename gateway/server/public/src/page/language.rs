@@ -2,16 +2,17 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Display};
 
+use quorate_gateway_http::{languages::primary, web::has_korean_pages};
 use quorate_proto::program::{Names, Program};
 
 use super::texts::{Texts, Words, plural_category};
-use crate::{http::web::has_korean_pages, languages::primary, limits, public::offers::Offer};
+use crate::{limits, offers::Offer};
 
 /// A language of a page.
 #[derive(Clone, Copy)]
 pub(super) struct Language<'a> {
     /// As the program lists it.
-    pub(super) tag: &'a str,
+    pub tag: &'a str,
     /// English if the gateway has no texts in the language.
     pub(super) words: &'a Words,
     /// The program's names in this language, and in its default one.
@@ -136,7 +137,7 @@ impl<'a> Language<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::public::tests::abroad;
+    use crate::tests::abroad;
 
     #[test]
     fn a_unit_has_the_plural_form_of_its_number() {

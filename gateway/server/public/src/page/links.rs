@@ -1,7 +1,7 @@
 //! Links to the same page with another language, product or place.
 
 use super::{language::Language, params::Params, view::View};
-use crate::public::offers::{Offer, Wanted};
+use crate::offers::{Offer, Wanted};
 
 /// A link that looks like a button.
 pub(super) struct Link {

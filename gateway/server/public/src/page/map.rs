@@ -1,5 +1,6 @@
 //! The small map below the first site of the list: sites with stock carry their number or level, the others are dots.
 
+use quorate_gateway_view::sites::{Level, SiteIndex, plane::Plane, spelling::is_korean};
 use quorate_proto::site::Coordinates;
 
 use super::{
@@ -8,11 +9,7 @@ use super::{
     surroundings::Surroundings,
     texts::Words,
 };
-use crate::{
-    limits,
-    public::search::Place,
-    sites::{Level, SiteIndex, plane::Plane, spelling::is_korean},
-};
+use crate::{limits, search::Place};
 
 /// The small map. Its fields are what the template `map.html` needs.
 pub(super) struct Map {

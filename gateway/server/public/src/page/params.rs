@@ -7,7 +7,7 @@ use quorate_proto::{
     text::composed,
 };
 
-use crate::{limits, public::offers::Wanted};
+use crate::{limits, offers::Wanted};
 
 /// The query parameters of the page.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -10,7 +10,7 @@ use super::{
     language::Language,
     texts::{Phrase, Text},
 };
-use crate::public::{
+use crate::{
     offers::Offer,
     today::{self, DayOf, Digit, Ration, Today},
 };
@@ -307,11 +307,11 @@ mod tests {
     };
 
     use super::*;
-    use crate::public::tests::{abroad, at, product};
+    use crate::tests::{abroad, at, product};
 
     fn said(program: &Program, id: &str, tag: &str, now_ms: i64) -> String {
         let language = Language::find(
-            &Language::all_of(Some(program), crate::public::page::Texts::shipped()),
+            &Language::all_of(Some(program), crate::page::Texts::shipped()),
             tag,
         )
         .unwrap();

@@ -1,15 +1,12 @@
 //! A site in the list: what a visitor can expect there, and its row.
 
 use jiff::{Timestamp, tz::TimeZone};
+use quorate_gateway_view::sites::{
+    Level, Shown, Site, plane::distance_m, region, romanize::romanize, spelling::is_korean,
+};
 
 use super::{language::Language, params::degrees, words::When};
-use crate::{
-    limits,
-    public::search::Place,
-    sites::{
-        Level, Shown, Site, plane::distance_m, region, romanize::romanize, spelling::is_korean,
-    },
-};
+use crate::{limits, search::Place};
 
 /// A site and how much it has.
 #[derive(Clone, Copy)]
@@ -268,7 +265,7 @@ mod tests {
     use quorate_proto::site::Coordinates;
 
     use super::*;
-    use crate::public::{
+    use crate::{
         app::App,
         page::{Texts, map, surroundings::Surroundings},
         search::Found,
@@ -281,7 +278,10 @@ mod tests {
         Place::around(Coordinates::new(HERE.0, HERE.1).unwrap())
     }
 
-    fn around<'a>(index: &'a crate::sites::SiteIndex, context: &Context<'_>) -> Surroundings<'a> {
+    fn around<'a>(
+        index: &'a quorate_gateway_view::sites::SiteIndex,
+        context: &Context<'_>,
+    ) -> Surroundings<'a> {
         Surroundings::new(
             index,
             &Found::at("", place().centre).chosen.unwrap(),

@@ -1,8 +1,7 @@
 //! A sketch of streets and the names of quarters, for the small map and for the tiles of the large one.
 
+use quorate_gateway_view::sites::Gazetteer;
 use quorate_proto::site::Coordinates;
-
-use crate::sites::Gazetteer;
 
 /// A part of the ground as a picture.
 pub(super) struct Window<'a> {

@@ -2,14 +2,15 @@
 //!
 //! The page says "none" only about sites that have reported so. Stock that was not reported, or not for a day, is not known.
 
+use quorate_gateway_view::sites::{Near, SiteIndex};
+
 use super::{
     sites::{Context, Nearby, Outlook},
     texts::{Phrase, Words},
 };
 use crate::{
     limits,
-    public::search::{Chosen, Place},
-    sites::{Near, SiteIndex},
+    search::{Chosen, Place},
 };
 
 /// Each site once.

@@ -3,13 +3,11 @@
 use std::{fs, path::Path, sync::Arc};
 
 use http::StatusCode;
+use quorate_gateway_http::headers;
 use quorate_proto::internal::SiteFrame;
 
 use super::*;
-use crate::{
-    http::headers,
-    public::tests::{app, at, frame, site, stock, text},
-};
+use crate::tests::{app, at, frame, site, stock, text};
 
 const NEAR: &str = "near=37.513,126.942";
 

@@ -7,13 +7,12 @@ use std::{collections::BTreeMap, fmt};
 
 use icu_locale_core::LanguageIdentifier;
 use icu_plurals::{PluralCategory, PluralRules};
+use quorate_gateway_http::languages::{Language, Languages, primary};
 use serde::Deserialize;
 use serde_json::json;
 
-use crate::languages::{Language, Languages, primary};
-
 /// The texts of every language, English first.
-pub(in crate::public) struct Texts(Vec<Words>);
+pub(crate) struct Texts(Vec<Words>);
 
 /// The texts of one language. `en.json` shows what each one says.
 #[derive(Deserialize)]
@@ -150,7 +149,7 @@ pub(super) struct Phrase {
 pub(super) type Gaps<'a> = [(&'a str, &'a dyn fmt::Display)];
 
 impl Texts {
-    pub(in crate::public) fn of(languages: &Languages) -> Texts {
+    pub(crate) fn of(languages: &Languages) -> Texts {
         Texts(languages.all().iter().map(Words::of).collect())
     }
 

@@ -4,10 +4,11 @@ use std::f64::consts::PI;
 
 use askama::Template;
 use http::{HeaderValue, header::CONTENT_SECURITY_POLICY};
+use quorate_gateway_http::answer::Answer;
 use quorate_proto::site::Coordinates;
 
 use super::sketch::{self, Sketch, Window};
-use crate::{http::answer::Answer, public::app::App};
+use crate::app::App;
 
 pub(super) const PREFIX: &str = "/map/";
 
@@ -72,7 +73,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::public::tests::{app, site, text};
+    use crate::tests::{app, site, text};
 
     #[test]
     fn a_tile_shows_the_streets_and_quarters_in_it() {

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use http::{HeaderMap, header::ACCEPT_LANGUAGE};
+use quorate_gateway_http::web::has_korean_pages;
+use quorate_gateway_view::sites::{Shown, SiteIndex};
 use quorate_proto::shard_map::ShardMap;
 
 use super::{
@@ -13,13 +15,9 @@ use super::{
     texts::Words,
 };
 use crate::{
-    http::web::has_korean_pages,
-    public::{
-        app::App,
-        offers::Offer,
-        search::{self, Found},
-    },
-    sites::{Shown, SiteIndex},
+    app::App,
+    offers::Offer,
+    search::{self, Found},
 };
 
 /// A request and what all parts of its answer need.

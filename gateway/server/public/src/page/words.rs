@@ -1,12 +1,10 @@
 //! Numbers, dates, distances and headings in the words of a language.
 
 use jiff::civil::{Date, Weekday};
+use quorate_gateway_http::languages::primary;
+use quorate_gateway_view::sites::{Level, region, romanize::romanize, spelling::is_korean};
 
 use super::texts::{Phrase, Text, Words};
-use crate::{
-    languages::primary,
-    sites::{Level, region, romanize::romanize, spelling::is_korean},
-};
 
 /// When something happened, as precisely as it matters.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -167,7 +165,7 @@ mod tests {
     use super::*;
 
     fn words(tag: &str) -> &'static Words {
-        crate::public::page::Texts::shipped().find(tag).unwrap()
+        crate::page::Texts::shipped().find(tag).unwrap()
     }
 
     #[test]
@@ -189,9 +187,11 @@ mod tests {
         );
         assert_eq!(words("es").number("12400.5"), "12\u{a0}400,5");
         let file = r#"{"language": "de", "public": {"decimal_point": ","}}"#;
-        let german =
-            crate::Languages::with(vec![crate::LanguageFile::parse(file).unwrap()]).unwrap();
-        let texts = crate::public::page::Texts::of(&german);
+        let german = quorate_gateway_http::languages::Languages::with(vec![
+            quorate_gateway_http::languages::LanguageFile::parse(file).unwrap(),
+        ])
+        .unwrap();
+        let texts = crate::page::Texts::of(&german);
         assert_eq!(texts.find("de").unwrap().number("1000.5"), "1\u{a0}000,5");
     }
 

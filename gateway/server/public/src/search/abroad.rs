@@ -2,11 +2,10 @@
 
 use std::borrow::Cow;
 
+use quorate_gateway_view::sites::{SiteIndex, Town, spelling};
+
 use super::{Found, query::Query, ranking, reading::Selection};
-use crate::{
-    limits,
-    sites::{SiteIndex, Town, spelling},
-};
+use crate::limits;
 
 /// `None`: no site has these words.
 pub(super) fn find(index: &SiteIndex, query: &Query<'_>) -> Option<Found> {
@@ -57,7 +56,7 @@ pub(super) fn first_choices(index: &SiteIndex) -> Vec<String> {
 }
 
 /// The sites outside Korea whose address or region has all of these words, ascending.
-pub(in crate::public) fn by_address(index: &SiteIndex, address: &str) -> Vec<u32> {
+pub(crate) fn by_address(index: &SiteIndex, address: &str) -> Vec<u32> {
     let words = plain_words(address);
     let sites = index.gazetteer.towns.sites.iter().copied();
     sites

@@ -1,8 +1,9 @@
 //! What a visitor has typed, without the words that name no place.
 
+use quorate_gateway_view::sites::spelling;
 use quorate_proto::ids::SiteType;
 
-use crate::{limits, sites::spelling};
+use crate::limits;
 
 /// The words of a search.
 pub(super) struct Query<'a> {

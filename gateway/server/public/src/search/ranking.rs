@@ -4,6 +4,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_gateway_view::sites::{
+    SiteIndex,
+    plane::{distance_m, median},
+    region,
+    spelling::{is_korean, joined},
+};
 use quorate_proto::site::Coordinates;
 
 use super::{
@@ -11,15 +17,7 @@ use super::{
     query::{Query, place_of_station},
     reading::Selection,
 };
-use crate::{
-    limits,
-    sites::{
-        SiteIndex,
-        plane::{distance_m, median},
-        region,
-        spelling::{is_korean, joined},
-    },
-};
+use crate::limits;
 
 /// A place is chosen if it is this many times as large as the next, and as large as all others together. Otherwise the visitor is asked.
 const LEAD_MIN: f64 = 2.0;

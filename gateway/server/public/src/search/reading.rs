@@ -5,11 +5,10 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
+use quorate_gateway_view::sites::{Area, SiteIndex, spelling};
+
 use super::query::{is_filler, place_of_station};
-use crate::{
-    limits,
-    sites::{Area, SiteIndex, spelling},
-};
+use crate::limits;
 
 /// The sites that one reading of a query means.
 #[derive(Clone, Debug)]

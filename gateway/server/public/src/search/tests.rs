@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use super::*;
-use crate::public::{
+use crate::{
     app::App,
     tests::{app, site},
 };

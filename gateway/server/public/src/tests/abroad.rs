@@ -2,6 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_http::{answer::Answer, headers};
+use quorate_gateway_view::{
+    directory::{self, ClusterUpdate},
+    sites::Scale,
+};
 use quorate_proto::{
     ids::{ClassId, GroundId, ProgramId},
     internal::SiteFrame,
@@ -16,12 +21,7 @@ use quorate_proto::{
 use serde_json::{Value, json};
 
 use super::{app_showing, at, frame, product, site, stock, text};
-use crate::{
-    directory::{self, ClusterUpdate},
-    http::{answer::Answer, headers},
-    public::{app::App, legacy, page, search, v1},
-    sites::Scale,
-};
+use crate::{app::App, legacy, page, search, v1};
 
 /// Address, region, name, coordinates, and grams of rice.
 type Shop = (&'static str, &'static str, &'static str, (f64, f64), u64);
@@ -41,7 +41,7 @@ const SITES: [Shop; 10] = [
 ];
 
 /// 10 March 2020, an even date.
-pub(in crate::public) fn now_ms() -> i64 {
+pub(crate) fn now_ms() -> i64 {
     at("2020-03-10T21:31:00")
 }
 
@@ -155,7 +155,8 @@ fn sites(sold: u64) -> Vec<SiteState> {
 }
 
 fn apply(app: &App, version: u64, program: Program) {
-    let view = directory::tests::view_with_programs(version, "demo", 1, vec![program]);
+    let view =
+        quorate_gateway_view::fixtures::view_with_programs(version, "demo", 1, vec![program]);
     app.directory.apply(ClusterUpdate {
         view: Some(view),
         leaders: Vec::new(),

@@ -3,14 +3,12 @@
 use std::{net::SocketAddr, time::Duration};
 
 use futures_util::StreamExt as _;
+use quorate_gateway_view::sites::{Scales, Shown};
+use quorate_gateway_view::start::Start;
 use serde_json::Value;
 
 use super::*;
-use crate::{
-    limits,
-    readiness::{NotReady, Start},
-    sites::{Scales, Shown},
-};
+use crate::limits;
 
 fn many(count: usize) -> Vec<SiteState> {
     let shop = |number| {
@@ -80,41 +78,45 @@ fn the_list_is_complete_and_the_gateway_ready_only_with_an_index_of_all_sites() 
     let directory = app(Vec::new()).directory.clone();
     let config = PublicConfig::new(SocketAddr::from(([127, 0, 0, 1], 0)));
     let env = Env::system();
-    let snapshot = Arc::new(Snapshot::new(env.clone(), Some(&config)));
+    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
     let app = App::new(
         config,
-        &crate::Languages::default(),
+        &quorate_gateway_http::languages::Languages::default(),
         directory,
         snapshot,
         env,
     );
     let mut start = Start::Connecting;
-    let mut assess =
-        |later| start.assess(&app.directory, &app.snapshot, app.env.monotonic() + later);
+    let map = app.directory.view().unwrap();
+    let mut has_sites = |later| start.has_sites(&map, &app.snapshot, app.env.monotonic() + later);
 
-    assert_eq!(assess(Duration::ZERO), Err(NotReady::ReadingSites));
+    assert!(!has_sites(Duration::ZERO));
     app.snapshot.apply(&frame(1, true, many(3)));
     assert!(!app.freshness().is_complete());
-    assert_eq!(
-        assess(limits::SITES_SILENCE_MAX * 9),
-        Err(NotReady::ReadingSites)
-    );
+    assert!(!has_sites(limits::SITES_SILENCE_MAX * 9));
     app.snapshot.listing.rebuild_index();
     assert!(app.freshness().is_complete());
-    assert_eq!(assess(Duration::ZERO), Ok(()));
+    assert!(has_sites(Duration::ZERO));
 
     app.snapshot.apply(&frame(2, true, many(4)));
     assert!(app.freshness().is_complete(), "an import is no outage");
-    assert_eq!(assess(Duration::ZERO), Ok(()));
+    assert!(has_sites(Duration::ZERO));
 }
 
 #[test]
 fn a_shard_that_is_down_delays_the_start_only_briefly() {
     let directory = app(Vec::new()).directory.clone();
-    let (snapshot, mut start) = (Snapshot::new(Env::system(), None), Start::Connecting);
-    let mut assess = |now| start.assess(&directory, &snapshot, now);
-    assert_eq!(assess(Duration::ZERO), Err(NotReady::ReadingSites));
-    assert_eq!(assess(limits::SITES_SILENCE_MAX), Ok(()));
+    let (snapshot, mut start) = (
+        Snapshot::new(
+            Env::system(),
+            quorate_gateway_view::sites::Audience::Terminals,
+        ),
+        Start::Connecting,
+    );
+    let map = directory.view().unwrap();
+    let mut has_sites = |now| start.has_sites(&map, &snapshot, now);
+    assert!(!has_sites(Duration::ZERO));
+    assert!(has_sites(limits::SITES_SILENCE_MAX));
 }
 
 #[test]
@@ -142,7 +144,10 @@ fn rows_are_rendered_again_page_by_page() {
 #[tokio::test]
 async fn a_gateway_for_terminals_lists_all_sites_in_pages_and_keeps_nothing_for_the_public() {
     let (snapshot, sites) = (
-        Snapshot::new(Env::system(), None),
+        Snapshot::new(
+            Env::system(),
+            quorate_gateway_view::sites::Audience::Terminals,
+        ),
         many(limits::SITES_AT_ONCE_MAX + 1),
     );
     snapshot.apply(&frame(1, true, sites.iter().rev().cloned().collect()));

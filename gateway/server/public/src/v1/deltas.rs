@@ -10,6 +10,7 @@ use http::{
 };
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::body::Frame;
+use quorate_gateway_http::unbuffered;
 use quorate_link::Share;
 use serde::Serialize;
 
@@ -19,16 +20,13 @@ use super::{
     rows,
 };
 use crate::{
-    http::unbuffered,
+    app::App,
+    deltas::{Cursor, Unread},
     limits,
-    public::{
-        app::App,
-        deltas::{Cursor, Unread},
-        response::{self, Body},
-    },
+    response::{self, Body},
 };
 
-pub(in crate::public) const PATH: &str = "/v1/deltas";
+pub(crate) const PATH: &str = "/v1/deltas";
 
 struct Subscriber {
     app: Arc<App>,
@@ -59,7 +57,7 @@ struct Subscriber {
             content_type = "application/problem+json"),
     )
 )]
-pub(in crate::public) fn respond(
+pub(crate) fn respond(
     app: &Arc<App>,
     client: IpAddr,
     query: Option<&str>,
@@ -107,11 +105,11 @@ fn start(
     Ok(last.or(since))
 }
 
-/// Reads where a stream starts, for [`crate::decoders`].
+/// Reads where a stream starts, for the fuzzers.
 ///
 /// # Panics
 /// The position differs from the one that its own id stands for.
-pub(crate) fn read(query: &str, last_id: &str) {
+pub fn read(query: &str, last_id: &str) {
     let last_id = HeaderValue::from_bytes(last_id.as_bytes()).ok();
     if let Ok(Some(cursor)) = start(Some(query), last_id.as_ref()) {
         assert_eq!(Cursor::parse(&cursor.to_string()), Some(cursor));

@@ -1,18 +1,16 @@
 //! Lists of sites as JSON, GeoJSON or CSV.
 
+use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_view::sites::{Shown, Site};
 use quorate_proto::spreadsheet;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{query::Format, rows};
-use crate::{
-    http::answer::{Answer, JSON},
-    sites::{Shown, Site},
-};
 
 /// The members of a list beside its rows.
 #[derive(Clone, Debug, Serialize, ToSchema)]
-pub(in crate::public) struct Envelope {
+pub(crate) struct Envelope {
     /// Every sale decided before this instant is included; null until the sites of every shard are known.
     pub(super) as_of: Option<String>,
     /// Upper bound of the data's age, milliseconds; null until the sites of every shard are known.
@@ -38,7 +36,7 @@ pub(in crate::public) struct Envelope {
 
 /// The place that a search has chosen.
 #[derive(Clone, Debug, Hash, Serialize, ToSchema)]
-pub(in crate::public) struct ChosenPlace {
+pub(crate) struct ChosenPlace {
     /// With its region and district.
     pub(super) name: String,
     /// Nothing has the name as it was typed: a word was corrected or left out.
@@ -51,7 +49,7 @@ pub(in crate::public) struct ChosenPlace {
 
 /// A page of sites.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct SitesPage<'a> {
+pub(crate) struct SitesPage<'a> {
     #[serde(flatten)]
     envelope: Envelope,
     sites: Vec<rows::SiteRow<'a>>,

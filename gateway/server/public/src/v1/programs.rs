@@ -2,22 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_view::sites::Scales;
 use quorate_proto::program::{Names, Program};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::query::Pairs;
-use crate::{
-    http::answer::{Answer, JSON},
-    public::{app::App, offers::Offer, today},
-    sites::Scales,
-};
+use crate::{app::App, offers::Offer, today};
 
-pub(in crate::public) const PATH: &str = "/v1/programs";
+pub(crate) const PATH: &str = "/v1/programs";
 
 /// All programs.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct Programs {
+pub(crate) struct Programs {
     /// The program that is shown if a request names none; null: there is none yet.
     program: Option<String>,
     /// The product that is shown if a request names none.
@@ -28,7 +26,7 @@ pub(in crate::public) struct Programs {
 
 /// A program and what it rations.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct ProgramRow {
+pub(crate) struct ProgramRow {
     /// For the parameter `program`.
     id: String,
     /// The day of its first rule, if that is still to come.
@@ -52,7 +50,7 @@ pub(in crate::public) struct ProgramRow {
 
 /// What the things of a program are called in one language, by their ids. Any may be missing.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct NamesRow {
+pub(crate) struct NamesRow {
     /// A BCP 47 tag, such as "es" or "zh-TW".
     language: String,
     /// The program itself.
@@ -68,7 +66,7 @@ pub(in crate::public) struct NamesRow {
 
 /// From how many whole units on a product has each level of stock. Below `few` it is `empty`.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct LevelBounds {
+pub(crate) struct LevelBounds {
     few: u32,
     some: u32,
     plenty: u32,
@@ -76,7 +74,7 @@ pub(in crate::public) struct LevelBounds {
 
 /// A product.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct ProductName {
+pub(crate) struct ProductName {
     /// For the parameter `product`.
     id: String,
     /// For people.
@@ -145,7 +143,7 @@ fn unless_empty<T>(items: impl Iterator<Item = T>) -> Option<Vec<T>> {
     operation_id = "listPrograms",
     responses((status = 200, description = "The programs", body = Programs))
 )]
-pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
     if let Err(error) = Pairs::new(query).finish(&[]) {
         return error.into();
     }

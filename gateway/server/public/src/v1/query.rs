@@ -8,11 +8,11 @@ use quorate_proto::{
 };
 use utoipa::IntoParams;
 
-use crate::{limits, public::offers::Wanted};
+use crate::{limits, offers::Wanted};
 
 /// An invalid parameter.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::public) struct ParameterError {
+pub(crate) struct ParameterError {
     pub(super) parameter: String,
     pub(super) detail: String,
 }
@@ -104,7 +104,7 @@ pub(super) struct SitesQuery {
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "only its description is used")]
-pub(in crate::public) struct SitesParams {
+pub(crate) struct SitesParams {
     /// `latitude,longitude` in degrees. Lists the nearest sites first, each with its distance.
     #[param(example = "37.5665,126.978")]
     near: Option<String>,

@@ -1,6 +1,7 @@
 //! The rows of `/v1`.
 
 use jiff::{Timestamp, tz::TimeZone};
+use quorate_gateway_view::sites::{Level, Shown, Site, Stock, region::region_of};
 use quorate_proto::{
     ids::{ProductId, SiteCode},
     site::Coordinates,
@@ -8,11 +9,9 @@ use quorate_proto::{
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use crate::sites::{Level, Shown, Site, Stock, region::region_of};
-
 /// A site and its stock of one product.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::public) struct SiteRow<'a> {
+pub(crate) struct SiteRow<'a> {
     pub(super) code: &'a str,
     name: &'a str,
     /// Two digits: 01 pharmacy, 02 post office, 03 mart, unless the program has other `names` for them.
@@ -62,7 +61,7 @@ pub(in crate::public) struct SiteRow<'a> {
 
 /// One product at a site.
 #[derive(Debug, Serialize, ToSchema)]
-pub(in crate::public) struct ProductRow {
+pub(crate) struct ProductRow {
     /// The product.
     product: String,
     level: Option<Level>,
@@ -135,7 +134,7 @@ fn unless_empty(text: &str) -> Option<&str> {
 }
 
 /// The data of a `site` event: the site's row and all its products, as one line of JSON.
-pub(in crate::public) fn to_json(site: &Site, shown: &Shown) -> String {
+pub(crate) fn to_json(site: &Site, shown: &Shown) -> String {
     #[derive(Serialize)]
     struct Changed<'a> {
         #[serde(flatten)]
@@ -150,7 +149,7 @@ pub(in crate::public) fn to_json(site: &Site, shown: &Shown) -> String {
 }
 
 /// The data of a `gone` event.
-pub(in crate::public) fn gone(code: &SiteCode) -> String {
+pub(crate) fn gone(code: &SiteCode) -> String {
     serde_json::json!({ "code": code.as_str() }).to_string()
 }
 

@@ -1,24 +1,22 @@
 //! `/v1/sites/{code}`: a site with all its products.
 
 use http::{HeaderMap, StatusCode};
+use quorate_gateway_http::{
+    answer::{Answer, JSON},
+    etag::Tag,
+};
 use quorate_proto::ids::SiteCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{rows, sites};
-use crate::{
-    http::{
-        answer::{Answer, JSON},
-        etag::Tag,
-    },
-    public::app::App,
-};
+use crate::app::App;
 
-pub(in crate::public) const PREFIX: &str = "/v1/sites/";
+pub(crate) const PREFIX: &str = "/v1/sites/";
 
 /// A site with all its products.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct SiteDetail<'a> {
+pub(crate) struct SiteDetail<'a> {
     #[serde(flatten)]
     site: &'a rows::SiteRow<'a>,
     /// The program of `product`.
@@ -51,12 +49,7 @@ pub(in crate::public) struct SiteDetail<'a> {
             content_type = "application/problem+json"),
     )
 )]
-pub(in crate::public) fn answer(
-    app: &App,
-    code: &str,
-    query: Option<&str>,
-    headers: &HeaderMap,
-) -> Answer {
+pub(crate) fn answer(app: &App, code: &str, query: Option<&str>, headers: &HeaderMap) -> Answer {
     let shown = match sites::only_shown(app, query) {
         Ok(shown) => shown,
         Err(error) => return error.into(),

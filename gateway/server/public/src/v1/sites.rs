@@ -1,6 +1,8 @@
 //! `/v1/sites`: the sites that match a query, page by page.
 
 use http::{HeaderMap, header::ACCEPT};
+use quorate_gateway_http::{answer::Answer, etag::Tag};
+use quorate_gateway_view::sites::{Level, Shown, SiteIndex};
 
 use super::{
     formats::{self, ChosenPlace, Envelope, Found},
@@ -8,16 +10,12 @@ use super::{
     rows,
 };
 use crate::{
-    http::{answer::Answer, etag::Tag},
-    public::{
-        app::App,
-        offers::Wanted,
-        search::{self, Chosen},
-    },
-    sites::{Level, Shown, SiteIndex},
+    app::App,
+    offers::Wanted,
+    search::{self, Chosen},
 };
 
-pub(in crate::public) const PATH: &str = "/v1/sites";
+pub(crate) const PATH: &str = "/v1/sites";
 
 /// Sites and their stock. With `near` the nearest come first, otherwise they are listed by code.
 #[utoipa::path(
@@ -25,7 +23,7 @@ pub(in crate::public) const PATH: &str = "/v1/sites";
     path = PATH,
     tag = "stock",
     operation_id = "listSites",
-    params(crate::public::v1::query::SitesParams),
+    params(crate::v1::query::SitesParams),
     responses(
         (status = 200, description = "A page of sites; also available as `application/geo+json` (with the rows as \
             properties) and `text/csv`", body = formats::SitesPage, headers(("ETag" = String))),
@@ -36,7 +34,7 @@ pub(in crate::public) const PATH: &str = "/v1/sites";
             content_type = "application/problem+json"),
     )
 )]
-pub(in crate::public) fn answer(app: &App, query: Option<&str>, headers: &HeaderMap) -> Answer {
+pub(crate) fn answer(app: &App, query: Option<&str>, headers: &HeaderMap) -> Answer {
     let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok());
     // Taken before the sites are read, so that `/v1/deltas` sends every change that the answer may lack.
     let version = app.deltas.cursor();

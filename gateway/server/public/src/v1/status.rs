@@ -1,20 +1,18 @@
 //! `/v1/status`: how old the data of each shard is.
 
 use http::{HeaderValue, header::CACHE_CONTROL};
+use quorate_gateway_http::answer::{Answer, JSON};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::{query::Pairs, rows};
-use crate::{
-    http::answer::{Answer, JSON},
-    public::{app::App, freshness},
-};
+use crate::{app::App, freshness};
 
-pub(in crate::public) const PATH: &str = "/v1/status";
+pub(crate) const PATH: &str = "/v1/status";
 
 /// How old the data is.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct Status {
+pub(crate) struct Status {
     /// Every sale decided before this instant is included; null until the sites of every shard are known.
     as_of: Option<String>,
     /// Upper bound of the data's age, milliseconds; null until the sites of every shard are known.
@@ -39,7 +37,7 @@ pub(in crate::public) struct Status {
 
 /// The data of a shard.
 #[derive(Serialize, ToSchema)]
-pub(in crate::public) struct ShardFeed {
+pub(crate) struct ShardFeed {
     /// The shard.
     shard: u32,
     /// Whether all its sites are known.
@@ -58,7 +56,7 @@ pub(in crate::public) struct ShardFeed {
     operation_id = "getStatus",
     responses((status = 200, description = "The age of the data", body = Status))
 )]
-pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
     if let Err(error) = Pairs::new(query).finish(&[]) {
         return error.into();
     }

@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
+use quorate_gateway_http::headers;
 use serde_json::{Value, json};
 
 use super::{super::app::App, *};
-use crate::{
-    http::headers,
-    public::tests::{app, app_showing, frame, site, stock, text},
-};
+use crate::tests::{app, app_showing, frame, site, stock, text};
 
 fn sites_with_stock() -> Arc<App> {
     let near = site(

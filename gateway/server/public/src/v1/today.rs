@@ -1,14 +1,12 @@
 //! `/v1/today`: who may buy today, and how many, by the rule in force.
 
 use http::StatusCode;
+use quorate_gateway_http::answer::{Answer, JSON};
 
 use super::{problem, sites};
-use crate::{
-    http::answer::{Answer, JSON},
-    public::{app::App, today::Today},
-};
+use crate::{app::App, today::Today};
 
-pub(in crate::public) const PATH: &str = "/v1/today";
+pub(crate) const PATH: &str = "/v1/today";
 
 /// Who may buy today, and how many.
 #[utoipa::path(
@@ -28,7 +26,7 @@ pub(in crate::public) const PATH: &str = "/v1/today";
             content_type = "application/problem+json"),
     )
 )]
-pub(in crate::public) fn answer(app: &App, query: Option<&str>) -> Answer {
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
     let shown = match sites::only_shown(app, query) {
         Ok(shown) => shown,
         Err(error) => return error.into(),

@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::query::{Answer, Query};
 
 use super::{Answered, CallError, Decider, Dispatcher, Tried, query_body, typed};
-use crate::{directory::Target, limits, retry::Failure};
+use crate::{limits, retry::Failure};
 
 impl Dispatcher {
     /// Asks all reachable replicas of a shard at once, and returns the answer of the one that has applied most.
     ///
     /// The answer may lack acknowledged writes. The query is not repeated: without a replica that answers it, the call fails with
     /// [`Failure::Unavailable`]. Nodes of the release before answer only as leaders.
-    pub(crate) async fn read_any_replica<T: TryFrom<Answer>>(
+    pub async fn read_any_replica<T: TryFrom<Answer>>(
         &self,
         target: impl Into<Target>,
         query: &Query,
@@ -24,7 +25,7 @@ impl Dispatcher {
     }
 
     /// The same, among the answers that are `useful`.
-    pub(crate) async fn read_any_replica_if<T: TryFrom<Answer>>(
+    pub async fn read_any_replica_if<T: TryFrom<Answer>>(
         &self,
         target: impl Into<Target>,
         query: &Query,

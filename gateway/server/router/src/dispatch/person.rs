@@ -29,12 +29,12 @@ pub struct RecordKeys {
 
 impl RecordKeys {
     /// The key under the current pepper; `None`: the gateway lacks it.
-    pub(crate) fn current(&self, peppers: Peppers) -> Option<CitizenKey> {
+    pub fn current(&self, peppers: Peppers) -> Option<CitizenKey> {
         self.under(peppers.current, peppers.epoch)
     }
 
     /// The key under the previous pepper; `None`: there is none, or the gateway lacks it.
-    pub(crate) fn previous(&self, peppers: Peppers) -> Option<CitizenKey> {
+    pub fn previous(&self, peppers: Peppers) -> Option<CitizenKey> {
         self.under(peppers.previous?.name, peppers.oldest_epoch())
     }
 
@@ -46,7 +46,7 @@ impl RecordKeys {
 
 impl Dispatcher {
     /// As [`Dispatcher::write`]. `command` makes the command for a key.
-    pub(crate) async fn write_about<T: TryFrom<Outcome>>(
+    pub async fn write_about<T: TryFrom<Outcome>>(
         &self,
         keys: &RecordKeys,
         command: impl Fn(CitizenKey) -> GatewayCommand,
@@ -57,7 +57,7 @@ impl Dispatcher {
     }
 
     /// As [`Dispatcher::read`]. `query` makes the query for a key.
-    pub(crate) async fn read_about<T: TryFrom<Answer>>(
+    pub async fn read_about<T: TryFrom<Answer>>(
         &self,
         keys: &RecordKeys,
         query: impl Fn(CitizenKey) -> Query,

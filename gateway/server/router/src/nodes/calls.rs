@@ -26,14 +26,14 @@ use crate::limits;
 
 /// What a replica holds at a log index.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct ReplicaSummary {
-    pub(crate) replica: ReplicaId,
-    pub(crate) summary: ShardSummary,
+pub struct ReplicaSummary {
+    pub replica: ReplicaId,
+    pub summary: ShardSummary,
 }
 
 impl Nodes {
     /// The state of a node. One that does not answer this gateway's probes counts as silent, because a sale would not reach it.
-    pub(crate) async fn status(&self, node: NodeId) -> Result<StatusResponse, NodeCallError> {
+    pub async fn status(&self, node: NodeId) -> Result<StatusResponse, NodeCallError> {
         let time_limit = limits::NODE_STATUS_TIMEOUT;
         let (connection, is_probed) = match self.contact(node) {
             Contact::Unproven(connection) => (connection, false),
@@ -58,7 +58,7 @@ impl Nodes {
     }
 
     /// The sum of what all gateways have reported to a node.
-    pub(crate) async fn activity(
+    pub async fn activity(
         &self,
         node: NodeId,
         request: ActivityRequest,
@@ -69,7 +69,7 @@ impl Nodes {
     }
 
     /// What the node's replica of a shard holds at `log_index`; waits until it has applied that entry.
-    pub(crate) async fn summary(
+    pub async fn summary(
         &self,
         node: NodeId,
         shard: ShardId,
@@ -91,7 +91,7 @@ impl Nodes {
 
     /// Both sides of the stock identity at a checkpoint, as the node's replica of a shard holds them; waits until it has
     /// applied that entry.
-    pub(crate) async fn audit_stock(
+    pub async fn audit_stock(
         &self,
         node: NodeId,
         request: AuditStockRequest,
@@ -114,7 +114,7 @@ impl Nodes {
     }
 
     /// Lets a node keep checkpoints for longer, or free them.
-    pub(crate) async fn keep_checkpoints(
+    pub async fn keep_checkpoints(
         &self,
         node: NodeId,
         request: KeepCheckpointsRequest,
@@ -125,12 +125,12 @@ impl Nodes {
     }
 
     /// Whether a call about the node's replica of a shard would be sent.
-    pub(crate) fn can_ask(&self, node: NodeId, shard: ShardId) -> bool {
+    pub fn can_ask(&self, node: NodeId, shard: ShardId) -> bool {
         self.replica(node, shard).is_ok()
     }
 
     /// The rows of the node's replica of a shard, once it has applied the entry at `log_index`.
-    pub(crate) async fn copy_shard(
+    pub async fn copy_shard(
         &self,
         node: NodeId,
         shard: ShardId,
@@ -192,7 +192,7 @@ impl Nodes {
     }
 }
 
-pub(crate) fn read_summary(response: &DigestResponse) -> Result<ReplicaSummary, NodeCallError> {
+pub fn read_summary(response: &DigestResponse) -> Result<ReplicaSummary, NodeCallError> {
     let summary = encoding::decode_lenient("summary of a shard", &response.summary);
     Ok(ReplicaSummary {
         replica: ReplicaId(response.replica_id),
@@ -200,7 +200,7 @@ pub(crate) fn read_summary(response: &DigestResponse) -> Result<ReplicaSummary, 
     })
 }
 
-pub(crate) fn read_audit_part(response: &AuditStockResponse) -> Result<StockAudit, NodeCallError> {
+pub fn read_audit_part(response: &AuditStockResponse) -> Result<StockAudit, NodeCallError> {
     encoding::decode_lenient("stock audit", &response.part)
         .map_err(|error| NodeCallError::Refused(error.to_string()))
 }

@@ -58,7 +58,7 @@ pub enum NodeCallError {
 
 impl NodeCallError {
     /// Whether the node answered. If not, its state is unknown, not bad.
-    pub(crate) fn was_answered(&self) -> bool {
+    pub fn was_answered(&self) -> bool {
         match self {
             NodeCallError::NotConnected
             | NodeCallError::NotListening

@@ -1,6 +1,7 @@
 //! Reads the cluster events of one node.
 
 use futures_util::StreamExt as _;
+use quorate_gateway_view::directory::{ClusterUpdate, Directory};
 use quorate_proto::{
     cluster::ClusterView,
     ids::FoundingId,
@@ -13,7 +14,6 @@ use super::{
     dial::{Incoming, LinkError, NodeConnection},
     founding::{self, Kinship},
 };
-use crate::directory::{ClusterUpdate, Directory};
 
 /// The stream of a node's events.
 pub(super) struct Events(Incoming<ClusterEvent>);

@@ -53,11 +53,12 @@ fn disks(view: &ClusterView) -> impl Iterator<Item = (NodeId, u64)> {
 #[cfg(test)]
 pub(super) mod tests {
     use super::{Kinship::*, *};
-    use crate::directory;
 
     /// A view whose three nodes have disks with this incarnation. A `founding` of 0 is none.
     pub(in crate::nodes) fn view(founding: u64, incarnation: u64) -> ClusterView {
-        let mut view = directory::tests::view(1, "demo", 1).view().clone();
+        let mut view = quorate_gateway_view::fixtures::view(1, "demo", 1)
+            .view()
+            .clone();
         view.founding = (founding != 0).then_some(FoundingId::new(founding));
         for node in &mut view.nodes {
             node.incarnation = incarnation;

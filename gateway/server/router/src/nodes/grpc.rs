@@ -34,7 +34,7 @@ use super::dial::{Dial, Incoming, LinkError, NodeCallError, NodeConnection, Syst
 use crate::limits;
 
 /// Dials nodes with the gateway's certificate.
-pub(crate) struct GrpcDial {
+pub struct GrpcDial {
     pub(crate) tls: TlsClient,
 }
 

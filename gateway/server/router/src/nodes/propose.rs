@@ -17,7 +17,7 @@ use crate::limits;
 
 impl Nodes {
     /// Proposes a command to the system shard: to its leader first, if known, then to its other replicas, until one decides it.
-    pub(crate) async fn propose(
+    pub async fn propose(
         &self,
         command: &SettingChange,
         time_limit: Duration,

@@ -16,17 +16,17 @@ use crate::limits;
 
 /// The nodes that answer this gateway.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Reached {
-    pub(crate) nodes: usize,
+pub struct Reached {
+    pub nodes: usize,
     /// See [`is_quorum`].
-    pub(crate) is_quorum: bool,
+    pub is_quorum: bool,
     /// Whether they have most replicas of the system shard. Unlike a quorum, only one side of a partition can.
-    pub(crate) is_majority: bool,
+    pub is_majority: bool,
 }
 
 /// When this gateway last reached a quorum.
 #[derive(Default)]
-pub(crate) struct Reach {
+pub struct Reach {
     /// Until when the view counts as current, milliseconds of monotonic time.
     current_until_ms: AtomicU64,
     has_served: AtomicBool,
@@ -98,14 +98,16 @@ fn millis(time: Duration) -> u64 {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
+    use quorate_gateway_view::directory;
     use quorate_proto::cluster::NodeInfo;
 
     use super::*;
-    use crate::directory;
 
     /// Nodes 1 to 3 have the system shard.
     fn cluster(nodes: u64) -> ShardMap {
-        let mut view = directory::tests::view(1, "demo", 1).view().clone();
+        let mut view = quorate_gateway_view::fixtures::view(1, "demo", 1)
+            .view()
+            .clone();
         for id in 4..=nodes {
             view.nodes.push(NodeInfo {
                 id: NodeId(id),

@@ -9,6 +9,7 @@ mod plan;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{LostShard, PlanRepairResponse, RepairShardsResponse},
     audit::OperatorAction,
@@ -26,7 +27,7 @@ use super::{Context, NodeCallError, Nodes, SystemError};
 use crate::limits;
 
 /// The name of a repair in the audit log.
-pub(crate) const ACTION: &str = "repair-shards";
+pub const ACTION: &str = "repair-shards";
 
 /// Why shards were not planned or repaired.
 #[derive(Debug, thiserror::Error)]
@@ -54,10 +55,7 @@ impl From<SystemError> for RepairError {
 
 impl Nodes {
     /// How these shards would be repaired, with those that they depend on; if none is named, all that are lost.
-    pub(crate) async fn plan_repair(
-        &self,
-        shards: &[ShardId],
-    ) -> Result<PlanRepairResponse, RepairError> {
+    pub async fn plan_repair(&self, shards: &[ShardId]) -> Result<PlanRepairResponse, RepairError> {
         let survey = self.survey().await?;
         let losses = survey.plan(shards).map_err(RepairError::Refused)?;
         Ok(PlanRepairResponse {
@@ -67,7 +65,7 @@ impl Nodes {
     }
 
     /// Repairs the shards of a plan, and waits until each has a leader. `deadline` is by the monotonic clock.
-    pub(crate) async fn repair(
+    pub async fn repair(
         &self,
         planned: &[LostShard],
         operator: &str,
@@ -127,8 +125,8 @@ impl Nodes {
             .directory
             .view()
             .ok_or(RepairError::Unavailable)?;
-        let version = map.view().cluster_version;
-        if version < ClusterVersion::FOURTH {
+        if !Feature::Repairs.is_on(&map) {
+            let version = map.view().cluster_version;
             return Err(RepairError::Refused(format!(
                 "a repair needs cluster version 4, but the cluster is at {version}: see \"A lost majority\" in docs/operating/recovery.md"
             )));

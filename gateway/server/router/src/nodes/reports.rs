@@ -1,12 +1,25 @@
 //! The stream of this gateway's reports to one node. No sale depends on it.
 
-use std::convert::Infallible;
+use std::{convert::Infallible, sync::Arc};
 
-use futures_util::{StreamExt as _, future::pending};
+use futures_util::{StreamExt as _, future::pending, stream::BoxStream};
+use quorate_proto::internal::GatewayReport;
 use tokio::sync::oneshot;
 
 use super::{Context, dial::NodeConnection};
 use crate::limits;
+
+/// What a gateway tells its nodes about itself.
+pub trait Reporter: Send + Sync {
+    /// Whether its calls keep waiting.
+    fn is_behind(&self) -> bool;
+
+    /// Whether it cannot sell because it lacks the cluster's pepper.
+    fn lacks_pepper(&self) -> bool;
+
+    /// The reports for one connection to a node.
+    fn reports(self: Arc<Self>) -> BoxStream<'static, GatewayReport>;
+}
 
 /// Never returns; dropped with the connection.
 pub(super) async fn send(context: &Context, connection: &dyn NodeConnection) -> Infallible {

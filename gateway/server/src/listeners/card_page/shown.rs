@@ -76,18 +76,23 @@ fn ms(time: Option<Timestamp>) -> Option<i64> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::{
+        ids::ProductId,
+        program::{self, sample},
+    };
+
     use super::*;
-    use crate::public::tests::abroad;
 
     #[test]
     fn a_limit_has_the_unit_that_only_its_products_name() {
-        let mut draft = abroad::program().to_draft();
-        draft.products.truncate(2);
-        draft.languages.clear();
-        let unit = draft.unit.take();
-        for grain in &mut draft.products {
-            grain.unit.clone_from(&unit);
-        }
+        let grain = |id| program::Product {
+            unit: Some("kg".to_owned()),
+            ..program::Product::new(ProductId::parse(id).expect("a valid id"), id)
+        };
+        let amount = program::Allowance::Amount("5".parse().expect("a valid quantity"));
+        let limit = program::Limit::new(amount, program::Period::MONTH);
+        let mut draft = sample::draft(vec![sample::allowing("r1", 0, vec![limit])]);
+        draft.products = vec![grain("rice"), grain("wheat")];
         let (program, mut balance) = (
             Program::new(draft).expect("a valid program"),
             HolderBalance::default(),

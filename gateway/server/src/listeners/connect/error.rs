@@ -10,12 +10,12 @@ use http::{
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage};
 use prost_types::Any;
+use quorate_gateway_access::errors;
 use quorate_proto::status::retry_after_of;
 use serde::Serialize;
 use tonic::{Code, Status, body::Body};
 
 use super::{NO_STORE, head::Codec, json::Json};
-use crate::errors;
 
 /// The header with the reason, for clients that do not look into the details.
 const REASON: &str = "quorate-reason";

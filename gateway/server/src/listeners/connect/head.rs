@@ -7,10 +7,10 @@ use http::{
     header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, TE},
 };
 use prost_reflect::MethodDescriptor;
+use quorate_gateway_access::{admission::TIMEOUT_HEADER, errors};
 use tonic::{Code, Status};
 
 use super::METHODS;
-use crate::{admission::TIMEOUT_HEADER, errors};
 
 const VERSION: &str = "connect-protocol-version";
 const TIMEOUT: &str = "connect-timeout-ms";

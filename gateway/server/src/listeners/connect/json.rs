@@ -8,6 +8,7 @@
 use std::{borrow::Cow, fmt};
 
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions};
+use quorate_gateway_access::errors;
 use serde::{
     Deserializer, Serialize, Serializer,
     de::{self, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor},
@@ -15,7 +16,7 @@ use serde::{
 use serde_path_to_error::{Path, Segment, Track};
 use tonic::Status;
 
-use crate::{errors, limits};
+use crate::limits;
 
 /// The `field` of an error that concerns the whole message.
 pub(super) const WHOLE_BODY: &str = "body";

@@ -9,6 +9,13 @@ use http::{HeaderMap, StatusCode};
 use parking_lot::Mutex;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
+use quorate_gateway_http::{
+    answer::Answer,
+    etag::Tag,
+    gzip,
+    languages::Languages,
+    web::{self, File},
+};
 use quorate_proto::{FILE_DESCRIPTOR_SET, program::Program};
 use sha2::{Digest as _, Sha256};
 
@@ -16,15 +23,13 @@ use super::{
     languages::{self, TextFile},
     look,
 };
-use crate::{
-    http::{
-        answer::Answer,
-        etag::Tag,
-        gzip,
-        web::{self, File, file},
-    },
-    languages::Languages,
-};
+
+/// A file of `gateway/web` at its path.
+macro_rules! file {
+    ($($names:literal),+) => {
+        quorate_gateway_http::web_file!("../web", $($names),+)
+    };
+}
 
 const FILES: &[File] = &[
     file!("/", "till/index.html"),
@@ -234,8 +239,9 @@ fn contract() -> Vec<u8> {
 mod tests {
     use quorate_proto::id_scheme::IdScheme;
 
+    use quorate_gateway_http::headers;
+
     use super::*;
-    use crate::http::headers;
 
     fn files(contract: &[u8], texts: Vec<TextFile>) -> Files {
         Files {
@@ -279,7 +285,8 @@ mod tests {
     fn a_changed_text_is_another_version_and_the_worker_keeps_its_file() {
         let worker = |title: &str| {
             let file = format!(r#"{{"language": "fr", "till": {{"title": "{title}"}}}}"#);
-            let file = crate::LanguageFile::parse(&file).expect("a language file");
+            let file = quorate_gateway_http::languages::LanguageFile::parse(&file)
+                .expect("a language file");
             let texts = languages::files(&Languages::with(vec![file]).expect("one file"));
             text(&files(&[], texts), WORKER.path)
         };

@@ -1,8 +1,7 @@
 //! The files from which a till takes its texts: one for each language of the gateway, and their list.
 
+use quorate_gateway_http::languages::{Language, Languages};
 use serde_json::{Value, json};
-
-use crate::languages::{Language, Languages};
 
 /// A file of JSON at its path.
 #[derive(Hash)]

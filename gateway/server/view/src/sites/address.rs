@@ -18,7 +18,7 @@ use crate::sites::region;
 
 /// An index of sites by the parts of their addresses.
 #[derive(Debug, Default)]
-pub(crate) struct AddressIndex {
+pub struct AddressIndex {
     /// Word → positions in the list of sites, ascending.
     sites: HashMap<Box<str>, Box<[u32]>>,
 }
@@ -95,7 +95,7 @@ impl AddressIndex {
 
     /// The sites whose address has every part that the query names, ascending. A query that names a province only finds
     /// nothing, as in 2020.
-    pub(crate) fn find(&self, query: &str) -> Vec<u32> {
+    pub fn find(&self, query: &str) -> Vec<u32> {
         let query = text::composed(query);
         let words = Words::of(&query);
         let is_narrow = !words.rest.is_empty() || region::is_undivided(words.region);

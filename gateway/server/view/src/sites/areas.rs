@@ -14,7 +14,7 @@ use crate::limits;
 
 /// The names of all areas, in each of their spellings.
 #[derive(Debug, Default)]
-pub(crate) struct Areas {
+pub struct Areas {
     addresses: Arc<AddressIndex>,
     /// Areas that addresses name only by their parts: 명동 consists of 명동1가 and 명동2가.
     wholes: HashMap<Box<str>, Box<[u32]>>,
@@ -26,12 +26,12 @@ pub(crate) struct Areas {
 
 /// An area that a word can mean.
 #[derive(Debug)]
-pub(crate) struct Area<'a> {
-    pub(crate) name: String,
+pub struct Area<'a> {
+    pub name: String,
     /// Positions in the list of sites, ascending.
-    pub(crate) sites: &'a [u32],
+    pub sites: &'a [u32],
     /// How likely it is meant, compared with another area that has as many sites; at most 1.
-    pub(crate) weight: f64,
+    pub weight: f64,
 }
 
 /// One way to write the name of a large area.
@@ -95,7 +95,7 @@ impl Areas {
     }
 
     /// The areas with this name. `word` is one of [`super::spelling::words`].
-    pub(crate) fn called(&self, word: &str) -> Vec<Area<'_>> {
+    pub fn called(&self, word: &str) -> Vec<Area<'_>> {
         let is_long_enough = word.chars().count() >= if word.is_ascii() { 3 } else { 2 };
         if !is_long_enough {
             return Vec::new();
@@ -116,7 +116,7 @@ impl Areas {
     }
 
     /// The areas whose name is most like a word that names none.
-    pub(crate) fn similar(&self, word: &str) -> Vec<Area<'_>> {
+    pub fn similar(&self, word: &str) -> Vec<Area<'_>> {
         let typed = if word.is_ascii() {
             loose(word)
         } else {
@@ -146,7 +146,7 @@ impl Areas {
     }
 
     /// The sites of the area with exactly this name, ascending.
-    pub(crate) fn sites(&self, name: &str) -> &[u32] {
+    pub fn sites(&self, name: &str) -> &[u32] {
         let name = region::official(name).unwrap_or(name);
         let whole = self.wholes.get(name).map(|sites| &**sites);
         whole.unwrap_or_else(|| self.addresses.list(name))

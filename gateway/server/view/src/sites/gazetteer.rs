@@ -16,46 +16,46 @@ use super::{
 
 /// The locations of districts, quarters and streets, derived from the addresses of sites.
 #[derive(Debug, Default)]
-pub(crate) struct Gazetteer {
+pub struct Gazetteer {
     /// Ascending.
     districts: Vec<District>,
     /// By site: its position in `districts`.
     district_of: Vec<u32>,
-    pub(crate) streets: Vec<Street>,
+    pub streets: Vec<Street>,
     /// Those with the most sites first.
-    pub(crate) quarters: Vec<Quarter>,
-    pub(crate) towns: Towns,
+    pub quarters: Vec<Quarter>,
+    pub towns: Towns,
 }
 
 /// A city, county or district of a region.
 #[derive(Debug)]
-pub(crate) struct District {
+pub struct District {
     /// Official name of the province or metropolitan city; empty if it is not known.
-    pub(crate) region: &'static str,
+    pub region: &'static str,
     /// Empty if the address names none. Outside Korea: the town with its region.
-    pub(crate) name: Box<str>,
+    pub name: Box<str>,
     /// Number of sites in it.
     sites: usize,
     /// The middle of its sites; `None`: none has coordinates.
-    pub(crate) centre: Option<Coordinates>,
+    pub centre: Option<Coordinates>,
     /// Its sites without coordinates, ascending.
-    pub(crate) unlocated: Vec<u32>,
+    pub unlocated: Vec<u32>,
 }
 
 /// A part of a street along which there are sites.
 #[derive(Debug)]
-pub(crate) struct Street {
-    pub(crate) name: Box<str>,
+pub struct Street {
+    pub name: Box<str>,
     /// Two or more.
-    pub(crate) line: Vec<Coordinates>,
+    pub line: Vec<Coordinates>,
 }
 
 /// A quarter, town or village.
 #[derive(Debug)]
-pub(crate) struct Quarter {
-    pub(crate) name: Box<str>,
+pub struct Quarter {
+    pub name: Box<str>,
     /// The middle of its sites.
-    pub(crate) centre: Coordinates,
+    pub centre: Coordinates,
 }
 
 /// Last characters of the names of quarters, towns and villages.
@@ -116,22 +116,22 @@ impl Gazetteer {
     }
 
     /// Whether most sites are outside Korea.
-    pub(crate) fn is_abroad(&self) -> bool {
+    pub fn is_abroad(&self) -> bool {
         self.towns.sites.len() * 2 > self.district_of.len()
     }
 
     /// A number that the sites of one district share.
-    pub(crate) fn district_number(&self, site: u32) -> u32 {
+    pub fn district_number(&self, site: u32) -> u32 {
         self.district_of[site as usize]
     }
 
     /// The district of the site at this position.
-    pub(crate) fn district(&self, site: u32) -> &District {
+    pub fn district(&self, site: u32) -> &District {
         &self.districts[self.district_number(site) as usize]
     }
 
     /// The districts of a region. Those with hardly any sites are typing errors and left out.
-    pub(crate) fn districts(&self, region: &str) -> impl Iterator<Item = &District> {
+    pub fn districts(&self, region: &str) -> impl Iterator<Item = &District> {
         let inside = move |it: &&District| it.region == region && !it.name.is_empty();
         let most = self.districts.iter().filter(inside);
         let most = most.map(|it| it.sites).max().unwrap_or(0);

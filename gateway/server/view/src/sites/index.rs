@@ -17,14 +17,14 @@ use super::{
 
 /// An immutable index of all sites by code, place and address.
 #[derive(Debug)]
-pub(crate) struct SiteIndex {
+pub struct SiteIndex {
     /// By code. The other indexes refer to sites by their position in this list.
-    pub(crate) sites: Vec<Arc<Site>>,
-    pub(crate) places: Arc<SpatialIndex>,
-    pub(crate) addresses: Arc<AddressIndex>,
-    pub(crate) gazetteer: Arc<Gazetteer>,
-    pub(crate) areas: Arc<Areas>,
-    pub(crate) signs: Arc<Signs>,
+    pub sites: Vec<Arc<Site>>,
+    pub places: Arc<SpatialIndex>,
+    pub addresses: Arc<AddressIndex>,
+    pub gazetteer: Arc<Gazetteer>,
+    pub areas: Arc<Areas>,
+    pub signs: Arc<Signs>,
 }
 
 impl SiteIndex {
@@ -99,12 +99,12 @@ impl SiteIndex {
     }
 
     /// The site at this position.
-    pub(crate) fn site(&self, position: u32) -> &Arc<Site> {
+    pub fn site(&self, position: u32) -> &Arc<Site> {
         &self.sites[position as usize]
     }
 
     /// The site with this code.
-    pub(crate) fn find(&self, code: &SiteCode) -> Option<&Arc<Site>> {
+    pub fn find(&self, code: &SiteCode) -> Option<&Arc<Site>> {
         let found = self
             .sites
             .binary_search_by_key(code, |site| site.profile.code);

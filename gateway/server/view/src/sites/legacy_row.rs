@@ -12,14 +12,14 @@ use super::{
 /// What a site has reported about its stock; without a report every field is `None`. A suspended site is on `break`
 /// either way.
 #[derive(Serialize)]
-pub(crate) struct StockReport {
+pub struct StockReport {
     created_at: Option<String>,
     remain_stat: Option<Level>,
     stock_at: Option<String>,
 }
 
 impl StockReport {
-    pub(crate) fn of(state: &State, shown: &Shown) -> StockReport {
+    pub fn of(state: &State, shown: &Shown) -> StockReport {
         let stock = state.stock(shown.product);
         let remain_stat = state.level(stock);
         let stock = stock.filter(|stock| stock.is_reported());

@@ -24,7 +24,7 @@ use crate::limits;
 pub(crate) type Changes = BTreeMap<SiteCode, Option<Arc<Site>>>;
 
 /// The index of the open sites, and what has changed. No lock is held for more than [`limits::DELTA_BATCH_MAX`] sites.
-pub(crate) struct Listing {
+pub struct Listing {
     index: RwLock<Arc<SiteIndex>>,
     /// Those that no build of an index has taken yet.
     edits: Mutex<Changes>,
@@ -61,7 +61,7 @@ impl Listing {
     }
 
     /// Waits until the index lacks an edit.
-    pub(crate) async fn outdated(&self) {
+    pub async fn outdated(&self) {
         while !self.is_outdated() {
             self.was_edited.notified().await;
         }
@@ -73,7 +73,7 @@ impl Listing {
     }
 
     /// Builds an index with all edits so far. It must not run on a worker, and not twice at the same time.
-    pub(crate) fn rebuild_index(&self) {
+    pub fn rebuild_index(&self) {
         let (edits, made) = {
             let mut edits = self.edits.lock();
             (take(&mut *edits), self.edits_made())
@@ -87,12 +87,12 @@ impl Listing {
     }
 
     /// Waits for a change after the last call.
-    pub(crate) async fn changed(&self) {
+    pub async fn changed(&self) {
         self.has_changed.notified().await;
     }
 
     /// The changes since the last call; `None`: there are too many to publish.
-    pub(crate) fn take_changes(&self) -> Option<Changes> {
+    pub fn take_changes(&self) -> Option<Changes> {
         let unpublished = take(&mut *self.unpublished.lock());
         let index = self.index();
         let changes = unpublished.sites.into_iter();

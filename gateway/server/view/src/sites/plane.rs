@@ -6,7 +6,7 @@ use super::spatial::EARTH_RADIUS_M;
 
 /// A plane that touches the ground at its origin. Within 50 km it is off by less than a hundredth.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Plane {
+pub struct Plane {
     origin: Coordinates,
     /// Metres in a degree of longitude, at the latitude of the origin.
     east_m: f64,
@@ -16,7 +16,7 @@ pub(crate) struct Plane {
 const NORTH_M: f64 = EARTH_RADIUS_M * std::f64::consts::PI / 180.0;
 
 impl Plane {
-    pub(crate) fn new(origin: Coordinates) -> Plane {
+    pub fn new(origin: Coordinates) -> Plane {
         Plane {
             origin,
             east_m: NORTH_M * origin.latitude().to_radians().cos(),
@@ -24,7 +24,7 @@ impl Plane {
     }
 
     /// Metres east and north of the origin.
-    pub(crate) fn at(&self, place: Coordinates) -> [f64; 2] {
+    pub fn at(&self, place: Coordinates) -> [f64; 2] {
         [
             (place.longitude() - self.origin.longitude()) * self.east_m,
             (place.latitude() - self.origin.latitude()) * NORTH_M,
@@ -33,13 +33,13 @@ impl Plane {
 }
 
 /// Metres between two places that are near each other.
-pub(crate) fn distance_m(a: Coordinates, b: Coordinates) -> f64 {
+pub fn distance_m(a: Coordinates, b: Coordinates) -> f64 {
     let [east, north] = Plane::new(a).at(b);
     east.hypot(north)
 }
 
 /// The place in the middle of most of these; `None`: there are none.
-pub(crate) fn median(mut places: Vec<Coordinates>) -> Option<Coordinates> {
+pub fn median(mut places: Vec<Coordinates>) -> Option<Coordinates> {
     let middle = places.len() / 2;
     let mut of = |degrees: fn(Coordinates) -> f64| {
         let by_degrees = |a: &Coordinates, b: &Coordinates| degrees(*a).total_cmp(&degrees(*b));

@@ -11,25 +11,25 @@ use quorate_proto::{
 
 /// How the stock of a product is counted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Scale {
+pub struct Scale {
     pub(crate) decimals: Decimals,
-    pub(crate) levels: StockLevels,
+    pub levels: StockLevels,
     /// `None`: pieces.
-    pub(crate) unit: Option<Arc<str>>,
+    pub unit: Option<Arc<str>>,
     /// Whether answers have exact quantities beside the whole ones.
-    pub(crate) is_exact: bool,
+    pub is_exact: bool,
 }
 
 /// The scales of all products.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Scales {
+pub struct Scales {
     listed: BTreeMap<ProductId, Scale>,
     /// Of a product that no program has; `None`: its steps cannot be read, and it is not shown.
     unlisted: Option<Scale>,
 }
 
 impl Scale {
-    pub(crate) fn of(program: &Program, product: ProductId) -> Scale {
+    pub fn of(program: &Program, product: ProductId) -> Scale {
         let measure = program.measure(Some(product));
         Scale {
             decimals: measure.decimals,
@@ -47,7 +47,7 @@ impl Scale {
 
 impl Scales {
     /// Programs that share a product may differ in its levels: those of the default program count, or else of the first by id.
-    pub(crate) fn of(map: &ShardMap) -> Scales {
+    pub fn of(map: &ShardMap) -> Scales {
         let mut listed = BTreeMap::new();
         for program in map.programs_default_first() {
             for product in program.product_ids() {
@@ -65,7 +65,7 @@ impl Scales {
     }
 
     /// `None`: it is not known.
-    pub(crate) fn get(&self, product: ProductId) -> Option<&Scale> {
+    pub fn get(&self, product: ProductId) -> Option<&Scale> {
         self.listed.get(&product).or(self.unlisted.as_ref())
     }
 }

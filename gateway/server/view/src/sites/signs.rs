@@ -11,7 +11,7 @@ use super::{
 
 /// What is written on each site, in the form of [`joined`].
 #[derive(Debug, Default)]
-pub(crate) struct Signs {
+pub struct Signs {
     names: Lines,
     addresses: Lines,
     /// The Latin spelling of Korean names.
@@ -51,11 +51,7 @@ impl Signs {
     }
 
     /// Those of these sites that have this very name, or else all of these words.
-    pub(crate) fn find(
-        &self,
-        words: &[&str],
-        sites: impl Iterator<Item = u32> + Clone,
-    ) -> Vec<u32> {
+    pub fn find(&self, words: &[&str], sites: impl Iterator<Item = u32> + Clone) -> Vec<u32> {
         let name = words.concat();
         let occurs =
             |word: &&str| self.names.text.contains(word) || self.addresses.text.contains(word);
@@ -80,18 +76,18 @@ impl Signs {
     }
 
     /// Whether the address of a site has all of these words.
-    pub(crate) fn is_at(&self, words: &[String], site: u32) -> bool {
+    pub fn is_at(&self, words: &[String], site: u32) -> bool {
         let address = self.addresses.line(site);
         words.iter().all(|word| address.contains(word))
     }
 
     /// Whether the name of a site begins with this word.
-    pub(crate) fn begins_name(&self, word: &str, site: u32) -> bool {
+    pub fn begins_name(&self, word: &str, site: u32) -> bool {
         self.names.line(site).starts_with(word)
     }
 
     /// Whether a site was found by its name, and not by its address.
-    pub(crate) fn is_in_name(&self, word: &str, site: u32) -> bool {
+    pub fn is_in_name(&self, word: &str, site: u32) -> bool {
         self.names.line(site).contains(word)
             || (word.is_ascii() && self.latin.line(site).starts_with(word))
     }

@@ -21,15 +21,15 @@ use super::{
 
 /// How stock is shown.
 #[derive(Clone, Debug)]
-pub(crate) struct Shown {
+pub struct Shown {
     /// `None`: no program is known yet.
-    pub(crate) program: Option<ProgramId>,
+    pub program: Option<ProgramId>,
     /// `None` as for `program`.
-    pub(crate) product: Option<ProductId>,
+    pub product: Option<ProductId>,
     /// The time zone of the product's program.
-    pub(crate) zone: TimeZone,
+    pub zone: TimeZone,
     /// That of `product`.
-    pub(crate) scale: Scale,
+    pub scale: Scale,
 }
 
 /// All that decides what the public sees of a site.
@@ -38,7 +38,7 @@ pub(super) struct Showing {
     /// To a request that names no product.
     pub(super) shown: Shown,
     pub(super) scales: Scales,
-    /// See [`crate::config::PublicConfig::levels_only`].
+    /// See [`Audience::PublicLevels`](super::Audience::PublicLevels).
     pub(super) levels_only: bool,
 }
 
@@ -50,40 +50,40 @@ impl Showing {
 
 /// A site's profile, and its current state.
 #[derive(Debug)]
-pub(crate) struct Site {
-    pub(crate) profile: SiteProfile,
+pub struct Site {
+    pub profile: SiteProfile,
     state: RwLock<State>,
 }
 
 /// What can change without a new profile.
 #[derive(Debug, Default)]
-pub(crate) struct State {
-    pub(crate) suspended: bool,
+pub struct State {
+    pub suspended: bool,
     /// Closed for good: it is not shown.
-    pub(crate) closed: bool,
+    pub closed: bool,
     /// Of the products that the site has reported.
     shelves: Box<[(ProductId, Shelf)]>,
     // The rest is empty if the public API is not served.
-    pub(crate) notice: String,
+    pub notice: String,
     updated_at_ms: i64,
     /// As reported, in steps. Kept because a program can change after its stock has arrived.
     records: Vec<(ProductId, StockRecord)>,
     products: Vec<(ProductId, Stock)>,
     /// A hash of what the public sees of the site, for entity tags. A counter of changes would tell in which order sites sold.
-    pub(crate) digest: u64,
+    pub digest: u64,
     /// The row in the stock API of March 2020.
-    pub(crate) legacy_row: Box<str>,
+    pub legacy_row: Box<str>,
 }
 
 impl State {
-    pub(crate) fn stock(&self, product: Option<ProductId>) -> Option<&Stock> {
+    pub fn stock(&self, product: Option<ProductId>) -> Option<&Stock> {
         let mut products = self.products.iter();
         let found = products.find(|(id, _)| Some(*id) == product);
         found.map(|(_, stock)| stock)
     }
 
     /// How much of this stock can be bought; `None`: the site has reported nothing.
-    pub(crate) fn level(&self, stock: Option<&Stock>) -> Option<Level> {
+    pub fn level(&self, stock: Option<&Stock>) -> Option<Level> {
         if self.suspended {
             return Some(Level::Break);
         }
@@ -91,19 +91,19 @@ impl State {
     }
 
     /// Whether nothing is left of any of the products that have a scale; `None`: the site has reported none of them.
-    pub(crate) fn is_sold_out(&self, scale: impl Fn(ProductId) -> Option<Scale>) -> Option<bool> {
+    pub fn is_sold_out(&self, scale: impl Fn(ProductId) -> Option<Scale>) -> Option<bool> {
         let shelves = self.shelves.iter();
         let levels = shelves.filter_map(|(id, shelf)| Some(shelf.level(&scale(*id)?)));
         levels.map(|level| level == Level::Empty).min()
     }
 
     /// Every product that the site has or had.
-    pub(crate) fn products(&self) -> &[(ProductId, Stock)] {
+    pub fn products(&self) -> &[(ProductId, Stock)] {
         &self.products
     }
 
     /// Last change of the site or this stock, Unix milliseconds.
-    pub(crate) fn updated_at_ms(&self, stock: Option<&Stock>) -> i64 {
+    pub fn updated_at_ms(&self, stock: Option<&Stock>) -> i64 {
         stock.map_or(self.updated_at_ms, |stock| {
             stock.updated_at_ms.max(self.updated_at_ms)
         })
@@ -119,7 +119,7 @@ impl Site {
         }
     }
 
-    pub(crate) fn state(&self) -> RwLockReadGuard<'_, State> {
+    pub fn state(&self) -> RwLockReadGuard<'_, State> {
         self.state.read()
     }
 

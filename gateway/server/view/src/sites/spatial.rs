@@ -14,15 +14,15 @@ type Place = GeomWithData<[f64; 3], u32>;
 
 /// An R-tree of sites, for searches by distance.
 #[derive(Debug)]
-pub(crate) struct SpatialIndex(RTree<Place>);
+pub struct SpatialIndex(RTree<Place>);
 
 /// A site that was found.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(crate) struct Near {
+pub struct Near {
     /// Position in the list of sites.
-    pub(crate) site: u32,
+    pub site: u32,
     /// Over ground, metres.
-    pub(crate) distance_m: f64,
+    pub distance_m: f64,
 }
 
 impl SpatialIndex {
@@ -32,7 +32,7 @@ impl SpatialIndex {
     }
 
     /// Sites within `radius_m` metres over ground, nearest first.
-    pub(crate) fn within(&self, center: Coordinates, radius_m: f64) -> Vec<Near> {
+    pub fn within(&self, center: Coordinates, radius_m: f64) -> Vec<Near> {
         let center = on_sphere(center);
         let chord = chord(radius_m);
         let mut found: Vec<Near> = self

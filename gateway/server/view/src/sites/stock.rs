@@ -11,7 +11,7 @@ use crate::limits;
 /// How much is left. A product may have other bounds than these, which are those of March 2020; see `/v1/programs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, utoipa::ToSchema)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Level {
+pub enum Level {
     /// 100 and more.
     Plenty,
     /// 30 to 99.
@@ -26,7 +26,7 @@ pub(crate) enum Level {
 
 impl Level {
     /// Whether a visitor can buy.
-    pub(crate) fn is_in_stock(self) -> bool {
+    pub fn is_in_stock(self) -> bool {
         matches!(self, Level::Plenty | Level::Some | Level::Few)
     }
 
@@ -70,30 +70,30 @@ impl Shelf {
 
 /// What the public may know of a [`StockRecord`]. The record itself does not leave the module `sites`, so no answer can show more than this.
 #[derive(Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Stock {
+pub struct Stock {
     /// `None`: the site has reported nothing.
     pub(super) level: Option<Level>,
     /// Whole units on hand that are not held, rounded down; `None`: the site has reported nothing, or only levels are public.
-    pub(crate) available: Option<u64>,
+    pub available: Option<u64>,
     /// Whole units reserved by number tickets, rounded down; `None` as for `available`.
-    pub(crate) held: Option<u32>,
+    pub held: Option<u32>,
     /// `available` exactly; `None` as for that, or if the product's scale is not exact.
-    pub(crate) decimal_available: Option<String>,
+    pub decimal_available: Option<String>,
     /// `held` exactly; `None` as for `decimal_available`.
-    pub(crate) decimal_held: Option<String>,
+    pub decimal_held: Option<String>,
     /// `None`: pieces.
-    pub(crate) unit: Option<Arc<str>>,
-    pub(crate) sales_stopped: bool,
+    pub unit: Option<Arc<str>>,
+    pub sales_stopped: bool,
     /// Rounded down, because the change may be a sale; never before `last_received_ms`.
-    pub(crate) updated_at_ms: i64,
-    pub(crate) last_received_ms: Option<i64>,
+    pub updated_at_ms: i64,
+    pub last_received_ms: Option<i64>,
     /// Rounded down.
-    pub(crate) last_sold_ms: Option<i64>,
+    pub last_sold_ms: Option<i64>,
 }
 
 impl Stock {
     /// See [`StockRecord::is_reported`].
-    pub(crate) fn is_reported(&self) -> bool {
+    pub fn is_reported(&self) -> bool {
         self.level.is_some()
     }
 

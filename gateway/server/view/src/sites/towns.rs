@@ -14,7 +14,7 @@ use super::spelling::{is_korean, joined};
 
 /// The towns, by each of their names in the form of [`joined`].
 #[derive(Debug, Default)]
-pub(crate) struct Towns {
+pub struct Towns {
     /// Those with the most sites first.
     all: Vec<Town>,
     /// Positions in `all`, by the town's own name and by its name with the region.
@@ -22,20 +22,20 @@ pub(crate) struct Towns {
     /// Positions in `all`.
     by_region: HashMap<String, Vec<usize>>,
     /// Those with the most sites first.
-    pub(crate) regions: Vec<String>,
+    pub regions: Vec<String>,
     /// All sites outside Korea, ascending.
-    pub(crate) sites: Vec<u32>,
+    pub sites: Vec<u32>,
 }
 
 /// A town, or a region whose addresses name none.
 #[derive(Debug)]
-pub(crate) struct Town {
+pub struct Town {
     /// Without its region.
-    pub(crate) own_name: String,
+    pub own_name: String,
     /// "Miraflores, Lima".
-    pub(crate) name: String,
+    pub name: String,
     /// Ascending.
-    pub(crate) sites: Vec<u32>,
+    pub sites: Vec<u32>,
 }
 
 /// Postal codes have at least this many digits. The numbers of districts, as in "Colombo 03", have fewer.
@@ -89,17 +89,17 @@ impl Towns {
     }
 
     /// Those with the most sites first.
-    pub(crate) fn all(&self) -> &[Town] {
+    pub fn all(&self) -> &[Town] {
         &self.all
     }
 
     /// The towns with this name, which may end with their region.
-    pub(crate) fn called(&self, joined: &str) -> Vec<&Town> {
+    pub fn called(&self, joined: &str) -> Vec<&Town> {
         self.at(self.by_name.get(joined))
     }
 
     /// The towns of the region with this name.
-    pub(crate) fn of_region(&self, joined: &str) -> Vec<&Town> {
+    pub fn of_region(&self, joined: &str) -> Vec<&Town> {
         self.at(self.by_region.get(joined))
     }
 

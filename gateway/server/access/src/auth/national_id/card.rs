@@ -38,7 +38,7 @@ const FIRST_DEFINED: u8 = 128;
 const _: () = assert!(DEFINED_SCHEMES_MAX <= (u8::MAX - FIRST_DEFINED) as usize);
 
 /// The keys of cards.
-pub(crate) struct Cards {
+pub struct Cards {
     /// The first issues.
     keys: Vec<CardKey>,
 }
@@ -51,15 +51,15 @@ struct CardKey {
 
 /// What a card shows of the holder's row of the register.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Printed {
-    pub(crate) class: ClassId,
-    pub(crate) members: u16,
-    pub(crate) serial: u32,
+pub struct Printed {
+    pub class: ClassId,
+    pub members: u16,
+    pub serial: u32,
 }
 
 /// Why a card names no holder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum CardError {
+pub enum CardError {
     /// Incomplete, or another QR code.
     #[error(transparent)]
     NotACard(#[from] NotACard),
@@ -99,7 +99,7 @@ impl Cards {
     }
 
     /// The keys with which terminals check signatures.
-    pub(crate) fn public_keys(&self) -> impl Iterator<Item = [u8; 32]> {
+    pub fn public_keys(&self) -> impl Iterator<Item = [u8; 32]> {
         let keys = self.keys.iter();
         keys.map(|key| key.signing.verifying_key().to_bytes())
     }

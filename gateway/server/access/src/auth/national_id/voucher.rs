@@ -43,13 +43,13 @@ const UNSIGNED_LENGTH: RangeInclusive<usize> = 6..=32;
 const PURPOSE: &str = "quorate-voucher-v1";
 
 /// Issues and recognises vouchers.
-pub(crate) struct Vouchers {
+pub struct Vouchers {
     /// The first issues.
     keys: Vec<KeyedMac>,
 }
 
 impl Vouchers {
-    pub(crate) fn new(keys: &[Zeroizing<[u8; 32]>]) -> Vouchers {
+    pub fn new(keys: &[Zeroizing<[u8; 32]>]) -> Vouchers {
         let keys = keys
             .iter()
             .map(|key| mac::keyed(&mac::derive(key, PURPOSE)));
@@ -59,7 +59,7 @@ impl Vouchers {
     }
 
     /// A new number, in groups with hyphens; `None` without a key.
-    pub(crate) fn issue(&self, random: &dyn Random) -> Option<String> {
+    pub fn issue(&self, random: &dyn Random) -> Option<String> {
         let key = self.keys.first()?;
         let mut number = Zeroizing::new([0; LENGTH]);
         random.fill(&mut number[..SERIAL]);

@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use quorate_gateway_router::nodes::NodeCallError;
+use quorate_gateway_view::fixtures::view_with_programs;
 use quorate_proto::{
     activity::latency_bucket,
     admin::{ArchiveReport, ArchiveStatus, SiteTypeAdmission},
@@ -14,7 +16,6 @@ use super::{
     },
     *,
 };
-use crate::{directory::tests::view_with_programs, nodes::NodeCallError};
 
 /// Three nodes, two shards, one gateway, and a rule that is in force.
 struct Case {

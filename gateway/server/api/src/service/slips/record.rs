@@ -3,6 +3,15 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
+use quorate_gateway_access::{
+    admission::{Caller, Kind},
+    auth::{Person, Session, signed_by},
+    errors,
+    lockout::Purpose,
+    quota::{DeviceDay, LookupKind, TooMany},
+};
+use quorate_gateway_router::dispatch::{Answered, CallError};
+use quorate_gateway_view::versions::Feature;
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSlip},
@@ -20,14 +29,9 @@ use tonic::Status;
 
 use super::suspensions::Suspensions;
 use crate::{
-    admission::{Caller, Kind},
     answers::Reader,
-    auth::{Person, Session, signed_by},
-    dispatch::{Answered, CallError},
-    errors, limits,
-    lockout::Purpose,
+    limits,
     parse::slip::{ParsedSlip, parse},
-    quota::{DeviceDay, LookupKind, TooMany},
     service::Shared,
 };
 
@@ -201,7 +205,7 @@ impl Recorder {
     /// Whether an operator who has accepted the slips from before this time has also accepted those that are too old.
     fn covers_late_slips(&self, until_ms: i64) -> bool {
         let map = self.shared.shards.directory.view();
-        map.is_some_and(|map| map.view().cluster_version >= ClusterVersion::FOURTH)
+        map.is_some_and(|map| Feature::LateSlipsAccepted.is_on(&map))
             && until_ms > self.shared.env().unix_ms() - LATE_SLIPS_ACCEPTED_MS
     }
 
@@ -379,7 +383,7 @@ fn is_new(recorded: &Answered<SlipOutcome>) -> bool {
 
 /// The shard's answer, added to what identifies the slip. A terminal needs to know whether the sale exceeded the ration, and
 /// not by how much, nor what the person has left: with slips, a device could look up anybody.
-pub(in crate::service) fn recorded(
+pub fn recorded(
     response: UploadSlipsResponse,
     recorded: Answered<SlipOutcome>,
     warnings: Vec<v1::Warning>,

@@ -55,7 +55,7 @@ struct Done {
 
 impl Dispatcher {
     /// Records, counts or discards what all nodes have kept. `deadline` is by the monotonic clock.
-    pub(crate) async fn mend_repair(
+    pub async fn mend_repair(
         &self,
         request: &MendRepairRequest,
         deadline: Duration,

@@ -6,7 +6,7 @@ use quorate_proto::{
 };
 
 use super::*;
-use crate::service::connect::{METHODS, method};
+use crate::listeners::connect::{METHODS, method};
 
 /// A synthetic ID.
 const ID: &str = "9001011234568";

@@ -1,9 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use quorate_gateway_view::fixtures::view;
 use quorate_proto::{command::Split, ring::even_split};
 
 use super::*;
-use crate::directory::tests::view;
 
 /// The replica of a shard on a node, in a group of the nodes 1 to 3.
 fn held(shard: u32, node: u64, range: Option<RingRange>, last_index: u64) -> HeldReplica {

@@ -1,0 +1,99 @@
+//! The part of a gateway's configuration that serves terminals and operators.
+
+use std::{net::SocketAddr, time::Duration};
+
+use quorate_link::Reloadable;
+use zeroize::Zeroizing;
+
+use crate::limits;
+
+/// What a gateway needs to serve terminals and operators.
+pub struct TerminalsConfig {
+    /// Where they connect.
+    pub listen: SocketAddr,
+    /// Tills in browsers; `None`: not served.
+    pub tills: Option<TillsConfig>,
+    /// What holders can read about themselves.
+    pub holders: HoldersConfig,
+    /// The secrets.
+    pub keys: Reloadable<RotatingKeys>,
+    /// How long a session lasts: one minute to seven days.
+    pub session_lifetime: Duration,
+    /// People that a device may look up without selling to them, on average: 1 to 60,000,000.
+    pub lookups_per_minute: u32,
+    /// Paper sales that a device may record for one day, 1 to 1,000,000,000. More wait until an operator accepts them.
+    pub paper_sales_per_day: u32,
+    /// Whether terminals see all of other sites' sales: request ids, times, regions; and what people have left when a slip is
+    /// recorded. Clerks could find out where a person shops, so only trials whose histories are checked set it.
+    pub purchases_in_full: bool,
+    /// The clusters that this one was restored from. Their operators are operators of this one.
+    pub former_cluster_ids: Vec<String>,
+}
+
+/// What holders can read about themselves.
+#[derive(Clone, Debug)]
+pub struct HoldersConfig {
+    /// The budget of each connected system with the role `holders`, and of the page: 1 to 1,000,000.
+    pub reads_per_second: u32,
+    /// The page on which holders scan their cards; `None`: not served.
+    pub page: Option<TillsConfig>,
+}
+
+impl Default for HoldersConfig {
+    fn default() -> Self {
+        Self {
+            reads_per_second: limits::HOLDER_READS_PER_SECOND_DEFAULT,
+            page: None,
+        }
+    }
+}
+
+/// The listener of a page to which browsers send IDs or cards: that of tills, or the page for cards.
+#[derive(Clone, Debug)]
+pub struct TillsConfig {
+    /// Where the page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
+    pub listen: SocketAddr,
+    /// Whether such a proxy is there.
+    pub behind_tls_proxy: bool,
+}
+
+impl TillsConfig {
+    /// Whether no ID travels over a network in readable form.
+    pub fn is_safe(&self) -> bool {
+        self.behind_tls_proxy || self.listen.ip().is_loopback()
+    }
+}
+
+/// Keys that are the same in all gateways of a cluster, except while they are replaced. There are one to eight of each
+/// kind. Except for peppers, the first is used for everything new, and all are accepted.
+#[derive(Clone, PartialEq, Eq)]
+pub struct RotatingKeys {
+    /// Turn national IDs into keys. The cluster view says which are used; a new cluster takes the first.
+    pub peppers: Vec<Zeroizing<[u8; 32]>>,
+    /// Make the numbers of vouchers. With none, every voucher of 6 to 32 letters and digits is valid, and none is issued.
+    pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Sign cards and encrypt the IDs on them. With none, no card is issued or accepted.
+    pub card_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Seal session tokens.
+    pub token_keys: Vec<Zeroizing<[u8; 32]>>,
+    /// Open national IDs that are sealed on slips.
+    pub sealing_keys: Vec<Zeroizing<[u8; 32]>>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_do_not_leave_the_machine_in_readable_form() {
+        let config = |listen: &str, behind_tls_proxy| TillsConfig {
+            listen: listen.parse().expect("an address"),
+            behind_tls_proxy,
+        };
+        assert!(config("127.0.0.1:7451", false).is_safe());
+        assert!(config("[::1]:7451", false).is_safe());
+        assert!(config("0.0.0.0:7451", true).is_safe());
+        assert!(!config("0.0.0.0:7451", false).is_safe());
+        assert!(!config("192.168.0.2:7451", false).is_safe());
+    }
+}

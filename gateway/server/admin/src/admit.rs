@@ -1,0 +1,229 @@
+//! Admits an operator's call by its row in the table of methods, and adds it to the audit log.
+
+use std::{sync::Arc, time::Duration};
+
+use quorate_gateway_access::{
+    admission::{self, Call, OperatorPlace},
+    errors,
+    methods::{Callers, actions::REFUSED},
+};
+use quorate_gateway_api::{
+    parse::{
+        self,
+        free_text::{self, AboutHolder},
+    },
+    service::Shared,
+};
+use quorate_gateway_view::directory::Target;
+use quorate_gateway_view::versions::Feature;
+use quorate_link::{ClearId, Operator, OperatorRole, Staff};
+use quorate_proto::{
+    actor,
+    audit::{OperatorAction, POSITION},
+    command::GatewayCommand,
+    deferred::DeferredWrite,
+    ids::ClusterVersion,
+    shard_map::ShardMap,
+};
+use tonic::{Request, Status};
+
+use crate::{AdminService, deferred, limits};
+
+/// An operator's call that was admitted.
+pub(crate) struct Admitted {
+    /// The name in the caller's certificate, or of the person for whom a console calls.
+    pub(crate) operator: String,
+    /// Who they are for approvals and budgets; see [`actor`].
+    pub(crate) actor: String,
+    pub(crate) is_registrar: bool,
+    /// By the monotonic clock.
+    pub(crate) deadline: Duration,
+    _permit: OperatorPlace,
+}
+
+impl Admitted {
+    /// Adds an entry for each holder of a small table, so that a search for one of them finds this call.
+    pub(crate) async fn record_each(
+        &self,
+        shared: &Shared,
+        action: &str,
+        holders: &[String],
+    ) -> Result<(), Status> {
+        if holders.len() <= limits::AUDITED_HOLDERS_MAX {
+            for holder in holders {
+                let entry =
+                    DeferredWrite::Action(OperatorAction::new(&self.operator, action, holder));
+                deferred::write::<()>(shared, entry, self.deadline).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Never deferred: an operator without a role could use up the room that revocations need.
+    async fn record_refusal(&self, shared: &Shared, action: &str) -> Result<(), Status> {
+        tracing::warn!(
+            operator = self.operator,
+            action,
+            "refused: the operator has no role for this"
+        );
+        let refusal = OperatorAction::new(&self.operator, REFUSED, action);
+        let command = GatewayCommand::RecordAction(refusal);
+        let written = shared.write::<()>(Target::Position(POSITION), command, None, self.deadline);
+        written.await.map(drop)
+    }
+}
+
+/// A call that must be recorded before it does anything.
+pub(crate) struct Unrecorded {
+    pub(crate) admitted: Admitted,
+    pub(crate) action: &'static str,
+}
+
+impl Unrecorded {
+    /// Adds the call to the audit log. `subject` is the site, person or program, and the operator's reason.
+    pub(crate) async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
+        deferred::write::<()>(shared, self.entry(subject), self.admitted.deadline).await?;
+        Ok(self.admitted)
+    }
+
+    /// The same, but goes on if the system shard is lost together with that of the log. Only for a call that cannot wait, and
+    /// whose own result says who has made it, when and why.
+    pub(crate) async fn record_if_possible(
+        self,
+        shared: &Shared,
+        subject: &str,
+    ) -> Result<Admitted, Status> {
+        let deadline = deferred::step_deadline(shared, Duration::MAX, self.admitted.deadline);
+        match deferred::write::<()>(shared, self.entry(subject), deadline).await {
+            Ok(_) => {}
+            Err(status) if deferred::is_outage(&status) => tracing::warn!(
+                operator = self.admitted.operator,
+                action = self.action,
+                subject = %parse::without_ids(subject),
+                "the audit log does not answer and may lack this call"
+            ),
+            Err(status) => return Err(status),
+        }
+        Ok(self.admitted)
+    }
+
+    fn entry(&self, subject: &str) -> DeferredWrite {
+        let (operator, subject) = (&self.admitted.operator, parse::without_ids(subject));
+        DeferredWrite::Action(OperatorAction::new(operator, self.action, &subject))
+    }
+}
+
+impl AdminService {
+    /// Admits an operator who has a role for the method. A refusal is recorded in the audit log, too.
+    pub(crate) async fn admit<T>(&self, request: &Request<T>) -> Result<Unrecorded, Status> {
+        let (shared, method) = (&*self.shared, Call::of(request).method);
+        let Callers::Operators { roles, action } = method.callers else {
+            unreachable!("{method:?} needs no role");
+        };
+        let operator = shared.auth.operator(request)?;
+        let is_permitted = roles.iter().any(|role| operator.roles.contains(role));
+        // Only those who run the cluster have something to do in one that is being restored.
+        let runs_cluster = is_permitted && roles.contains(&OperatorRole::Cluster);
+        if method.needs_cluster && !runs_cluster {
+            self.refuse_during_restore(&operator)?;
+        }
+        let admitted = self.take_permit(request, operator)?;
+        if !is_permitted {
+            // Before the founding, there is no audit log.
+            if method.needs_cluster {
+                admitted.record_refusal(shared, action).await?;
+            }
+            return Err(errors::operator_role(roles));
+        }
+        if method.is_report {
+            shared.admission.ensure_not_busy()?;
+        }
+        shared.check_version(method, admitted.deadline).await?;
+        Ok(Unrecorded { admitted, action })
+    }
+
+    /// Admits any operator to a call that shows no sales and changes nothing.
+    pub(crate) async fn admit_reader<T>(&self, request: &Request<T>) -> Result<Admitted, Status> {
+        let method = Call::of(request).method;
+        assert_eq!(method.callers, Callers::AnyOperator, "{method:?}");
+        let admitted = self.take_permit(request, self.shared.auth.operator(request)?)?;
+        self.shared.check_version(method, admitted.deadline).await?;
+        Ok(admitted)
+    }
+
+    /// As [`Self::admit_reader`], and waits for the shard map.
+    pub(crate) async fn admit_to_map<T: Sync>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<(Admitted, Arc<ShardMap>), Status> {
+        let admitted = self.admit_reader(request).await?;
+        let map = self.shared.shard_map(admitted.deadline).await?;
+        Ok((admitted, map))
+    }
+
+    /// Admits a call and adds it to the audit log under its `subject`. Returns the message only after both have succeeded.
+    pub(crate) async fn audited<T>(
+        &self,
+        request: Request<T>,
+        subject: impl FnOnce(&T) -> String,
+    ) -> Result<(T, Admitted), Status> {
+        let call = self.admit(&request).await?;
+        let message = request.into_inner();
+        let admitted = call.record(&self.shared, &subject(&message)).await?;
+        Ok((message, admitted))
+    }
+
+    /// Admits a call about a holder, and keeps IDs out of its texts.
+    pub(crate) async fn admit_about<T: AboutHolder>(
+        &self,
+        request: &mut Request<T>,
+        holder: Option<&ClearId>,
+    ) -> Result<Unrecorded, Status> {
+        let call = self.admit(request).await?;
+        let map = self.shared.shard_map(call.admitted.deadline).await?;
+        free_text::screen_about(request.get_mut(), holder, &self.shared.auth, &map)?;
+        Ok(call)
+    }
+
+    /// Admits any operator to a verification, unless the shards are still being filled.
+    pub(crate) async fn admit_verification<T: Sync>(
+        &self,
+        request: &Request<T>,
+    ) -> Result<Admitted, Status> {
+        let (admitted, map) = self.admit_to_map(request).await?;
+        if map.view().is_being_restored() {
+            return Err(errors::being_restored(self.shared.env()));
+        }
+        Ok(admitted)
+    }
+
+    /// Until a restore begins, those who run the cluster may also decide to fill it by hand.
+    fn refuse_during_restore(&self, operator: &Operator) -> Result<(), Status> {
+        let directory = &self.shared.shards.directory;
+        let may_fill = operator.roles.contains(&OperatorRole::Cluster)
+            && directory
+                .view()
+                .is_some_and(|map| directory.awaits_restore(&map));
+        if !may_fill && self.shared.is_being_restored() {
+            return Err(errors::being_restored(self.shared.env()));
+        }
+        Ok(())
+    }
+
+    fn take_permit<T>(&self, request: &Request<T>, operator: Operator) -> Result<Admitted, Status> {
+        let admission = &self.shared.admission;
+        let map = self.shared.shards.directory.view();
+        let has_accounts = map.is_some_and(|it| Feature::StaffAccounts.is_on(&it));
+        let account = Staff::stated_in(request).ok().and_then(|it| it?.account());
+        Ok(Admitted {
+            actor: match account {
+                Some(account) if has_accounts => actor::with_account(&operator.name, &account),
+                _ => operator.name.clone(),
+            },
+            _permit: admission.admit_operator(&operator.name)?,
+            is_registrar: operator.roles.contains(&OperatorRole::Registrar),
+            operator: operator.name,
+            deadline: admission.deadline(request, admission::OPERATOR)?,
+        })
+    }
+}

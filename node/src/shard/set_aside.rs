@@ -1,4 +1,4 @@
-//! Counts the records that are set aside in the shards that this node leads (`node/core/src/ledger/set_aside.rs`).
+//! Counts the records that are set aside in the shards that this node leads (`node/core/src/ledger/holder/set_aside.rs`).
 //!
 //! A task of its own reads the counts, so a sale pays nothing for them, and a scrape of the metrics never waits for the disk.
 

@@ -1,4 +1,4 @@
-//! Drives the sweeps of the shards that this node leads (`node/core/src/ledger/sweep.rs`).
+//! Drives the sweeps of the shards that this node leads (`node/core/src/ledger/upkeep/sweep.rs`).
 //!
 //! A shard erases by the time that its leaders have measured with their monotonic clocks. Invariant: no time is reported twice.
 //! A leader counts from when it was first seen to lead in its term, and starts again with each command, applied or not.

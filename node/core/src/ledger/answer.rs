@@ -15,19 +15,19 @@ use quorate_proto::{
 };
 
 use super::{
-    account::Account,
-    balance, books,
-    check_counter::CheckCounter,
-    decide::{self, Decision},
-    desk, earlier,
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
-    feed, fleet, history, imports, outside, pepper,
-    record::RevokedKey,
-    register::{self, Register},
-    reports,
+    holder::{
+        account::Account, balance, earlier, history, outside, pepper, record::RevokedKey, set_aside,
+    },
+    register::{self, Register, imports},
+    reports::{self, desk, feed},
     rows::{self, KnownProgram},
-    set_aside, sites, unsettled,
+    sales::{
+        check_counter::CheckCounter,
+        decide::{self, Decision},
+    },
+    sites::{books, fleet, published, unsettled},
 };
 use crate::{codec, error::CoreError, keys, state::StateReader};
 
@@ -205,7 +205,7 @@ impl<'v> Answerer<'v> {
             }
             Query::Stock { site_code } => {
                 let site = check_site(&self.facts, site_code)?;
-                let site = sites::site_state(state, &site, now_ms)?;
+                let site = published::site_state(state, &site, now_ms)?;
                 Answer::Stock(StockAnswer { site, now_ms })
             }
             Query::SiteSales {

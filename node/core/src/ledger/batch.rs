@@ -11,15 +11,15 @@ use quorate_proto::{
 };
 
 use super::{
-    acceptance, audit, books, clock, deliver, desk, devices, earlier,
     errors::{Undecided, answered},
-    feed, fleet, grant, imports, pepper,
-    read_ahead::ReadAhead,
-    register, repair, restore,
+    holder::{earlier, pepper, read_ahead::ReadAhead, set_aside},
+    register::{self, imports},
+    reports::{audit, desk, feed},
     rows::{self, KnownProgram},
-    sale, sessions, set_aside, settle, site, slip, split,
+    sales::{grant, sale, settle, slip, unconfirmed, void},
+    sites::{acceptance, books, deliver, devices, fleet, profile, sessions, stock},
     step::Step,
-    stock, sweep, unconfirmed, void,
+    upkeep::{clock, repair, restore, split, sweep},
 };
 use crate::{error::CoreError, keys, state::Overlay};
 
@@ -104,8 +104,8 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::Sweep { elapsed_ms } => sweep::sweep(step, *elapsed_ms),
         CommandBody::VoidSale(command) => void::void(step, command),
         CommandBody::ReviewLargeSale(command) => unconfirmed::review(step, command),
-        CommandBody::PutSites(profiles) => site::put_sites(step, profiles),
-        CommandBody::PutDevice(command) => site::put_device(step, command),
+        CommandBody::PutSites(profiles) => profile::put_sites(step, profiles),
+        CommandBody::PutDevice(command) => profile::put_device(step, command),
         CommandBody::PutProgram(program) => put_program(step, program),
         CommandBody::Checkpoint { .. } => Ok(Outcome::Done),
         CommandBody::AdoptRange { range, epoch } => adopt_range(step, *range, *epoch),
@@ -114,7 +114,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
             site_code,
             suspended,
             closed,
-        } => site::suspend(step, site_code, *suspended, *closed),
+        } => profile::suspend(step, site_code, *suspended, *closed),
         CommandBody::DeliverStock(command) => deliver::deliver(step, command),
         CommandBody::AcknowledgeOutbox { seq } => Ok(deliver::acknowledge(step, *seq)),
         CommandBody::CountSession(command) => sessions::count(step, command),

@@ -11,7 +11,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{erasure::Erasure, repair::RepairFacts};
+use super::upkeep::{erasure::Erasure, repair::RepairFacts};
 use crate::codec::{Stored, check};
 
 /// Rows of a source shard's outbox up to and including `seq` have been applied here.

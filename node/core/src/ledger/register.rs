@@ -2,8 +2,19 @@
 //!
 //! Invariants: a row is replaced only by one of the same or a later date, so an import can be repeated and an operator's correction
 //! survives it; no import lowers the serial of a card, or lifts a hold. The gateway has checked the classes.
+//!
+//! This file has the commands about single rows.
+//!
+//! | file | job |
+//! |---|---|
+//! | [`edit`] | what one command does to a row |
+//! | [`imports`] | the list of imports, and the cluster's guards |
+//! | [`numbered`] | plans and writes the rows of a numbered import |
+//! | [`mark`] | what a row remembers of the imports that wrote it |
+//! | [`scan`] | counts rows, ends those that a file lacks, and undoes an import |
 
 mod edit;
+pub(super) mod imports;
 pub(super) mod mark;
 pub(super) mod numbered;
 pub(super) mod scan;
@@ -23,13 +34,11 @@ use quorate_proto::{
 
 use self::edit::Edit;
 use super::{
-    account::Account,
     errors::{Undecided, unknown_program},
     facts::ShardFacts,
-    history,
-    ration::Ration,
-    record::CitizenRecord,
+    holder::{account::Account, history, record::CitizenRecord},
     rows::{self, KnownProgram},
+    rules::ration::Ration,
     step::Step,
 };
 use crate::{error::CoreError, keys, limits};

@@ -1,4 +1,18 @@
-//! Reports, page by page: sales by day, shadow rules, the sales of a person or a site, and paper sales beyond the ration.
+//! What operators and other systems read.
+//!
+//! This file answers reports page by page: sales by day, shadow rules, the sales of a person or a site, and slips beyond the ration.
+//!
+//! | file | job |
+//! |---|---|
+//! | [`tallies`] | sums up the counts for those reports during a batch |
+//! | [`feed`] | a shard's sales, settlements and voids, for other systems |
+//! | [`audit`] | the audit log |
+//! | [`desk`] | the work of the help desk by operator and day |
+
+pub(super) mod audit;
+pub(super) mod desk;
+pub(super) mod feed;
+pub(super) mod tallies;
 
 use quorate_proto::{
     command::RecordSlip,
@@ -12,12 +26,10 @@ use quorate_proto::{
 };
 
 use super::{
-    account::Account,
     facts::ShardFacts,
-    history,
-    kept_slip::UnconfirmedSlip,
-    outside,
+    holder::{account::Account, history, outside},
     rows::{self, Row},
+    sales::kept_slip::UnconfirmedSlip,
 };
 use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 

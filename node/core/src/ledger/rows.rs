@@ -13,9 +13,9 @@ use quorate_proto::{
 };
 
 use super::{
-    calendar::Calendar,
     facts::{ShardFacts, Watermark},
-    record::CitizenRecord,
+    holder::record::CitizenRecord,
+    rules::calendar::Calendar,
 };
 use crate::{
     codec::{self, Stored},

@@ -12,17 +12,20 @@ use quorate_proto::{
 };
 
 use super::{
-    account::{Account, Retired},
-    books::BookNotes,
-    earlier,
     errors::Undecided,
     facts::ShardFacts,
-    feed::{self, NewEvents},
-    fifth::{self, older},
-    outside, pepper,
-    record::CitizenRecord,
+    holder::{
+        account::{Account, Retired},
+        earlier, outside, pepper,
+        record::CitizenRecord,
+    },
+    legacy,
+    reports::{
+        feed::{self, NewEvents},
+        tallies::Tallies,
+    },
     rows::{self, KnownProgram},
-    tallies::Tallies,
+    sites::books::BookNotes,
 };
 use crate::{
     error::CoreError,
@@ -166,7 +169,7 @@ impl<'s, 'v> Step<'s, 'v> {
         self.is_answered.then_some(&*self.overlay)
     }
 
-    /// The time by which the shard erases, Unix milliseconds; see [`super::erasure`].
+    /// The time by which the shard erases, Unix milliseconds; see [`erasure`](crate::ledger::upkeep::erasure).
     pub(super) fn trusted_ms(&self) -> i64 {
         let erasure = self.facts.erasure.as_ref();
         erasure.map_or(0, |it| it.trusted_ms.min(self.now_ms))
@@ -206,8 +209,8 @@ impl<'s, 'v> Step<'s, 'v> {
         } else {
             dropped
                 .iter()
-                .try_for_each(|sale| fifth::fold(account, sale, known))?;
-            older::make_room(
+                .try_for_each(|sale| legacy::counting::fold(account, sale, known))?;
+            legacy::older_sales::make_room(
                 self.overlay,
                 &account.key.clone(),
                 account,

@@ -12,43 +12,52 @@ use quorate_proto::{
 };
 
 use super::{
-    calendar::Calendar,
-    errors::{Undecided, is_set_aside},
-    facts::ShardFacts,
-    fifth, grant,
     outside::{self, Taken},
-    ration::{self, Holder},
     rebuild,
     record::{CitizenRecord, Denial, EarlyVoid},
     redate,
-    rows::{self, KnownProgram},
-    usage::Usage,
 };
-use crate::{error::CoreError, limits, state::StateReader};
+use crate::{
+    error::CoreError,
+    ledger::{
+        errors::{Undecided, is_set_aside},
+        facts::ShardFacts,
+        legacy,
+        rows::{self, KnownProgram},
+        rules::{
+            calendar::Calendar,
+            ration::{self, Holder},
+            usage::Usage,
+        },
+        sales::grant,
+    },
+    limits,
+    state::StateReader,
+};
 
 /// A citizen's record, and which of it is inside the retention time.
 #[derive(Debug)]
-pub(super) struct Account {
-    pub(super) key: Vec<u8>,
+pub(crate) struct Account {
+    pub(crate) key: Vec<u8>,
     /// From cluster version 6 on, it has its `usage` once the account is open.
-    pub(super) record: CitizenRecord,
-    pub(super) now_ms: i64,
+    pub(crate) record: CitizenRecord,
+    pub(crate) now_ms: i64,
     /// Entries of this instant or earlier are expired.
     expired_ms: i64,
     /// Entries of this instant or earlier are erased; not after `expired_ms`. `None` before the fourth cluster version, which
     /// goes by `now_ms` and [`limits::DELETION_MS`].
-    pub(super) erased_ms: Option<i64>,
+    pub(crate) erased_ms: Option<i64>,
     /// Entries in `record` that still have a row of their own.
-    pub(super) taken: Taken,
+    pub(crate) taken: Taken,
     /// Sales that have left `record`, and have yet to be counted as retired.
-    pub(super) dropped: Vec<Sale>,
+    pub(crate) dropped: Vec<Sale>,
     /// Whether opening it has corrected the dates of a wrong clock.
-    pub(super) is_redated: bool,
+    pub(crate) is_redated: bool,
 }
 
 /// What a request id was used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Known {
+pub(crate) enum Known {
     Sale { index: usize },
     Denial { index: usize },
     Void { sale: usize, attempt: usize },
@@ -57,16 +66,16 @@ pub(super) enum Known {
 
 /// Sales that were dropped from the record, and their units, without copies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Retired {
-    pub(super) sales: u64,
-    pub(super) units: u64,
+pub(crate) struct Retired {
+    pub(crate) sales: u64,
+    pub(crate) units: u64,
     /// By site and product.
-    pub(super) by_stock: BTreeMap<(SiteCode, ProductId), SoldUnits>,
+    pub(crate) by_stock: BTreeMap<(SiteCode, ProductId), SoldUnits>,
 }
 
 impl Retired {
     /// Adds a sale that is being dropped.
-    pub(super) fn add(&mut self, sale: &Sale, known: &KnownProgram) {
+    pub(crate) fn add(&mut self, sale: &Sale, known: &KnownProgram) {
         if sale.was_sold_here() {
             self.sales += 1;
             self.units += sale.units();
@@ -91,14 +100,14 @@ pub(crate) fn add_stock_moved(
 }
 
 /// The product and the steps of each line of a sale that count towards the ration.
-pub(super) fn counted_lines(sale: &Sale) -> impl Iterator<Item = (Option<ProductId>, u64)> {
+pub(crate) fn counted_lines(sale: &Sale) -> impl Iterator<Item = (Option<ProductId>, u64)> {
     let lines = sale.lines().filter(|_| sale.void().is_none());
     lines.map(|line| (line.product, line.kept.into()))
 }
 
 impl Account {
     /// Looks at a record at the shard's time.
-    pub(super) fn new(key: Vec<u8>, record: CitizenRecord, now_ms: i64) -> Self {
+    pub(crate) fn new(key: Vec<u8>, record: CitizenRecord, now_ms: i64) -> Self {
         Self {
             key,
             record,
@@ -113,7 +122,7 @@ impl Account {
 
     /// Prepares it for decisions: it gets the form of the shard's version, and the entries of these requests even if they have
     /// rows of their own. Refuses a record that is set aside.
-    pub(super) fn open(
+    pub(crate) fn open(
         &mut self,
         state: &dyn StateReader,
         facts: &ShardFacts,
@@ -131,19 +140,19 @@ impl Account {
             redate::redate(state, facts, self, known)?;
         }
         for id in requests {
-            fifth::older::take_back(state, self, *id, known)?;
+            legacy::older_sales::take_back(state, self, *id, known)?;
             outside::take_back(state, self, *id)?;
         }
         Ok(())
     }
 
     /// Whether it is decided by cluster version 6 or a later one.
-    pub(super) const fn is_sixth(&self) -> bool {
+    pub(crate) const fn is_sixth(&self) -> bool {
         self.record.usage.is_some()
     }
 
     /// The day on which a sale of this instant counts from now on; `None` before cluster version 6.
-    pub(super) fn day_of(
+    pub(crate) fn day_of(
         &self,
         sold_at_ms: i64,
         known: &KnownProgram,
@@ -153,7 +162,7 @@ impl Account {
     }
 
     /// Adds the sale that is being recorded, and counts it.
-    pub(super) fn add_sale(&mut self, sale: Sale) {
+    pub(crate) fn add_sale(&mut self, sale: Sale) {
         if let Some((usage, day)) = self.record.usage.as_mut().zip(sale.day) {
             usage.add(day, counted_lines(&sale));
             // A row is named by its request id. An expired sale with the same id is erased early, and still counts.
@@ -166,7 +175,7 @@ impl Account {
     }
 
     /// Settles or undoes the sale at this index, and counts it as it is then.
-    pub(super) fn change_sale(
+    pub(crate) fn change_sale(
         &mut self,
         index: usize,
         change: impl FnOnce(&mut Sale),
@@ -183,7 +192,7 @@ impl Account {
     }
 
     /// Adds a sale that was recorded before most others, and is counted already. Returns its index.
-    pub(super) fn insert_oldest(&mut self, sale: Sale) -> usize {
+    pub(crate) fn insert_oldest(&mut self, sale: Sale) -> usize {
         let sales = &mut self.record.sales;
         let index = sales.partition_point(|other| other.recorded_at_ms < sale.recorded_at_ms);
         sales.insert(index, sale);
@@ -191,29 +200,29 @@ impl Account {
     }
 
     /// Whether an instant is inside the retention time.
-    pub(super) const fn is_recent(&self, at_ms: i64) -> bool {
+    pub(crate) const fn is_recent(&self, at_ms: i64) -> bool {
         at_ms > self.expired_ms
     }
 
     /// Whether a sale is inside the retention time.
-    pub(super) fn is_live(&self, sale: &Sale) -> bool {
+    pub(crate) fn is_live(&self, sale: &Sale) -> bool {
         self.is_recent(kept_from_ms(sale))
     }
 
     /// Entries of this instant or earlier expired long ago; see [`limits::DELETION_MS`].
-    pub(super) fn deleted_ms(&self) -> i64 {
+    pub(crate) fn deleted_ms(&self) -> i64 {
         let by_clock_ms = self.now_ms.saturating_sub(limits::DELETION_MS);
         self.erased_ms.unwrap_or(by_clock_ms)
     }
 
     /// Whether everything about a sale expired long ago, also its settlement and the attempts to undo it.
-    pub(super) fn is_deletable(&self, sale: &Sale) -> bool {
+    pub(crate) fn is_deletable(&self, sale: &Sale) -> bool {
         let deleted_ms = self.deleted_ms();
         kept_from_ms(sale) <= deleted_ms && sale.changes_ms().all(|at_ms| at_ms <= deleted_ms)
     }
 
     /// Whether the record itself has an entry that expired long ago.
-    pub(super) fn has_deletable(&self, known: &KnownProgram) -> Result<bool, CoreError> {
+    pub(crate) fn has_deletable(&self, known: &KnownProgram) -> Result<bool, CoreError> {
         let record = &self.record;
         let denied = record.denials.iter().map(|it| it.decided_at_ms);
         let voids = record.early_voids.iter().flatten();
@@ -225,7 +234,7 @@ impl Account {
             || record
                 .totals
                 .iter()
-                .any(|day| !fifth::can_count(self, day.last_ms, known))
+                .any(|day| !legacy::counting::can_count(self, day.last_ms, known))
             || first_day.is_some_and(|day| day < kept_day)
             || (record.grants.iter()).any(|it| grant::is_due(it, kept_day, self.deleted_ms())))
     }
@@ -238,7 +247,7 @@ impl Account {
     }
 
     /// The index of the last sale with this request id, also if it has expired.
-    pub(super) fn stored_sale(&self, id: RequestId) -> Option<usize> {
+    pub(crate) fn stored_sale(&self, id: RequestId) -> Option<usize> {
         self.record
             .sales
             .iter()
@@ -247,13 +256,13 @@ impl Account {
 
     /// Sales before this index are expired: the retention time has passed since they were recorded and since their date. The
     /// latter matters for a slip from a clock that was ahead: until then it would not be refused as too old.
-    pub(super) fn live_sales_from(&self) -> usize {
+    pub(crate) fn live_sales_from(&self) -> usize {
         first_kept(&self.record.sales, self.expired_ms)
     }
 
     /// What this request id was used for inside the retention time. An attempt to undo a sale expires by its own time,
     /// which may be later than that of the sale.
-    pub(super) fn known(&self, id: RequestId) -> Option<Known> {
+    pub(crate) fn known(&self, id: RequestId) -> Option<Known> {
         let live_from = self.live_sales_from();
         for (index, sale) in self.record.sales.iter().enumerate() {
             if sale.request_id == id && index >= live_from {
@@ -284,7 +293,7 @@ impl Account {
     /// The instant at which a sale is decided: now, or a little later, so that every void and settlement before it has an
     /// earlier stamp, and every sale and denial before it no later one. Before cluster version 7, it is much later
     /// if the shard's clock was set back.
-    pub(super) fn decision_ms(&self) -> i64 {
+    pub(crate) fn decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().max(self.last_denial_ms());
         let sold = sold.unwrap_or(i64::MIN);
         let outside = self.record.outside.as_ref().and_then(|it| it.changed_ms);
@@ -295,7 +304,7 @@ impl Account {
 
     /// The same, but not before the last day on which anything counts. An update of the time zone rules can take the date back, and
     /// a window that ends today would then miss that day.
-    pub(super) fn judged_ms(&self, known: &KnownProgram) -> Result<i64, CoreError> {
+    pub(crate) fn judged_ms(&self, known: &KnownProgram) -> Result<i64, CoreError> {
         let at_ms = self.decision_ms();
         let usage = self.record.usage.as_ref();
         let last_sale = usage.and_then(|it| it.days().next_back());
@@ -308,20 +317,20 @@ impl Account {
     }
 
     /// The stamp of a sale decided at `decided_ms`: later than every denial.
-    pub(super) fn sale_stamp_ms(&self, decided_ms: i64) -> i64 {
+    pub(crate) fn sale_stamp_ms(&self, decided_ms: i64) -> i64 {
         let after_denials = self.last_denial_ms().map_or(i64::MIN, |last| last + 1);
         decided_ms.max(after_denials)
     }
 
     /// The instant at which a void or a settlement is decided: not before any sale or denial.
-    pub(super) fn void_decision_ms(&self) -> i64 {
+    pub(crate) fn void_decision_ms(&self) -> i64 {
         let sold = self.last_sale_ms().unwrap_or(i64::MIN);
         let denied = self.last_denial_ms().unwrap_or(i64::MIN);
         self.now_ms.max(sold).max(denied)
     }
 
     /// Adds a denial; the oldest goes when there are too many.
-    pub(super) fn add_denial(&mut self, denial: Denial) {
+    pub(crate) fn add_denial(&mut self, denial: Denial) {
         self.record.denials.push(denial);
         if self.record.denials.len() > limits::DENIALS_KEPT_MAX {
             self.record.denials.remove(0);
@@ -329,7 +338,7 @@ impl Account {
     }
 
     /// Whether this site has tried to undo the sale before it arrived.
-    pub(super) fn was_voided_early(&self, sale: RequestId, site: SiteCode) -> bool {
+    pub(crate) fn was_voided_early(&self, sale: RequestId, site: SiteCode) -> bool {
         let mut voids = self.record.early_voids.iter().flatten();
         voids.any(|it| {
             (it.sale_request_id, it.site_code) == (sale, site) && self.is_recent(it.decided_at_ms)
@@ -337,7 +346,7 @@ impl Account {
     }
 
     /// Adds a void that has arrived before its sale. Before cluster version 6, the oldest goes when there are too many.
-    pub(super) fn add_early_void(&mut self, void: EarlyVoid) {
+    pub(crate) fn add_early_void(&mut self, void: EarlyVoid) {
         let is_bounded = !self.is_sixth();
         let voids = self.record.early_voids.get_or_insert_default();
         voids.push(void);
@@ -357,7 +366,7 @@ impl Account {
     }
 
     /// The holder as they are now.
-    pub(super) fn holder(
+    pub(crate) fn holder(
         &self,
         known: &KnownProgram,
         claims: Claims,
@@ -367,14 +376,14 @@ impl Account {
             row: self.record.row.as_deref().copied().unwrap_or_default(),
             usage: match &self.record.usage {
                 Some(usage) => Cow::Borrowed(usage),
-                None => Cow::Owned(fifth::usage(self, known, None)?),
+                None => Cow::Owned(legacy::counting::usage(self, known, None)?),
             },
             grants: &self.record.grants,
         })
     }
 
     /// Sales that this site has undone on the local day of the instant.
-    pub(super) fn voids_by(
+    pub(crate) fn voids_by(
         &self,
         site: SiteCode,
         calendar: &Calendar,
@@ -389,7 +398,7 @@ impl Account {
     }
 
     /// Steps of a product that the rule in force at the instant leaves to this citizen; `None`: of the first product.
-    pub(super) fn remaining(
+    pub(crate) fn remaining(
         &self,
         known: &KnownProgram,
         claims: Claims,
@@ -401,7 +410,7 @@ impl Account {
     }
 
     /// The same for the product of each line of a sale.
-    pub(super) fn remaining_of_lines(
+    pub(crate) fn remaining_of_lines(
         &self,
         known: &KnownProgram,
         claims: Claims,
@@ -414,14 +423,14 @@ impl Account {
 
     /// Drops entries and sums that expired long ago, before the record is written. An old sale stays while an attempt to undo it
     /// is not as old.
-    pub(super) fn retire(&mut self, known: &KnownProgram) -> Result<(), CoreError> {
+    pub(crate) fn retire(&mut self, known: &KnownProgram) -> Result<(), CoreError> {
         let deleted_ms = self.deleted_ms();
         self.record.early_voids.take_if(|voids| {
             voids.retain(|void| void.decided_at_ms > deleted_ms);
             voids.is_empty()
         });
         let mut totals = std::mem::take(&mut self.record.totals);
-        totals.retain(|day| fifth::can_count(self, day.last_ms, known));
+        totals.retain(|day| legacy::counting::can_count(self, day.last_ms, known));
         self.record.totals = totals;
         let kept_day = self.first_kept_day(known)?;
         if let Some(usage) = &mut self.record.usage {
@@ -438,7 +447,9 @@ impl Account {
         let kept = kept.map(|sale| sale.sold_at_ms);
         let kept = kept.chain(self.record.denials.iter().map(|d| d.decided_at_ms));
         let keep_from = match kept.min() {
-            Some(oldest) if self.erased_ms.is_none() => fifth::longest_window_start(known, oldest)?,
+            Some(oldest) if self.erased_ms.is_none() => {
+                legacy::counting::longest_window_start(known, oldest)?
+            }
             _ => i64::MAX,
         };
         let is_dropped = |sale: &mut Sale| {
@@ -451,7 +462,7 @@ impl Account {
 }
 
 /// Takes a sale of the record at `key` out of what counts, and returns its day.
-pub(super) fn uncount(usage: &mut Usage, sale: &Sale, key: &[u8]) -> Result<LocalDay, CoreError> {
+pub(crate) fn uncount(usage: &mut Usage, sale: &Sale, key: &[u8]) -> Result<LocalDay, CoreError> {
     let day = sale
         .day
         .filter(|day| usage.subtract(*day, counted_lines(sale)).is_ok());

@@ -6,16 +6,20 @@ use quorate_proto::{
     sale::{DenialDetail, DenialReason},
 };
 
-use super::{
-    account::Account,
-    eligible,
-    judge::{self, Asked},
-    ration::{Line, Ration},
-    rows::KnownProgram,
+use super::account::Account;
+use crate::{
+    error::CoreError,
+    ledger::{
+        rows::KnownProgram,
+        rules::{
+            eligible,
+            judge::{self, Asked},
+            ration::{Line, Ration},
+        },
+    },
 };
-use crate::error::CoreError;
 
-pub(super) fn of(
+pub(crate) fn of(
     account: &Account,
     known: &KnownProgram,
     query: &HolderQuery,

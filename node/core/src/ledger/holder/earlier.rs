@@ -13,13 +13,19 @@ use quorate_proto::{
     register::{Entitlement, Hold, RegisterRow},
 };
 
-use super::{
-    calendar::Calendar,
-    record::CitizenRecord,
-    rows::{self, KnownProgram},
-    step::Step,
+use super::record::CitizenRecord;
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        rows::{self, KnownProgram},
+        rules::calendar::Calendar,
+        step::Step,
+    },
+    limits,
+    state::StateReader,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 
 /// What a holder's row was before its last changes. Each value has the instant until which it held, Unix milliseconds, ascending.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -35,15 +41,15 @@ pub struct EarlierRows {
 }
 
 /// What held when a sale was made.
-pub(super) struct Then {
+pub(crate) struct Then {
     /// With today's rules of the time zone.
-    pub(super) known: Rc<KnownProgram>,
-    pub(super) row: RegisterRow,
+    pub(crate) known: Rc<KnownProgram>,
+    pub(crate) row: RegisterRow,
 }
 
 impl Then {
     /// At an instant in the past, Unix milliseconds.
-    pub(super) fn at(
+    pub(crate) fn at(
         step: &Step<'_, '_>,
         known: &Rc<KnownProgram>,
         record: &CitizenRecord,
@@ -64,7 +70,7 @@ impl Then {
 }
 
 /// The holder's row at an instant, Unix milliseconds.
-pub(super) fn row_at(record: &CitizenRecord, at_ms: i64) -> RegisterRow {
+pub(crate) fn row_at(record: &CitizenRecord, at_ms: i64) -> RegisterRow {
     let mut row = record.row.as_deref().copied().unwrap_or_default();
     if let Some(earlier) = &record.earlier {
         if let Some(entitlement) = held_at(&earlier.entitlements, at_ms) {
@@ -79,7 +85,7 @@ pub(super) fn row_at(record: &CitizenRecord, at_ms: i64) -> RegisterRow {
 }
 
 /// Notes that a row is being changed.
-pub(super) fn note_row(
+pub(crate) fn note_row(
     record: &mut CitizenRecord,
     before: &RegisterRow,
     row: &RegisterRow,
@@ -105,7 +111,7 @@ pub(super) fn note_row(
 }
 
 /// Notes that a row has its earlier values again. Those in between count as never having held.
-pub(super) fn note_undo(record: &mut CitizenRecord, restored: &Entitlement) {
+pub(crate) fn note_undo(record: &mut CitizenRecord, restored: &Entitlement) {
     if let Some(earlier) = &mut record.earlier {
         let ended = |(_, held): &mut (i64, Option<_>)| held.unwrap_or_default() == *restored;
         earlier.entitlements.pop_if(ended);
@@ -114,7 +120,7 @@ pub(super) fn note_undo(record: &mut CitizenRecord, restored: &Entitlement) {
 }
 
 /// Erases what held only until this instant or earlier. Returns whether the record has changed.
-pub(super) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
+pub(crate) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
     let Some(earlier) = &mut record.earlier else {
         return false;
     };
@@ -133,7 +139,7 @@ pub(super) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
 }
 
 /// Keeps a version of a program that is being replaced.
-pub(super) fn note_program(step: &mut Step<'_, '_>, replaced: &Program) -> Result<(), CoreError> {
+pub(crate) fn note_program(step: &mut Step<'_, '_>, replaced: &Program) -> Result<(), CoreError> {
     let key = keys::earlier_program(step.shard, &replaced.id(), step.now_ms);
     // A version that came and went within one millisecond has never held.
     if step.overlay.get(&key)?.is_none() {
@@ -143,7 +149,7 @@ pub(super) fn note_program(step: &mut Step<'_, '_>, replaced: &Program) -> Resul
 }
 
 /// The version of a program with this number, if the shard has it or has kept it.
-pub(super) fn program_version(
+pub(crate) fn program_version(
     state: &dyn StateReader,
     shard: ShardId,
     id: &ProgramId,
@@ -167,7 +173,7 @@ pub(super) fn program_version(
 }
 
 /// Erases the versions of a program that were replaced before this instant, Unix milliseconds.
-pub(super) fn erase_programs(
+pub(crate) fn erase_programs(
     step: &mut Step<'_, '_>,
     id: &ProgramId,
     before_ms: i64,

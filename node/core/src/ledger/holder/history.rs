@@ -12,14 +12,16 @@ use quorate_proto::{
     sale::{Balance, Sale, SaleKind, Verdict, VerdictDetails, Window},
 };
 
-use super::{
-    account::Account,
-    outside,
-    ration::{self, Line},
-    record::CitizenRecord,
-    rows::KnownProgram,
+use super::{account::Account, outside, record::CitizenRecord};
+use crate::{
+    error::CoreError,
+    ledger::{
+        rows::KnownProgram,
+        rules::ration::{self, Line},
+    },
+    limits,
+    state::StateReader,
 };
-use crate::{error::CoreError, limits, state::StateReader};
 
 /// How far an update of the time zone rules can move the start of a day, milliseconds: twice the step of summer time.
 const ZONE_SHIFT_MS: i64 = 2 * 60 * 60 * 1000;
@@ -78,7 +80,7 @@ impl Viewpoint<'_> {
 }
 
 /// The answer to the sale at this index: the same at any later time. Without a `state`, it lists no sales.
-pub(super) fn grant_verdict(
+pub(crate) fn grant_verdict(
     state: Option<&dyn StateReader>,
     account: &Account,
     index: usize,
@@ -106,7 +108,7 @@ pub(super) fn grant_verdict(
 }
 
 /// The same for the denial at this index.
-pub(super) fn denial_verdict(
+pub(crate) fn denial_verdict(
     state: Option<&dyn StateReader>,
     account: &Account,
     index: usize,
@@ -134,12 +136,12 @@ pub(super) fn denial_verdict(
 }
 
 /// Newest first by time of sale: slips may be recorded long after later sales.
-pub(super) fn newest_first(sales: &mut [Sale]) {
+pub(crate) fn newest_first(sales: &mut [Sale]) {
     sales.sort_by_key(|sale| std::cmp::Reverse(sale.sold_at_ms));
 }
 
 /// The part of a window whose sales a verdict at this instant lists. Earlier ones may be erased before it is repeated.
-pub(super) fn listed_part(
+pub(crate) fn listed_part(
     window: Option<Window>,
     known: &KnownProgram,
     at_ms: i64,
@@ -157,7 +159,7 @@ pub(super) fn listed_part(
 }
 
 /// Sales of the window that are not undone, newest first.
-pub(super) fn sales_now(
+pub(crate) fn sales_now(
     state: &dyn StateReader,
     account: &Account,
     window: Option<Window>,

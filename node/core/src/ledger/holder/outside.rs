@@ -18,12 +18,13 @@ use quorate_proto::{
 use super::{
     account::{self, Account},
     record::{CitizenRecord, Denial, EarlyVoid},
-    rows,
 };
 use crate::{
     codec::{self, ENTRY_BYTES, Stored},
     error::CoreError,
-    keys, limits,
+    keys,
+    ledger::rows,
+    limits,
     state::{Overlay, StateReader},
 };
 
@@ -53,29 +54,29 @@ pub struct Outside {
     pub(super) denied_ms: Option<i64>,
     /// That of a void or a settlement.
     #[n(6)]
-    pub(super) changed_ms: Option<i64>,
+    pub(crate) changed_ms: Option<i64>,
 }
 
 /// Enough of a sale to tell whether a command needs its row.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-pub(super) struct IndexedSale {
+pub(crate) struct IndexedSale {
     #[n(0)]
     request_id: RequestId,
     /// Unix milliseconds.
     #[n(1)]
-    pub(super) sold_at_ms: i64,
+    pub(crate) sold_at_ms: i64,
     /// How much later it was recorded, milliseconds.
     #[n(2)]
     delay_ms: i64,
     /// Whether it counts, and is beyond the ration.
     #[n(3)]
-    pub(super) is_over: bool,
+    pub(crate) is_over: bool,
     /// The [`fingerprint`] of its settlement and of each attempt to undo it.
     #[cbor(n(4), with = "added_list", has_nil)]
     changes: Vec<u32>,
     /// Unix milliseconds.
     #[n(5)]
-    pub(super) voided_at_ms: Option<i64>,
+    pub(crate) voided_at_ms: Option<i64>,
 }
 
 /// What is known of a request id under which nothing was sold.
@@ -91,14 +92,14 @@ pub struct UnsoldRequest {
 
 /// The rows that were taken back into a record.
 #[derive(Debug, Default)]
-pub(super) struct Taken {
+pub(crate) struct Taken {
     /// Each with its stamp, which tells it from a later sale with the same id.
-    pub(super) sales: BTreeMap<RequestId, i64>,
-    pub(super) requests: BTreeSet<RequestId>,
+    pub(crate) sales: BTreeMap<RequestId, i64>,
+    pub(crate) requests: BTreeSet<RequestId>,
 }
 
 /// Takes back whatever was recorded under this request id.
-pub(super) fn take_back(
+pub(crate) fn take_back(
     state: &dyn StateReader,
     account: &mut Account,
     id: RequestId,
@@ -115,7 +116,7 @@ pub(super) fn take_back(
 }
 
 /// Takes back at most `max` more of the last sales that are wanted. The index may be out of date for those that are taken already.
-pub(super) fn take_sales(
+pub(crate) fn take_sales(
     state: &dyn StateReader,
     account: &mut Account,
     max: usize,
@@ -130,7 +131,7 @@ pub(super) fn take_sales(
 }
 
 /// Takes back all denials.
-pub(super) fn take_denials(
+pub(crate) fn take_denials(
     state: &dyn StateReader,
     account: &mut Account,
 ) -> Result<(), CoreError> {
@@ -246,7 +247,7 @@ pub(super) fn sales_in(
 }
 
 /// Those of a holder's last sales that have rows of their own and were recorded from this instant on, Unix milliseconds.
-pub(super) fn recorded_since(
+pub(crate) fn recorded_since(
     state: &dyn StateReader,
     key: &[u8],
     record: &CitizenRecord,
@@ -260,7 +261,7 @@ pub(super) fn recorded_since(
 }
 
 /// When the first of the holder's last [`limits::SALES_KEPT_MAX`] sales was recorded, wherever they are stored. Unix milliseconds.
-pub(super) fn last_sales_from_ms(account: &Account) -> i64 {
+pub(crate) fn last_sales_from_ms(account: &Account) -> i64 {
     let record = &account.record;
     let indexed = record.outside.iter().flat_map(|it| &it.sales);
     let own = record.sales.iter().filter(|it| !account.taken.has(it));
@@ -275,7 +276,7 @@ pub(super) fn last_sales_from_ms(account: &Account) -> i64 {
 }
 
 /// Whether the entries of a record take too much room.
-pub(super) fn is_full(record: &CitizenRecord) -> bool {
+pub(crate) fn is_full(record: &CitizenRecord) -> bool {
     let details_bytes = |balance: Option<&Balance>| {
         ENTRY_BYTES + balance.map_or(0, |it| it.standings.len() * STANDING_BYTES)
     };
@@ -291,7 +292,7 @@ pub(super) fn is_full(record: &CitizenRecord) -> bool {
 
 /// Returns the entries that were taken back to their rows, and with `all` gives rows to the others too. Called before the record
 /// is written.
-pub(super) fn write_back(
+pub(crate) fn write_back(
     overlay: &mut Overlay<'_>,
     account: &mut Account,
     all: bool,
@@ -462,7 +463,7 @@ impl From<&Sale> for IndexedSale {
 
 impl UnsoldRequest {
     /// The stamps of its entries, Unix milliseconds.
-    pub(super) fn times_ms(&self) -> impl Iterator<Item = i64> {
+    pub(crate) fn times_ms(&self) -> impl Iterator<Item = i64> {
         let denied = self.denial.iter().map(|it| it.decided_at_ms);
         denied.chain(self.voids.iter().map(|it| it.decided_at_ms))
     }

@@ -18,26 +18,28 @@ use quorate_proto::{
 
 use super::{
     account::Retired,
-    errors::{Undecided, check_owner, is_set_aside, unknown_program},
-    facts::ShardFacts,
-    fifth::older,
-    kept_slip::UnconfirmedSlip,
     outside::UnsoldRequest,
     record::{CitizenRecord, Denial},
-    reports::{continue_after, next_page},
-    rows::{self, KnownProgram, Row},
-    step::Step,
 };
 use crate::{
     codec,
     error::CoreError,
     keys::{self, StateKind},
+    ledger::{
+        errors::{Undecided, check_owner, is_set_aside, unknown_program},
+        facts::ShardFacts,
+        legacy,
+        reports::{continue_after, next_page},
+        rows::{self, KnownProgram, Row},
+        sales::kept_slip::UnconfirmedSlip,
+        step::Step,
+    },
     limits,
     state::StateReader,
 };
 
 /// Refuses a command or query unless the person's record under this key is here, and is the one that counts.
-pub(super) fn check_person(
+pub(crate) fn check_person(
     state: &dyn StateReader,
     shard: ShardId,
     facts: &ShardFacts,
@@ -59,7 +61,7 @@ pub(super) fn check_person(
 }
 
 /// A page of what a person has under the previous pepper.
-pub(super) fn frozen(
+pub(crate) fn frozen(
     state: &dyn StateReader,
     facts: &ShardFacts,
     citizen: &CitizenKey,
@@ -95,7 +97,7 @@ fn ranges_of(key: &[u8]) -> [(Vec<u8>, Vec<u8>); 4] {
 }
 
 /// The row of a slip under the previous pepper, if there is one.
-pub(super) fn frozen_slip(
+pub(crate) fn frozen_slip(
     state: &dyn StateReader,
     facts: &ShardFacts,
     record: &RecordName,
@@ -111,7 +113,7 @@ pub(super) fn frozen_slip(
 }
 
 /// A slip under the previous pepper as the current one keeps it. `None` if the row cannot be used; see [`Part::read`].
-pub(super) fn copied_slip(row: &StoredRow, citizen: &CitizenKey) -> Option<UnconfirmedSlip> {
+pub(crate) fn copied_slip(row: &StoredRow, citizen: &CitizenKey) -> Option<UnconfirmedSlip> {
     let mut stored: UnconfirmedSlip = codec::decode(&row.value).ok()?;
     stored.slip.sale.citizen = *citizen;
     stored.unlisted = true;
@@ -125,7 +127,7 @@ fn is_time(at_ms: i64) -> bool {
 
 /// Adds a page to the person's record under the current pepper, if it is the next one. The record agrees with its older
 /// sales after every page, so it can be used even if the copy is never completed.
-pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outcome, Undecided> {
+pub(crate) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outcome, Undecided> {
     let CopyRecord {
         citizen,
         program,
@@ -179,7 +181,7 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
             }
             Part::OlderSale(sale) => {
                 let older = record.older.get_or_insert_default();
-                older::store(step.overlay, &key, older, &sale.into_copy(), &known)?;
+                legacy::older_sales::store(step.overlay, &key, older, &sale.into_copy(), &known)?;
             }
             Part::UnsoldRequest(id, request) => {
                 record.outside.get_or_insert_default().request_rows += 1;
@@ -197,21 +199,21 @@ pub(super) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
 }
 
 /// Whether the record at this key still lacks pages of the frozen one.
-pub(super) fn is_half_copied(facts: &ShardFacts, key: &[u8], record: &CitizenRecord) -> bool {
+pub(crate) fn is_half_copied(facts: &ShardFacts, key: &[u8], record: &CitizenRecord) -> bool {
     record.copying_after.is_some()
         && frozen_epoch(facts).is_some()
         && keys::epoch_of_citizen_key(key) == Some(current_epoch(facts))
 }
 
 /// Deletes a half copy, from which nothing could be erased. The frozen record has all of it, and the next copy starts anew.
-pub(super) fn discard_copy(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
+pub(crate) fn discard_copy(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
     ranges_of(key)
         .iter()
         .try_for_each(|range| rows::delete(step.overlay, range, usize::MAX))
 }
 
 /// Takes over the peppers if they are newer, and deletes the rows of retired ones among the next few.
-pub(super) fn follow(step: &mut Step<'_, '_>, peppers: Peppers) -> Result<Outcome, Undecided> {
+pub(crate) fn follow(step: &mut Step<'_, '_>, peppers: Peppers) -> Result<Outcome, Undecided> {
     let facts = &mut step.facts;
     let mut oldest = facts
         .peppers
@@ -249,7 +251,7 @@ fn is_awaited_slip(key: &[u8], value: &[u8]) -> bool {
 }
 
 /// Deletes rows about people. Their sales stay in the sums.
-pub(super) fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), CoreError> {
+pub(crate) fn delete(step: &mut Step<'_, '_>, rows: Vec<Row>) -> Result<(), CoreError> {
     let mut retired = Retired::default();
     for (key, value) in rows {
         // Unconfirmed slips are in no sum.
@@ -337,14 +339,14 @@ fn unusable_page() -> CommandError {
     CommandError::new(CommandErrorKind::NotCopied, why)
 }
 
-pub(super) fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
+pub(crate) fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
     facts
         .peppers
         .map_or(PepperEpoch::FIRST, |peppers| peppers.epoch)
 }
 
 /// That of the previous pepper, until it is retired.
-pub(super) fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
+pub(crate) fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
     let peppers = facts.peppers.filter(|peppers| peppers.previous.is_some());
     peppers.map(Peppers::oldest_epoch)
 }
@@ -365,7 +367,7 @@ fn check_key(
 }
 
 /// The first rows of ascending ranges that come after a key.
-pub(super) fn page(
+pub(crate) fn page(
     state: &dyn StateReader,
     ranges: impl IntoIterator<Item = (Vec<u8>, Vec<u8>)>,
     after: &[u8],

@@ -12,14 +12,14 @@ use crate::{
 };
 
 /// A state of which some rows have been read already.
-pub(super) struct ReadAhead<'s> {
+pub(crate) struct ReadAhead<'s> {
     state: &'s dyn StateReader,
     /// A row leaves at its first use, which saves a copy. Later commands usually find it among the writes of the batch.
     rows: RefCell<BTreeMap<Vec<u8>, RowRead>>,
 }
 
 impl<'s> ReadAhead<'s> {
-    pub(super) fn new(state: &'s dyn StateReader, batch: &Batch) -> Self {
+    pub(crate) fn new(state: &'s dyn StateReader, batch: &Batch) -> Self {
         let mut rows = BTreeMap::new();
         if batch.commands.len() > 1 {
             let commands = batch.commands.iter();

@@ -6,12 +6,18 @@ use std::collections::BTreeSet;
 
 use super::{
     account::{self, Account},
-    fifth::totals,
     outside::{self, Outside},
-    rows::{self, KnownProgram},
-    usage::Usage,
 };
-use crate::{error::CoreError, keys, state::StateReader};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        legacy,
+        rows::{self, KnownProgram},
+        rules::usage::Usage,
+    },
+    state::StateReader,
+};
 
 /// Gives a record of an earlier cluster version its usage. Each sale gets its day by today's rules of the time zone. The sums of
 /// its older sales are not used: they may have other days, and lack the products.
@@ -28,7 +34,7 @@ pub(super) fn convert(
 }
 
 /// Restores the invariants of any record. No sum falls, because it may contain erased sales: a rebuild never gives a second ration.
-pub(super) fn rebuild(
+pub(crate) fn rebuild(
     state: &dyn StateReader,
     account: &mut Account,
     known: &KnownProgram,
@@ -81,7 +87,7 @@ fn take_all_sales(state: &dyn StateReader, account: &mut Account) -> Result<(), 
 fn count(account: &mut Account, known: &KnownProgram) -> Result<Usage, CoreError> {
     let (mut usage, record) = (Usage::default(), &mut account.record);
     for sum in std::mem::take(&mut record.totals) {
-        totals::count(&mut usage, &sum, known)?;
+        legacy::sale_sums::count(&mut usage, &sum, known)?;
     }
     for sale in &mut record.sales {
         let day = known.calendar.day(sale.sold_at_ms)?.number;

@@ -10,9 +10,10 @@ use quorate_proto::{
     stock::StockChange,
 };
 
-use super::{earlier::EarlierRows, outside::Outside, register::mark::ImportMark, usage::Usage};
+use super::{earlier::EarlierRows, outside::Outside};
 use crate::{
     codec::{ENTRY_BYTES, Stored, check},
+    ledger::{register::mark::ImportMark, rules::usage::Usage},
     limits,
 };
 
@@ -102,7 +103,7 @@ impl CitizenRecord {
     }
 
     /// The invariant that it breaks, as the end of a sentence about it.
-    pub(super) fn contradiction(&self) -> Option<&'static str> {
+    pub(crate) fn contradiction(&self) -> Option<&'static str> {
         let is_sorted = self.sales.is_sorted_by_key(|sale| sale.recorded_at_ms)
             && self.denials.is_sorted_by_key(|denial| denial.decided_at_ms);
         let is_counted =

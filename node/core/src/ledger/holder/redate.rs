@@ -6,10 +6,13 @@ use std::collections::BTreeSet;
 
 use quorate_proto::sale::SaleKind;
 
-use super::{
-    account::Account, facts::ShardFacts, rebuild, record::CitizenRecord, rows::KnownProgram,
+use super::{account::Account, rebuild, record::CitizenRecord};
+use crate::{
+    error::CoreError,
+    ledger::{facts::ShardFacts, rows::KnownProgram},
+    limits,
+    state::StateReader,
 };
-use crate::{error::CoreError, limits, state::StateReader};
 
 /// Moves the entries of a record that are still ahead to the time at which the clock was set back.
 pub(super) fn redate(

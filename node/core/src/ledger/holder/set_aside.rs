@@ -10,16 +10,18 @@ use quorate_proto::{
     set_aside::{RecordName, SetAsideRecord},
 };
 
-use super::{
-    errors::{Undecided, check_owner, unknown_program},
-    facts::ShardFacts,
-    rebuild, reports, rows,
-    step::Step,
-};
+use super::rebuild;
 use crate::{
     codec,
     error::CoreError,
-    keys, limits,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner, unknown_program},
+        facts::ShardFacts,
+        reports, rows,
+        step::Step,
+    },
+    limits,
     state::{Overlay, StateReader},
 };
 
@@ -27,7 +29,7 @@ use crate::{
 ///
 /// # Errors
 /// It is set aside already, so applying the entry again would not help.
-pub(super) fn set_aside(
+pub(crate) fn set_aside(
     overlay: &mut Overlay<'_>,
     key: Vec<u8>,
     why: &'static str,
@@ -45,7 +47,7 @@ pub(super) fn set_aside(
 }
 
 /// Rebuilds a record that is set aside, under any pepper.
-pub(super) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outcome, Undecided> {
+pub(crate) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outcome, Undecided> {
     check_owner(&step.facts, name.citizen.position())?;
     let known = step.program(&name.program)?;
     let known = known.ok_or_else(|| unknown_program(&name.program))?;
@@ -61,7 +63,7 @@ pub(super) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outc
 }
 
 /// A page of the records of a shard that are set aside.
-pub(super) fn list(
+pub(crate) fn list(
     state: &dyn StateReader,
     facts: &ShardFacts,
     page: &PageRequest,

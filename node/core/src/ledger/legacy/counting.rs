@@ -1,27 +1,32 @@
 //! How entries of cluster versions 1 to 5 count sales. A cluster applies them until its upgrade is finished, and a restore replays
 //! them from old archives, so the results must never change.
 //!
-//! There a sale counts in one of three shapes: in the record, in the sums of its [`older`] sales, or in the [`totals`] of erased
+//! There a sale counts in one of three shapes: in the record, in the sums of its [older sales](super::older_sales), or in the [sums](sale_sums) of erased
 //! ones. Each is placed in its day by the time zone rules of the moment.
-
-pub(super) mod older;
-pub(super) mod totals;
 
 use std::borrow::Cow;
 
 use quorate_proto::{command::RecordSlip, ids::RequestId, quantity::Counted, sale::Sale};
 
-use super::{
-    account::{self, Account},
-    ration::{Holder, Line, Ration},
-    record::DayUnits,
-    rows::KnownProgram,
-    usage::Usage,
+use super::sale_sums;
+use crate::{
+    error::CoreError,
+    ledger::{
+        holder::{
+            account::{self, Account},
+            record::DayUnits,
+        },
+        rows::KnownProgram,
+        rules::{
+            ration::{Holder, Line, Ration},
+            usage::Usage,
+        },
+    },
+    limits,
 };
-use crate::{error::CoreError, limits};
 
 /// What counts, without the live sale of this request.
-pub(super) fn usage(
+pub(crate) fn usage(
     account: &Account,
     known: &KnownProgram,
     left_out: Option<RequestId>,
@@ -32,14 +37,14 @@ pub(super) fn usage(
         usage.add(day, account::counted_lines(sale));
     }
     for sum in sums(account, known) {
-        totals::count(&mut usage, sum, known)?;
+        sale_sums::count(&mut usage, sum, known)?;
     }
     Ok(usage)
 }
 
 /// Steps of its first line by which a sale exceeds the ration, in its own windows or in those of later sales which contain it
 /// too. Outside every window there is no ration to exceed.
-pub(super) fn over_by(
+pub(crate) fn over_by(
     account: &Account,
     known: &KnownProgram,
     (holder, left_out): (&Holder<'_>, Option<RequestId>),
@@ -70,7 +75,7 @@ pub(super) fn over_by(
 }
 
 /// The same for a slip that raises the sale at this index.
-pub(super) fn over_by_of_raise(
+pub(crate) fn over_by_of_raise(
     account: &Account,
     index: usize,
     slip: &RecordSlip,
@@ -87,20 +92,20 @@ pub(super) fn over_by_of_raise(
 }
 
 /// Keeps the units of a sale that is being dropped, if a window can still contain it.
-pub(super) fn fold(
+pub(crate) fn fold(
     account: &mut Account,
     sale: &Sale,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
     if can_count(account, sale.sold_at_ms, known) {
-        totals::add(&mut account.record.totals, sale, None, known)?;
+        sale_sums::add(&mut account.record.totals, sale, None, known)?;
     }
     Ok(())
 }
 
 /// Whether a sale of this instant can be in one window with a sale or a slip that is still to come. It goes by the time
 /// by which the shard erases, so a wrong clock loses nothing.
-pub(super) fn can_count(account: &Account, sold_at_ms: i64, known: &KnownProgram) -> bool {
+pub(crate) fn can_count(account: &Account, sold_at_ms: i64, known: &KnownProgram) -> bool {
     let (program, horizons) = (&known.program, known.program.horizons());
     let trusted_ms = account.deleted_ms().saturating_add(horizons.sales_ms);
     program.lists_limits() && sold_at_ms > trusted_ms - limits::RETENTION_MS - horizons.window_ms
@@ -108,7 +113,7 @@ pub(super) fn can_count(account: &Account, sold_at_ms: i64, known: &KnownProgram
 
 /// Before the fourth cluster version, a sale stays while it is in one window with a younger entry, whose repeated answer lists it.
 /// Returns the start of the longest window, by any rule of the program, that holds the instant.
-pub(super) fn longest_window_start(known: &KnownProgram, at_ms: i64) -> Result<i64, CoreError> {
+pub(crate) fn longest_window_start(known: &KnownProgram, at_ms: i64) -> Result<i64, CoreError> {
     let mut start_ms = at_ms;
     for rule in known.program.rules() {
         // Closed rules count too.

@@ -4,12 +4,17 @@ use std::collections::BTreeMap;
 
 use quorate_proto::{ids::RequestId, program::Program};
 
-use super::{
-    KnownProgram,
-    fifth::older,
-    record::{CitizenRecord, OlderSales},
+use super::older_sales;
+use crate::{
+    codec,
+    error::CoreError,
+    ledger::{
+        holder::record::{CitizenRecord, OlderSales},
+        rows::KnownProgram,
+    },
+    limits,
+    state::Overlay,
 };
-use crate::{codec, error::CoreError, limits, state::Overlay};
 
 /// The keys and values that hold `record`, whose own key is `key`. Its oldest sales get rows of their own if it has too many.
 ///
@@ -33,7 +38,7 @@ pub fn citizen_rows(
         for sale in std::mem::take(&mut record.sales) {
             // A row is named by its request id. One that was used again after the retention time names no single sale.
             if excess > 0 && uses[&sale.request_id] == 1 {
-                older::store(&mut rows, &key, &mut moved, &sale, &known)?;
+                older_sales::store(&mut rows, &key, &mut moved, &sale, &known)?;
                 excess -= 1;
             } else {
                 record.sales.push(sale);

@@ -8,14 +8,16 @@
 
 use quorate_proto::{ids::RequestId, sale::Sale};
 
-use super::{fold, totals};
+use super::{counting::fold, sale_sums};
 use crate::{
     codec,
     error::CoreError,
     keys,
     ledger::{
-        account::{Account, Retired},
-        record::OlderSales,
+        holder::{
+            account::{Account, Retired},
+            record::OlderSales,
+        },
         rows::{self, KnownProgram},
     },
     limits,
@@ -24,7 +26,7 @@ use crate::{
 
 /// Takes the sale of this request back into the record, if it has a row of its own. The row is deleted when the record
 /// is written.
-pub(in crate::ledger) fn take_back(
+pub(crate) fn take_back(
     state: &dyn StateReader,
     account: &mut Account,
     id: RequestId,
@@ -39,7 +41,7 @@ pub(in crate::ledger) fn take_back(
     let sale: Option<Sale> = rows::load(state, &keys::older_sale(&account.key, id))?;
     if let Some(sale) = sale {
         account.taken.sales.insert(id, sale.recorded_at_ms);
-        if !totals::subtract(&mut older.days, &sale, known)? {
+        if !sale_sums::subtract(&mut older.days, &sale, known)? {
             let is_taken = |id| account.taken.sales.contains_key(&id);
             recount(state, &account.key, older, is_taken, known)?;
         }
@@ -60,14 +62,14 @@ fn recount(
     older.days.clear();
     let sales = rows::older_sales(state, key)?;
     for sale in sales.iter().filter(|sale| !is_taken(sale.request_id)) {
-        totals::add(&mut older.days, sale, sale.rule, known)?;
+        sale_sums::add(&mut older.days, sale, sale.rule, known)?;
     }
     Ok(())
 }
 
 /// Moves the oldest sales out of a record that holds too many, and deletes some rows that expired long ago. Called before
 /// the record is written.
-pub(in crate::ledger) fn make_room(
+pub(crate) fn make_room(
     overlay: &mut Overlay<'_>,
     key: &[u8],
     account: &mut Account,
@@ -101,14 +103,14 @@ pub(in crate::ledger) fn make_room(
 }
 
 /// Gives a sale a row of its own.
-pub(in crate::ledger) fn store(
+pub(crate) fn store(
     overlay: &mut Overlay<'_>,
     key: &[u8],
     older: &mut OlderSales,
     sale: &Sale,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
-    totals::add(&mut older.days, sale, sale.rule, known)?;
+    sale_sums::add(&mut older.days, sale, sale.rule, known)?;
     older.rows += 1;
     rows::store(overlay, keys::older_sale(key, sale.request_id), sale);
     Ok(())
@@ -135,7 +137,7 @@ fn delete_old(
         let sale: Sale = codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
         if account.is_deletable(&sale) {
             overlay.delete(row);
-            if !totals::subtract(&mut older.days, &sale, known)? {
+            if !sale_sums::subtract(&mut older.days, &sale, known)? {
                 recount(&*overlay, key, older, |_| false, known)?;
             }
             fold(account, &sale, known)?;

@@ -7,7 +7,7 @@ use quorate_proto::{
 
 use crate::{
     error::CoreError,
-    ledger::{record::DayUnits, rows::KnownProgram, usage::Usage},
+    ledger::{holder::record::DayUnits, rows::KnownProgram, rules::usage::Usage},
 };
 
 /// Counts a sale, unless it was undone. `rule` keeps it apart from sales of the same day under other rules.
@@ -68,7 +68,7 @@ pub(super) fn subtract(
 }
 
 /// Adds a sum to what counts.
-pub(in crate::ledger) fn count(
+pub(crate) fn count(
     usage: &mut Usage,
     sum: &DayUnits,
     known: &KnownProgram,

@@ -2,7 +2,7 @@
 
 use quorate_proto::register::{Entitlement, Hold, RegisterRow, RowChange, statement::Statement};
 
-use crate::ledger::{earlier, record::CitizenRecord};
+use crate::ledger::holder::{earlier, record::CitizenRecord};
 
 #[derive(Clone, Copy)]
 pub(super) enum Edit {

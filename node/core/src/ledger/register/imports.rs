@@ -16,20 +16,25 @@ use quorate_proto::{
     },
 };
 
-use super::{
-    audit,
-    errors::{Undecided, check_owner},
-    facts::ShardFacts,
-    rows,
-    step::Step,
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner},
+        facts::ShardFacts,
+        reports::audit,
+        rows,
+        step::Step,
+    },
+    state::StateReader,
 };
-use crate::{codec, error::CoreError, keys, state::StateReader};
 
 /// Imports that begin within this time get consecutive milliseconds. A start that is further ahead is that of a wrong clock.
 const BURST_MS: i64 = 1000;
 
 /// Takes one step, and answers with the import as it is then.
-pub(super) fn advance(
+pub(crate) fn advance(
     step: &mut Step<'_, '_>,
     command: &AdvanceImport,
 ) -> Result<Outcome, Undecided> {
@@ -77,7 +82,7 @@ pub(super) fn advance(
 }
 
 /// Changes the guards, and answers with them as they are then.
-pub(super) fn set_guards(
+pub(crate) fn set_guards(
     step: &mut Step<'_, '_>,
     command: &SetGuards,
 ) -> Result<Outcome, Undecided> {
@@ -99,7 +104,7 @@ pub(super) fn set_guards(
     Ok(Outcome::ImportGuards(guards))
 }
 
-pub(super) fn list(
+pub(crate) fn list(
     state: &dyn StateReader,
     facts: &ShardFacts,
     query: &ListImports,

@@ -9,7 +9,7 @@ use quorate_proto::{
 };
 
 use super::edit::row_of;
-use crate::ledger::{earlier, record::CitizenRecord};
+use crate::ledger::holder::{earlier, record::CitizenRecord};
 
 /// The line of a holder whom a complete file lacks.
 pub(super) const LACKING: u64 = 0;

@@ -24,8 +24,7 @@ use crate::{
     keys,
     ledger::{
         errors::{Undecided, unknown_program},
-        pepper,
-        record::CitizenRecord,
+        holder::{pepper, record::CitizenRecord},
         rows,
         step::Step,
     },
@@ -33,10 +32,7 @@ use crate::{
 };
 
 /// Writes the rows of those holders whose records this shard can change now.
-pub(in crate::ledger) fn write(
-    step: &mut Step<'_, '_>,
-    command: &ImportRows,
-) -> Result<Outcome, Undecided> {
+pub(crate) fn write(step: &mut Step<'_, '_>, command: &ImportRows) -> Result<Outcome, Undecided> {
     let program = &command.program;
     let known = step.program(program)?;
     let known = known.ok_or_else(|| unknown_program(program))?;
@@ -56,7 +52,7 @@ pub(in crate::ledger) fn write(
 }
 
 /// What [`write`] would do, if each row were the only one.
-pub(in crate::ledger) fn plan(
+pub(crate) fn plan(
     state: &dyn StateReader,
     shard: ShardId,
     register: &Register<'_>,

@@ -27,8 +27,7 @@ use crate::{
     keys::{self, StateKind},
     ledger::{
         errors::{Undecided, check_owner, unknown_program},
-        outside, pepper,
-        record::CitizenRecord,
+        holder::{outside, pepper, record::CitizenRecord},
         rows::{self, Row},
         step::Step,
     },
@@ -52,10 +51,7 @@ enum Found {
 }
 
 /// Does the job.
-pub(in crate::ledger) fn change(
-    step: &mut Step<'_, '_>,
-    scan: &Scan,
-) -> Result<Outcome, Undecided> {
+pub(crate) fn change(step: &mut Step<'_, '_>, scan: &Scan) -> Result<Outcome, Undecided> {
     let known = step.program(&scan.program)?;
     let known = known.ok_or_else(|| unknown_program(&scan.program))?;
     let register = Register::at(&step.facts, &known, step.now_ms)?;
@@ -73,7 +69,7 @@ pub(in crate::ledger) fn change(
 }
 
 /// Counts what the job has yet to do.
-pub(in crate::ledger) fn count(
+pub(crate) fn count(
     state: &dyn StateReader,
     register: &Register<'_>,
     scan: &Scan,

@@ -5,14 +5,19 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind, Outcome},
 };
 
-use super::{
-    errors::{Undecided, check_owner},
-    rows,
-    step::Step,
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner},
+        rows,
+        step::Step,
+    },
+    limits,
 };
-use crate::{codec, error::CoreError, keys, limits};
 
-pub(super) fn record(
+pub(crate) fn record(
     step: &mut Step<'_, '_>,
     action: &OperatorAction,
 ) -> Result<Outcome, Undecided> {
@@ -34,7 +39,7 @@ pub(super) fn record(
 }
 
 /// Adds an entry after the last one.
-pub(super) fn append(
+pub(crate) fn append(
     step: &mut Step<'_, '_>,
     at_ms: i64,
     action: OperatorAction,
@@ -47,7 +52,7 @@ pub(super) fn append(
 }
 
 /// Erases the people in the next few entries that are old enough, and seals the result. Returns whether more may be due.
-pub(super) fn erase_people(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
+pub(crate) fn erase_people(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
     if !step.facts.owns(POSITION) {
         return Ok(false);
     }

@@ -11,17 +11,23 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::{
-    audit,
-    errors::{Undecided, check_owner, unknown_program},
-    facts::ShardFacts,
-    reports, rows,
-    step::Step,
+use super::audit;
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner, unknown_program},
+        facts::ShardFacts,
+        reports, rows,
+        step::Step,
+    },
+    limits,
+    state::StateReader,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
 
 /// Counts one piece of work, refuses it, or takes it back.
-pub(super) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Outcome, Undecided> {
+pub(crate) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Outcome, Undecided> {
     check_owner(&step.facts, POSITION)?;
     let known = step.program_or_removed(&work.calendar)?;
     let day = known
@@ -71,7 +77,7 @@ pub(super) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Out
 }
 
 /// The work between two days, both inclusive.
-pub(super) fn days(
+pub(crate) fn days(
     state: &dyn StateReader,
     facts: &ShardFacts,
     (first, last): (LocalDay, LocalDay),
@@ -85,7 +91,7 @@ pub(super) fn days(
 }
 
 /// Erases old days, and the fingerprints of days that have ended, which are derived from holders. Returns whether more are due.
-pub(super) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
+pub(crate) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
     // A local day begins up to a day after that of UTC.
     let (first, yesterday) = (
         LocalDay::of_utc(0),

@@ -13,11 +13,12 @@ use quorate_proto::{
     stock::OutboxRow,
 };
 
-use super::{errors::Undecided, rows, step::Step};
 use crate::{
     codec::{self, ENTRY_BYTES, Stored},
     error::CoreError,
-    keys, limits,
+    keys,
+    ledger::{errors::Undecided, rows, step::Step},
+    limits,
     state::StateReader,
 };
 
@@ -57,7 +58,7 @@ pub struct FeedBounds {
 
 /// What a batch adds to the feed.
 #[derive(Default)]
-pub(super) struct NewEvents {
+pub(crate) struct NewEvents {
     /// Read at its first use in the batch.
     is_on: Option<bool>,
     entries: Vec<FeedEntry>,
@@ -73,7 +74,7 @@ impl FeedBounds {
 }
 
 /// Turns the feed on or off. Idempotent.
-pub(super) fn switch(step: &mut Step<'_, '_>, is_on: bool) -> Result<Outcome, Undecided> {
+pub(crate) fn switch(step: &mut Step<'_, '_>, is_on: bool) -> Result<Outcome, Undecided> {
     let key = keys::feed_switch(step.shard);
     let before: Option<FeedSwitch> = rows::load(&*step.overlay, &key)?;
     if before.is_some_and(|it| it.is_on) != is_on {
@@ -89,7 +90,7 @@ pub(super) fn switch(step: &mut Step<'_, '_>, is_on: bool) -> Result<Outcome, Un
 }
 
 /// Adds a sale or a change of it, if the feed is on.
-pub(super) fn note(
+pub(crate) fn note(
     step: &mut Step<'_, '_>,
     lines: impl Iterator<Item = OutboxRow>,
     reference: Option<FeedReference>,
@@ -106,7 +107,7 @@ pub(super) fn note(
 }
 
 /// Writes the events of the batch. It also erases old rows, so erasure keeps up with any load.
-pub(super) fn write(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
+pub(crate) fn write(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
     if step.feed.entries.is_empty() {
         return Ok(());
     }
@@ -128,7 +129,7 @@ pub(super) fn write(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
 }
 
 /// Erases the oldest rows if they are due. Returns whether more are.
-pub(super) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
+pub(crate) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
     let mut bounds = bounds(&*step.overlay, step.shard)?;
     if is_due(step, bounds.next_ms) {
         erase_rows(step, &mut bounds)?;
@@ -138,7 +139,7 @@ pub(super) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
 }
 
 /// The events after a position, at most `events_max`.
-pub(super) fn read(
+pub(crate) fn read(
     state: &dyn StateReader,
     shard: ShardId,
     after: u64,

@@ -10,23 +10,27 @@ use quorate_proto::{
     time::date_number,
 };
 
-use super::{
-    decide::Decision,
-    judge,
-    rows::{self, KnownProgram},
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        rows::{self, KnownProgram},
+        rules::judge,
+        sales::decide::Decision,
+    },
+    state::Overlay,
 };
-use crate::{error::CoreError, keys, state::Overlay};
 
 /// Sums of one batch.
 #[derive(Debug, Default)]
-pub(super) struct Tallies {
+pub(crate) struct Tallies {
     days: BTreeMap<(ProgramId, DayKey), DayCounts>,
     shadows: BTreeMap<(ProgramId, RuleId), ShadowCounts>,
 }
 
 impl Tallies {
     /// The counts of the day that holds the instant, at sites of the same type and region.
-    pub(super) fn day(
+    pub(crate) fn day(
         &mut self,
         known: &KnownProgram,
         at_ms: i64,
@@ -36,7 +40,7 @@ impl Tallies {
     }
 
     /// The same of a date.
-    pub(super) fn on(
+    pub(crate) fn on(
         &mut self,
         known: &KnownProgram,
         date: Date,
@@ -47,7 +51,7 @@ impl Tallies {
     }
 
     /// Counts what each shadow rule would have decided instead of the rule in force.
-    pub(super) fn shadows(
+    pub(crate) fn shadows(
         &mut self,
         known: &KnownProgram,
         decision: &Decision<'_>,
@@ -56,7 +60,7 @@ impl Tallies {
     }
 
     /// Adds what a leader has counted in its memory.
-    pub(super) fn add_checks(&mut self, denied: &DeniedChecks) {
+    pub(crate) fn add_checks(&mut self, denied: &DeniedChecks) {
         for (key, reasons) in &denied.days {
             let day = self.days.entry(*key).or_default();
             day.denials.add(reasons);
@@ -69,7 +73,7 @@ impl Tallies {
 
     /// Adds the sums to the stored counts. The first sale of a day deletes the days that are too old by its date, and by the
     /// `trusted` one if that is given.
-    pub(super) fn write(
+    pub(crate) fn write(
         &self,
         overlay: &mut Overlay<'_>,
         shard: ShardId,
@@ -95,7 +99,7 @@ impl Tallies {
 }
 
 /// A date, at sites of the same type and region.
-pub(super) fn day_key(date: Date, site: &SaleSite) -> DayKey {
+pub(crate) fn day_key(date: Date, site: &SaleSite) -> DayKey {
     DayKey {
         date: date_number(date),
         site_type: site.site_type,
@@ -104,7 +108,7 @@ pub(super) fn day_key(date: Date, site: &SaleSite) -> DayKey {
 }
 
 /// Adds to `counts` what each shadow rule would have decided instead of the rule in force.
-pub(super) fn count_shadows(
+pub(crate) fn count_shadows(
     counts: &mut BTreeMap<(ProgramId, RuleId), ShadowCounts>,
     known: &KnownProgram,
     decision: &Decision<'_>,

@@ -9,9 +9,8 @@ use quorate_proto::{
 use super::{
     judge::{self, Asked, Judgement},
     ration::{self, Holder, Ration},
-    rows::KnownProgram,
 };
-use crate::{error::CoreError, limits};
+use crate::{error::CoreError, ledger::rows::KnownProgram, limits};
 
 /// How large the next possible sale must be.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +23,7 @@ enum Want {
 
 /// When a sale that was denied could be granted, Unix milliseconds. A basket must fit whole. So must a request for more than a
 /// whole ration while something remains: asking for less helps, and waiting does not, unless a later rule allows as much.
-pub(super) fn after_denial(
+pub(crate) fn after_denial(
     known: &KnownProgram,
     asked: &Asked,
     holder: &Holder<'_>,
@@ -50,7 +49,7 @@ pub(super) fn after_denial(
 }
 
 /// When the smallest sale of the first line's product could be granted, Unix milliseconds. `holder` includes the sale.
-pub(super) fn after_grant(
+pub(crate) fn after_grant(
     known: &KnownProgram,
     asked: &Asked,
     holder: &Holder<'_>,

@@ -15,9 +15,8 @@ use super::{
     eligible,
     judge::{self, Asked, Judgement},
     ration::{self, Holder, Line, Ration},
-    rows::KnownProgram,
 };
-use crate::error::CoreError;
+use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 const WEEKDAYS: [&str; 7] = [
     "Monday",

@@ -12,9 +12,8 @@ use quorate_proto::{
 use super::{
     judge::{self, Asked},
     ration::{Holder, Line},
-    rows::KnownProgram,
 };
-use crate::error::CoreError;
+use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 /// A program that is ready for questions. Unlike [`super::explain`], a question copies no program and searches no later day.
 pub struct Inquiry(KnownProgram);

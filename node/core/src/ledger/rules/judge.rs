@@ -11,46 +11,43 @@ use quorate_proto::{
     sale::{Claims, DenialDetail, DenialReason, Proxy, SaleRequest, Window},
 };
 
-use super::{
-    ration::{Holder, Line, Ration},
-    rows::KnownProgram,
-};
-use crate::error::CoreError;
+use super::ration::{Holder, Line, Ration};
+use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 /// The parts of a sale that a rule depends on.
 #[derive(Clone, Debug)]
-pub(super) struct Asked {
-    pub(super) id_scheme: IdScheme,
+pub(crate) struct Asked {
+    pub(crate) id_scheme: IdScheme,
     /// `None`: the ID was typed.
-    pub(super) card_serial: Option<u32>,
+    pub(crate) card_serial: Option<u32>,
     /// `None`: any site that may sell.
-    pub(super) site_type: Option<SiteType>,
-    pub(super) site_suspended: bool,
-    pub(super) proxy: Option<Proxy>,
+    pub(crate) site_type: Option<SiteType>,
+    pub(crate) site_suspended: bool,
+    pub(crate) proxy: Option<Proxy>,
     /// One or more.
-    pub(super) lines: Vec<Line>,
+    pub(crate) lines: Vec<Line>,
     /// As much of the only line as fits.
-    pub(super) or_less: bool,
+    pub(crate) or_less: bool,
     /// An exception was stated that lifts the amounts and visits.
-    pub(super) lifts_limits: bool,
+    pub(crate) lifts_limits: bool,
 }
 
 /// What a rule allows and decides at an instant.
 #[derive(Clone, Debug)]
-pub(super) struct Judgement<'p> {
+pub(crate) struct Judgement<'p> {
     /// The rule; `None`: none is in force.
-    pub(super) rule: Option<&'p Rule>,
+    pub(crate) rule: Option<&'p Rule>,
     /// Before this sale. `None`: the program is closed, or the card is not valid.
-    pub(super) ration: Option<Ration<'p>>,
+    pub(crate) ration: Option<Ration<'p>>,
     /// What was judged: the lines that were asked for, or as much as `or_less` grants, and at least one step.
-    pub(super) lines: Vec<Line>,
+    pub(crate) lines: Vec<Line>,
     /// The first clause that denies the sale.
-    pub(super) denied: Option<DenialReason>,
-    pub(super) detail: Option<DenialDetail>,
+    pub(crate) denied: Option<DenialReason>,
+    pub(crate) detail: Option<DenialDetail>,
 }
 
 impl Asked {
-    pub(super) fn new(program: &Program, sale: &SaleRequest) -> Self {
+    pub(crate) fn new(program: &Program, sale: &SaleRequest) -> Self {
         let terms = sale.terms.as_deref();
         let exception = sale
             .exception()
@@ -71,7 +68,7 @@ impl Asked {
     }
 
     /// The holder asks in person, with a valid card, at any site that may sell.
-    pub(super) fn in_person(
+    pub(crate) fn in_person(
         program: &Program,
         id_scheme: IdScheme,
         holder: &Holder<'_>,
@@ -90,7 +87,7 @@ impl Asked {
     }
 
     /// The same request for one step of its first product, within the limits.
-    pub(super) fn smallest(&self) -> Self {
+    pub(crate) fn smallest(&self) -> Self {
         Self {
             lines: vec![Line {
                 steps: 1,
@@ -104,18 +101,18 @@ impl Asked {
 
 impl Judgement<'_> {
     /// Of the tightest limit on the first line.
-    pub(super) fn window(&self) -> Option<Window> {
+    pub(crate) fn window(&self) -> Option<Window> {
         let tightest = self.ration.as_ref()?.tightest(self.lines[0].product);
         tightest.map(|share| share.window)
     }
 
     /// Steps of the first line that its tightest amount allows; 0 while the program is closed.
-    pub(super) fn limit(&self) -> u32 {
+    pub(crate) fn limit(&self) -> u32 {
         self.ration.as_ref().map_or(0, |it| it.limit(self.lines[0]))
     }
 
     /// Steps of the first line that are available; 0 once the last visit was made.
-    pub(super) fn remaining(&self) -> u32 {
+    pub(crate) fn remaining(&self) -> u32 {
         self.ration
             .as_ref()
             .map_or(0, |it| it.remaining(self.lines[0]))
@@ -123,7 +120,7 @@ impl Judgement<'_> {
 }
 
 /// Applies the rule in force.
-pub(super) fn judge<'p>(
+pub(crate) fn judge<'p>(
     known: &'p KnownProgram,
     asked: &Asked,
     holder: &Holder<'_>,
@@ -133,7 +130,7 @@ pub(super) fn judge<'p>(
 }
 
 /// Applies this rule as if it were in force.
-pub(super) fn judge_by<'p>(
+pub(crate) fn judge_by<'p>(
     rule: Option<&'p Rule>,
     known: &KnownProgram,
     asked: &Asked,
@@ -208,16 +205,16 @@ pub(super) fn judge_by<'p>(
 }
 
 /// The most that the lines of one sale may count together.
-pub(super) fn largest_sale(rule: &Rule) -> Counted {
+pub(crate) fn largest_sale(rule: &Rule) -> Counted {
     Amount::whole(rule.sale_quantity_max).into()
 }
 
-pub(super) fn is_too_large(lines: &[Line], largest: Counted) -> bool {
+pub(crate) fn is_too_large(lines: &[Line], largest: Counted) -> bool {
     lines.iter().map(|line| line.counted()).sum::<Counted>() > largest
 }
 
 /// A card must not be blocked, and a typed ID must not be able to bypass a block.
-pub(super) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder<'_>) -> bool {
+pub(crate) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder<'_>) -> bool {
     match asked.card_serial {
         Some(serial) => program.cards().is_some() && serial >= holder.row.card_serial,
         None => program.cards() != Some(CardUse::Required),

@@ -13,66 +13,63 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::{
-    rows::KnownProgram,
-    usage::{Days, Usage},
-};
-use crate::error::CoreError;
+use super::usage::{Days, Usage};
+use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 /// What a decision needs to know of a holder.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Holder<'u> {
-    pub(super) claims: Claims,
+pub(crate) struct Holder<'u> {
+    pub(crate) claims: Claims,
     /// The default if they are not in the register.
-    pub(super) row: RegisterRow,
+    pub(crate) row: RegisterRow,
     /// Under whatever rule and class.
-    pub(super) usage: Cow<'u, Usage>,
+    pub(crate) usage: Cow<'u, Usage>,
     /// What operators have given beyond the ration.
-    pub(super) grants: &'u [Grant],
+    pub(crate) grants: &'u [Grant],
 }
 
 /// A quantity of a product, as limits count it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Line {
-    pub(super) product: ProductId,
-    pub(super) steps: u64,
+pub(crate) struct Line {
+    pub(crate) product: ProductId,
+    pub(crate) steps: u64,
     /// What one step counts.
-    pub(super) step: Counted,
+    pub(crate) step: Counted,
 }
 
 /// The limits of one rule that apply to a holder on one day.
 #[derive(Clone, Debug)]
-pub(super) struct Entitled<'p> {
+pub(crate) struct Entitled<'p> {
     /// All of the rule's; none for a holder on hold.
     limits: Cow<'p, [Limit]>,
-    pub(super) class: ClassId,
-    pub(super) members: u16,
+    pub(crate) class: ClassId,
+    pub(crate) members: u16,
 }
 
 /// Those limits, and what is left of each.
 #[derive(Clone, Debug)]
-pub(super) struct Ration<'p> {
-    pub(super) entitled: Entitled<'p>,
+pub(crate) struct Ration<'p> {
+    pub(crate) entitled: Entitled<'p>,
     shares: Vec<Share>,
 }
 
 /// A holder's share of one limit. A visit counts as one unit.
 #[derive(Clone, Debug)]
-pub(super) struct Share {
+pub(crate) struct Share {
     /// Among the limits of the rule.
-    pub(super) index: usize,
-    pub(super) window: Window,
-    pub(super) days: Days,
+    pub(crate) index: usize,
+    pub(crate) window: Window,
+    pub(crate) days: Days,
     /// By the rule alone.
     usual: Counted,
     /// With the grants of these days.
-    pub(super) allowed: Counted,
-    pub(super) left: Counted,
+    pub(crate) allowed: Counted,
+    pub(crate) left: Counted,
 }
 
 impl Line {
     /// `None`: the program's first product.
-    pub(super) fn new(program: &Program, product: Option<ProductId>, steps: u64) -> Self {
+    pub(crate) fn new(program: &Program, product: Option<ProductId>, steps: u64) -> Self {
         Self {
             product: product.unwrap_or_else(|| program.first_product()),
             steps,
@@ -81,21 +78,21 @@ impl Line {
     }
 
     /// The lines of a sale, as they count.
-    pub(super) fn kept(sale: &Sale, program: &Program) -> Vec<Self> {
+    pub(crate) fn kept(sale: &Sale, program: &Program) -> Vec<Self> {
         let lines = sale.lines();
         lines
             .map(|it| Self::new(program, it.product, it.kept.into()))
             .collect()
     }
 
-    pub(super) const fn counted(self) -> Counted {
+    pub(crate) const fn counted(self) -> Counted {
         self.step.times(self.steps)
     }
 }
 
 impl Holder<'_> {
     /// Adds the lines of one sale.
-    pub(super) fn add(&mut self, day: LocalDay, lines: impl IntoIterator<Item = Line>) {
+    pub(crate) fn add(&mut self, day: LocalDay, lines: impl IntoIterator<Item = Line>) {
         let lines = lines.into_iter().map(|it| (Some(it.product), it.steps));
         self.usage.to_mut().add(day, lines);
     }
@@ -103,7 +100,7 @@ impl Holder<'_> {
 
 impl<'p> Entitled<'p> {
     /// `None`: there is no rule, or it allows no sales on this day.
-    pub(super) fn on(
+    pub(crate) fn on(
         rule: Option<&'p Rule>,
         row: &RegisterRow,
         claims: Claims,
@@ -123,13 +120,13 @@ impl<'p> Entitled<'p> {
     }
 
     /// Each with its index in the rule.
-    pub(super) fn limits(&self) -> impl Iterator<Item = (usize, &Limit)> {
+    pub(crate) fn limits(&self) -> impl Iterator<Item = (usize, &Limit)> {
         let all = self.limits.iter().enumerate();
         all.filter(|(_, limit)| limit.is_for(self.class))
     }
 
     /// What a limit allows on these days. A grant adds what a sale of the same lines would take.
-    pub(super) fn allowed(
+    pub(crate) fn allowed(
         &self,
         limit: &Limit,
         program: &Program,
@@ -145,7 +142,7 @@ impl<'p> Entitled<'p> {
 
 impl<'p> Ration<'p> {
     /// `None`: there is no rule, or it allows no sales at this instant.
-    pub(super) fn at(
+    pub(crate) fn at(
         rule: Option<&'p Rule>,
         known: &KnownProgram,
         holder: &Holder<'_>,
@@ -175,13 +172,13 @@ impl<'p> Ration<'p> {
     }
 
     /// Each limit with the holder's share of it.
-    pub(super) fn shares(&self) -> impl Iterator<Item = (&Limit, &Share)> + Clone {
+    pub(crate) fn shares(&self) -> impl Iterator<Item = (&Limit, &Share)> + Clone {
         let limits = &self.entitled.limits;
         self.shares.iter().map(|it| (&limits[it.index], it))
     }
 
     /// Whether any amount covers the product.
-    pub(super) fn covers(&self, product: ProductId) -> bool {
+    pub(crate) fn covers(&self, product: ProductId) -> bool {
         self.amounts(product).next().is_some()
     }
 
@@ -201,19 +198,19 @@ impl<'p> Ration<'p> {
     }
 
     /// The limit that leaves the least of the product; `None`: no amount covers it.
-    pub(super) fn tightest(&self, product: ProductId) -> Option<&Share> {
+    pub(crate) fn tightest(&self, product: ProductId) -> Option<&Share> {
         let amount = self.tightest_amount(product)?;
         Some(self.spent_visits().unwrap_or(amount))
     }
 
     /// Steps of the line's product that the limits leave.
-    pub(super) fn remaining(&self, line: Line) -> u32 {
+    pub(crate) fn remaining(&self, line: Line) -> u32 {
         let tightest = self.tightest(line.product);
         tightest.map_or(0, |share| share.left.steps_down(line.step))
     }
 
     /// Steps of the line's product that the tightest amount allows in its window.
-    pub(super) fn limit(&self, line: Line) -> u32 {
+    pub(crate) fn limit(&self, line: Line) -> u32 {
         let tightest = self.tightest_amount(line.product);
         tightest.map_or(0, |share| share.allowed.steps_down(line.step))
     }
@@ -225,7 +222,7 @@ impl<'p> Ration<'p> {
     }
 
     /// The limits that a sale of these lines would exceed, each with the excess. Without a visit, all of the sale is excess.
-    pub(super) fn exceeded<'r>(
+    pub(crate) fn exceeded<'r>(
         &'r self,
         lines: &'r [Line],
     ) -> impl Iterator<Item = (&'r Limit, &'r Share, Counted)> {
@@ -236,7 +233,7 @@ impl<'p> Ration<'p> {
     }
 
     /// Deducts a sale that is made now.
-    pub(super) fn take(&mut self, lines: &[Line]) {
+    pub(crate) fn take(&mut self, lines: &[Line]) {
         for share in &mut self.shares {
             let limit = &self.entitled.limits[share.index];
             share.left = share.left.minus(needed(limit, lines));
@@ -244,7 +241,7 @@ impl<'p> Ration<'p> {
     }
 
     /// For the answer about these lines.
-    pub(super) fn balance(&self, lines: &[Line]) -> Balance {
+    pub(crate) fn balance(&self, lines: &[Line]) -> Balance {
         let tightest = lines.first().and_then(|line| self.tightest(line.product));
         Balance {
             remaining: lines.iter().map(|line| self.remaining(*line)).collect(),
@@ -255,7 +252,7 @@ impl<'p> Ration<'p> {
         }
     }
 
-    pub(super) fn standings(&self) -> Vec<Standing> {
+    pub(crate) fn standings(&self) -> Vec<Standing> {
         self.shares.iter().map(Share::standing).collect()
     }
 
@@ -280,7 +277,7 @@ impl Share {
 }
 
 /// For each line, the steps of its product that the rule in force leaves; 0 while the program is closed.
-pub(super) fn remaining(
+pub(crate) fn remaining(
     known: &KnownProgram,
     holder: &Holder<'_>,
     products: impl Iterator<Item = Option<ProductId>>,
@@ -294,7 +291,7 @@ pub(super) fn remaining(
 }
 
 /// What the sales of these days count towards a limit.
-pub(super) fn used(limit: &Limit, program: &Program, usage: &Usage, days: &Days) -> Counted {
+pub(crate) fn used(limit: &Limit, program: &Program, usage: &Usage, days: &Days) -> Counted {
     if limit.counts_visits() {
         return visits(usage.visits().sum(days));
     }
@@ -308,7 +305,7 @@ pub(super) fn used(limit: &Limit, program: &Program, usage: &Usage, days: &Days)
 }
 
 /// What a sale of these lines takes from a limit.
-pub(super) fn needed(limit: &Limit, lines: &[Line]) -> Counted {
+pub(crate) fn needed(limit: &Limit, lines: &[Line]) -> Counted {
     if limit.counts_visits() {
         visits(1)
     } else {
@@ -317,7 +314,7 @@ pub(super) fn needed(limit: &Limit, lines: &[Line]) -> Counted {
 }
 
 /// By how much a sale of these lines exceeds what is left of a limit. Without a visit, all of the sale is excess.
-pub(super) fn excess_over(limit: &Limit, left: Counted, lines: &[Line]) -> Counted {
+pub(crate) fn excess_over(limit: &Limit, left: Counted, lines: &[Line]) -> Counted {
     if !limit.counts_visits() {
         counted_by(limit, lines).minus(left)
     } else if left == Counted::ZERO {
@@ -328,7 +325,7 @@ pub(super) fn excess_over(limit: &Limit, left: Counted, lines: &[Line]) -> Count
 }
 
 /// What the lines count towards an amount.
-pub(super) fn counted_by(limit: &Limit, lines: &[Line]) -> Counted {
+pub(crate) fn counted_by(limit: &Limit, lines: &[Line]) -> Counted {
     let covered = lines.iter().filter(|line| limit.covers(line.product));
     covered.map(|line| line.counted()).sum()
 }

@@ -30,15 +30,15 @@ pub struct Usage {
 
 /// More was to be subtracted from a day than it has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NotCounted;
+pub(crate) struct NotCounted;
 
 /// Days in ascending order, each with the sum up to and including it. No day has 0.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Series(Vec<(LocalDay, u64)>);
+pub(crate) struct Series(Vec<(LocalDay, u64)>);
 
 impl Usage {
     /// Adds the lines of one sale. Without any steps it is no visit.
-    pub(super) fn add(
+    pub(crate) fn add(
         &mut self,
         day: LocalDay,
         lines: impl IntoIterator<Item = (Option<ProductId>, u64)>,
@@ -50,7 +50,7 @@ impl Usage {
     }
 
     /// Adds the sum of several sales.
-    pub(super) fn add_sum(
+    pub(crate) fn add_sum(
         &mut self,
         day: LocalDay,
         product: Option<ProductId>,
@@ -67,7 +67,7 @@ impl Usage {
     }
 
     /// Takes back what [`Self::add`] has added. After an error it must be discarded.
-    pub(super) fn subtract(
+    pub(crate) fn subtract(
         &mut self,
         day: LocalDay,
         lines: impl IntoIterator<Item = (Option<ProductId>, u64)>,
@@ -85,7 +85,7 @@ impl Usage {
     }
 
     /// Raises each sum that is lower than in `least`.
-    pub(super) fn raise_to(&mut self, least: &Self) {
+    pub(crate) fn raise_to(&mut self, least: &Self) {
         let first_day = self.first_day;
         self.visits.raise_to(&least.visits, first_day);
         for (product, series) in &least.products {
@@ -94,26 +94,26 @@ impl Usage {
         self.products.retain(|(_, series)| !series.0.is_empty());
     }
 
-    pub(super) fn visits(&self) -> &Series {
+    pub(crate) fn visits(&self) -> &Series {
         &self.visits
     }
 
     /// `None`: the program's first product.
-    pub(super) fn products(&self) -> impl Iterator<Item = (Option<ProductId>, &Series)> {
+    pub(crate) fn products(&self) -> impl Iterator<Item = (Option<ProductId>, &Series)> {
         self.products.iter().map(|(product, it)| (*product, it))
     }
 
     /// The days on which anything counts, ascending.
-    pub(super) fn days(&self) -> impl DoubleEndedIterator<Item = LocalDay> {
+    pub(crate) fn days(&self) -> impl DoubleEndedIterator<Item = LocalDay> {
         self.visits.0.iter().map(|(day, _)| *day)
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.products.is_empty()
     }
 
     /// Adds the sums of later days to this one.
-    pub(super) fn move_back_to(&mut self, day: LocalDay) {
+    pub(crate) fn move_back_to(&mut self, day: LocalDay) {
         for series in self
             .products
             .iter_mut()
@@ -128,7 +128,7 @@ impl Usage {
     }
 
     /// Erases the sums of earlier days.
-    pub(super) fn erase_before(&mut self, day: LocalDay) {
+    pub(crate) fn erase_before(&mut self, day: LocalDay) {
         if self.days().next().is_some_and(|first| first < day) {
             self.visits.erase_before(day);
             self.products.retain_mut(|(_, series)| {
@@ -140,7 +140,7 @@ impl Usage {
     }
 
     /// Whether sales of this day are still counted.
-    pub(super) fn counts(&self, day: LocalDay) -> bool {
+    pub(crate) fn counts(&self, day: LocalDay) -> bool {
         self.first_day.is_none_or(|first| first <= day)
     }
 
@@ -156,7 +156,7 @@ impl Usage {
 }
 
 impl Series {
-    pub(super) fn sum(&self, days: &Days) -> u64 {
+    pub(crate) fn sum(&self, days: &Days) -> u64 {
         let end = self.0.partition_point(|(day, _)| day <= days.end());
         let start = self.position(*days.start()).min(end);
         self.total_before(end) - self.total_before(start)

@@ -9,8 +9,12 @@ use quorate_proto::{
     sale::{DenialReason, SaleRequest},
 };
 
-use super::{decide::Decision, rows::KnownProgram, tallies};
-use crate::{error::CoreError, limits};
+use super::decide::Decision;
+use crate::{
+    error::CoreError,
+    ledger::{reports::tallies, rows::KnownProgram},
+    limits,
+};
 
 /// The denied checks of one shard that are not in its log yet.
 #[derive(Debug, Default)]
@@ -37,7 +41,7 @@ impl CheckCounter {
     }
 
     /// Counts a check if it turns the person away. One who may still buy less is not turned away.
-    pub(super) fn count(
+    pub(crate) fn count(
         &mut self,
         sale: &SaleRequest,
         known: &KnownProgram,

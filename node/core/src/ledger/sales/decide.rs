@@ -10,27 +10,28 @@ use quorate_proto::{
     sale::{DenialReason, Goods, Sale, SaleRequest, VerdictDetails},
 };
 
-use super::{
-    account::Account,
-    eligible,
+use crate::ledger::{
     errors::{Undecided, unknown_program},
-    judge::{self, Asked, Judgement},
-    ration::Holder,
-    record::Denial,
+    holder::{account::Account, record::Denial},
     rows::KnownProgram,
+    rules::{
+        eligible,
+        judge::{self, Asked, Judgement},
+        ration::Holder,
+    },
 };
 
 /// The decision on a sale, before anything is recorded.
 #[derive(Clone, Debug)]
-pub(super) struct Decision<'p> {
-    pub(super) asked: Asked,
-    pub(super) holder: Holder<'p>,
-    pub(super) result: Result<&'p Rule, DenialReason>,
+pub(crate) struct Decision<'p> {
+    pub(crate) asked: Asked,
+    pub(crate) holder: Holder<'p>,
+    pub(crate) result: Result<&'p Rule, DenialReason>,
     /// By the rule in force.
-    pub(super) judged: Judgement<'p>,
+    pub(crate) judged: Judgement<'p>,
     /// Denials: when such a sale could be granted, Unix milliseconds.
-    pub(super) next_eligible_ms: Option<i64>,
-    pub(super) decided_at_ms: i64,
+    pub(crate) next_eligible_ms: Option<i64>,
+    pub(crate) decided_at_ms: i64,
 }
 
 /// What must be the same when a request is repeated.
@@ -45,7 +46,7 @@ pub(super) struct Content<'s> {
 }
 
 /// Decides without recording. Refuses a quantity that no sale may have, and a ground that the program does not list.
-pub(super) fn decide<'p>(
+pub(crate) fn decide<'p>(
     account: &'p Account,
     known: &'p KnownProgram,
     sale: &SaleRequest,
@@ -88,13 +89,13 @@ pub(super) fn decide<'p>(
 
 impl Decision<'_> {
     /// The quantity of the first line that `or_less` grants.
-    pub(super) fn granted(&self) -> Option<NonZeroU32> {
+    pub(crate) fn granted(&self) -> Option<NonZeroU32> {
         let steps = u32::try_from(self.judged.lines[0].steps).ok()?;
         NonZeroU32::new(steps).filter(|_| self.asked.or_less && self.result.is_ok())
     }
 
     /// For the answer under an extended program, by the ration as it is now.
-    pub(super) fn details(&self) -> VerdictDetails {
+    pub(crate) fn details(&self) -> VerdictDetails {
         let Judgement {
             ration,
             lines,
@@ -111,7 +112,7 @@ impl Decision<'_> {
 
 /// A request as it is recorded: the program's first product is never named, so naming it or not is the same sale; and it has
 /// terms if the program is extended, whatever the gateway knew.
-pub(super) fn recorded(program: &Program, sale: &SaleRequest) -> Result<SaleRequest, CommandError> {
+pub(crate) fn recorded(program: &Program, sale: &SaleRequest) -> Result<SaleRequest, CommandError> {
     let mut recorded = sale.clone();
     let more = recorded.terms.iter_mut().flat_map(|terms| &mut terms.more);
     for goods in std::iter::once(&mut recorded.goods).chain(more) {

@@ -17,16 +17,24 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::{
-    account::{self, Account},
-    earlier::{self, Then},
-    fifth, outside,
-    ration::{self, Entitled, Line},
-    rows::KnownProgram,
-    step::Step,
-    usage::Usage,
+use crate::{
+    error::CoreError,
+    ledger::{
+        holder::{
+            account::{self, Account},
+            earlier::{self, Then},
+            outside,
+        },
+        legacy,
+        rows::KnownProgram,
+        rules::{
+            ration::{self, Entitled, Line},
+            usage::Usage,
+        },
+        step::Step,
+    },
+    limits,
 };
-use crate::{error::CoreError, limits};
 
 /// Measures the sales of one holder.
 pub(super) struct Measure<'a> {
@@ -45,7 +53,7 @@ struct Over {
 }
 
 impl<'a> Measure<'a> {
-    pub(super) const fn new(
+    pub(crate) const fn new(
         account: &'a Account,
         known: &'a KnownProgram,
         claims: Claims,
@@ -60,11 +68,11 @@ impl<'a> Measure<'a> {
     }
 
     /// Sets the excess of a sale that is being recorded, and its flags if it is to be reported.
-    pub(super) fn mark(&self, sale: &mut Sale, then: &Then) -> Result<(), CoreError> {
+    pub(crate) fn mark(&self, sale: &mut Sale, then: &Then) -> Result<(), CoreError> {
         let Some(usage) = &self.account.record.usage else {
             let holder = self.account.holder(self.known, self.claims)?;
             let lines = Line::kept(sale, &self.known.program);
-            sale.over_by = fifth::over_by(
+            sale.over_by = legacy::counting::over_by(
                 self.account,
                 self.known,
                 (&holder, None),
@@ -145,7 +153,7 @@ pub(super) fn deduct_settlement(
 }
 
 /// Measures the holder's last flagged sales again, after a settlement or a void with this stamp. Indexes of sales change.
-pub(super) fn follow(
+pub(crate) fn follow(
     step: &mut Step<'_, '_>,
     account: &mut Account,
     known: &Rc<KnownProgram>,

@@ -10,19 +10,25 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::{
-    account::Account,
-    eligible,
-    errors::{Undecided, conflict, unknown_program},
-    judge::{self, Asked},
-    ration::{self, Holder, Line},
-    rows::KnownProgram,
-    step::Step,
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, conflict, unknown_program},
+        holder::account::Account,
+        rows::KnownProgram,
+        rules::{
+            eligible,
+            judge::{self, Asked},
+            ration::{self, Holder, Line},
+        },
+        step::Step,
+    },
+    limits,
 };
-use crate::{error::CoreError, keys, limits};
 
 /// Gives a grant, or repeats the answer to the same request.
-pub(super) fn give(step: &mut Step<'_, '_>, command: &GiveGrant) -> Result<Outcome, Undecided> {
+pub(crate) fn give(step: &mut Step<'_, '_>, command: &GiveGrant) -> Result<Outcome, Undecided> {
     let (holder, id) = (&command.holder, command.request_id);
     step.check_person(&holder.citizen, &holder.program)?;
     let known = step.program(&holder.program)?;
@@ -55,13 +61,13 @@ pub(super) fn give(step: &mut Step<'_, '_>, command: &GiveGrant) -> Result<Outco
 }
 
 /// Whether [`erase`] would change the grant.
-pub(super) fn is_due(grant: &Grant, first_kept_day: LocalDay, erased_ms: i64) -> bool {
+pub(crate) fn is_due(grant: &Grant, first_kept_day: LocalDay, erased_ms: i64) -> bool {
     let order = grant.order.as_ref();
     grant.day < first_kept_day || order.is_some_and(|it| it.decided_at_ms <= erased_ms)
 }
 
 /// Erases the grants of earlier days, and the orders of this instant or earlier.
-pub(super) fn erase(grants: &mut Vec<Grant>, first_kept_day: LocalDay, erased_ms: i64) {
+pub(crate) fn erase(grants: &mut Vec<Grant>, first_kept_day: LocalDay, erased_ms: i64) {
     grants.retain_mut(|grant| {
         grant.order.take_if(|it| it.decided_at_ms <= erased_ms);
         grant.day >= first_kept_day

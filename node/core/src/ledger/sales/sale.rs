@@ -10,21 +10,28 @@ use quorate_proto::{
 };
 
 use super::{
-    account::{Account, Known},
     decide::{self, Content, Decision},
-    earlier::Then,
-    eligible,
-    errors::{Undecided, conflict, unknown_program},
     flags::Measure,
-    history,
-    record::{Denial, DenialDetails},
-    rows::KnownProgram,
-    step::Step,
 };
-use crate::{error::CoreError, keys};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, conflict, unknown_program},
+        holder::{
+            account::{Account, Known},
+            earlier::Then,
+            history,
+            record::{Denial, DenialDetails},
+        },
+        rows::KnownProgram,
+        rules::eligible,
+        step::Step,
+    },
+};
 
 /// Decides a sale and records it, or repeats the answer to the same request.
-pub(super) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Outcome, Undecided> {
+pub(crate) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Outcome, Undecided> {
     let RecordSale { request_id, sale } = command;
     step.check_person(&sale.citizen, &sale.program)?;
     let known = step.program(&sale.program)?;

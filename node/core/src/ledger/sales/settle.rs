@@ -11,18 +11,25 @@ use quorate_proto::{
     sale::{Claims, LineBalance, Sale, SettleRefusal, Settlement, VoidBy},
 };
 
-use super::{
-    account::{Account, Known},
-    earlier::Then,
-    errors::{Undecided, conflict, unknown_program},
-    fifth, flags,
-    rows::KnownProgram,
-    step::Step,
+use super::flags;
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, conflict, unknown_program},
+        holder::{
+            account::{Account, Known},
+            earlier::Then,
+        },
+        legacy,
+        rows::KnownProgram,
+        step::Step,
+    },
+    limits,
 };
-use crate::{error::CoreError, keys, limits};
 
 /// Settles a sale, or refuses to, or repeats the answer to the same request. A refusal writes nothing.
-pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Outcome, Undecided> {
+pub(crate) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;
@@ -64,7 +71,7 @@ pub(super) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
 }
 
 /// Whether a slip with the request id of this sale says what was handed over of it: the pump lost its connection after the grant.
-pub(super) fn is_open_for(sale: &Sale, slip: &RecordSlip) -> bool {
+pub(crate) fn is_open_for(sale: &Sale, slip: &RecordSlip) -> bool {
     is_about(sale, slip) && sale.is_unsettled()
 }
 
@@ -94,7 +101,7 @@ pub(super) fn by_slip(
     let by = VoidBy::Site(slip.sale.site.code);
     let mut settlement = settlement(slip.request_id, by, vec![goods.quantity.get()], at_ms);
     if is_raised && !account.is_sixth() {
-        settlement.over_by = fifth::over_by_of_raise(&account, index, slip, known)?;
+        settlement.over_by = legacy::counting::over_by_of_raise(&account, index, slip, known)?;
     }
     let mut over_by = settlement.over_by;
     let remaining = apply(
@@ -172,7 +179,7 @@ fn in_order(sale: &Sale, command: &SettleSale, known: &KnownProgram) -> Option<V
     (quantities.len() == command.lines.len()).then_some(quantities)
 }
 
-pub(super) const fn settlement(
+pub(crate) const fn settlement(
     request_id: RequestId,
     by: VoidBy,
     quantities: Vec<u32>,
@@ -256,7 +263,7 @@ fn repeat(
 }
 
 /// What each line of the sale has kept, and what remains of its product.
-pub(super) fn lines(sale: &Sale, remaining: &[u32], known: &KnownProgram) -> Vec<LineBalance> {
+pub(crate) fn lines(sale: &Sale, remaining: &[u32], known: &KnownProgram) -> Vec<LineBalance> {
     let lines = sale
         .lines()
         .zip(remaining)

@@ -14,30 +14,39 @@ use quorate_proto::{
 };
 
 use super::{
-    account::{Account, Known},
     decide::{self, Content},
-    earlier::Then,
-    errors::Undecided,
     flags::Measure,
-    judge::{self, Asked},
-    ration::Holder,
-    rows::KnownProgram,
-    settle,
-    step::Step,
-    unconfirmed,
+    settle, unconfirmed,
 };
-use crate::{error::CoreError, keys, limits};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::Undecided,
+        holder::{
+            account::{Account, Known},
+            earlier::Then,
+        },
+        rows::KnownProgram,
+        rules::{
+            judge::{self, Asked},
+            ration::Holder,
+        },
+        step::Step,
+    },
+    limits,
+};
 
 /// What happens to a slip that was sold before the retention time.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Late {
+pub(crate) enum Late {
     Rejected,
     /// By an operator. It is recorded if it is certainly no duplicate, and awaits confirmation otherwise.
     Accepted,
 }
 
 /// Records a slip, or answers that it was recorded before or why it cannot be.
-pub(super) fn record(
+pub(crate) fn record(
     step: &mut Step<'_, '_>,
     command: &RecordSlip,
     late: Late,
@@ -152,7 +161,7 @@ fn complete_after_ms(step: &Step<'_, '_>) -> i64 {
 }
 
 /// Adds a slip to the record, and answers.
-pub(super) fn add(
+pub(crate) fn add(
     step: &mut Step<'_, '_>,
     mut account: Account,
     known: &KnownProgram,
@@ -177,7 +186,7 @@ pub(super) fn add(
 }
 
 /// The slip as a sale, judged by what held when it was sold.
-pub(super) fn recorded(
+pub(crate) fn recorded(
     step: &Step<'_, '_>,
     (command, then): (&RecordSlip, &Then),
     uploaded_at_ms: i64,

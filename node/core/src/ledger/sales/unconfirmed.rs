@@ -17,20 +17,27 @@ use quorate_proto::{
     sale::{Confirmation, DenialReason, Excess, Sale, SlipRejection, VoidAttempt, VoidBy},
 };
 
-use super::{
-    account::{self, Account, Known, Retired},
-    decide::Content,
-    earlier::Then,
-    errors::{Undecided, check_owner, conflict, unknown_program},
-    judge::{self, Asked},
-    kept_slip::UnconfirmedSlip,
-    pepper,
-    rows::{self, KnownProgram},
-    settle, slip,
-    step::Step,
-    usage::Usage,
+use super::{decide::Content, kept_slip::UnconfirmedSlip, settle, slip};
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner, conflict, unknown_program},
+        holder::{
+            account::{self, Account, Known, Retired},
+            earlier::Then,
+            pepper,
+        },
+        rows::{self, KnownProgram},
+        rules::{
+            judge::{self, Asked},
+            usage::Usage,
+        },
+        step::Step,
+    },
+    limits,
 };
-use crate::{codec, error::CoreError, keys, limits};
 
 /// Whether an operator must confirm the slip. Uploading it again, perhaps under another rule, does not change that.
 pub(super) fn needs_review(
@@ -110,7 +117,7 @@ pub(super) fn keep(
 }
 
 /// The index of the sale that has the request id of a kept slip, unless that id had expired when the slip was written.
-pub(super) fn sale_of(account: &Account, kept: &UnconfirmedSlip) -> Option<usize> {
+pub(crate) fn sale_of(account: &Account, kept: &UnconfirmedSlip) -> Option<usize> {
     let index = account.stored_sale(kept.slip.request_id)?;
     let sale = &account.record.sales[index];
     let is_its_own = sale.recorded_at_ms > kept.uploaded_at_ms - limits::RETENTION_MS
@@ -120,7 +127,7 @@ pub(super) fn sale_of(account: &Account, kept: &UnconfirmedSlip) -> Option<usize
 
 /// Records a slip that an operator confirms, or remembers that it was rejected. A slip that was rejected can still be
 /// confirmed; one that was recorded can be undone like any other sale.
-pub(super) fn review(
+pub(crate) fn review(
     step: &mut Step<'_, '_>,
     command: &ReviewLargeSale,
 ) -> Result<Outcome, Undecided> {
@@ -130,7 +137,7 @@ pub(super) fn review(
 
 /// The same for a key that the shard has listed. Under the current pepper, the slip was kept after the person's record had been
 /// copied, so no copy is needed now.
-pub(super) fn review_listed(
+pub(crate) fn review_listed(
     step: &mut Step<'_, '_>,
     command: &ReviewLargeSale,
 ) -> Result<Outcome, Undecided> {
@@ -377,7 +384,7 @@ pub(super) fn end_review(
 }
 
 /// Takes a slip out of the report. It is not deleted, because a backup may lack its copy.
-pub(super) fn unlist(step: &mut Step<'_, '_>, command: &UnlistSlip) -> Result<Outcome, Undecided> {
+pub(crate) fn unlist(step: &mut Step<'_, '_>, command: &UnlistSlip) -> Result<Outcome, Undecided> {
     check_owner(&step.facts, command.citizen.position())?;
     let key = keys::citizen(&command.citizen, &command.program);
     let row = keys::unconfirmed_slip(&key, command.request_id);

@@ -7,24 +7,29 @@ use quorate_proto::{
     sale::{Sale, SaleKind, VoidAttempt, VoidBy, VoidRefusal},
 };
 
-use super::{
-    account::{Account, Known},
-    calendar::Calendar,
-    errors::{Undecided, conflict, unknown_program},
-    flags, outside,
-    record::EarlyVoid,
-    rows::KnownProgram,
-    settle,
-    step::Step,
-    unconfirmed,
+use super::{flags, settle, unconfirmed};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, conflict, unknown_program},
+        holder::{
+            account::{Account, Known},
+            outside,
+            record::EarlyVoid,
+        },
+        rows::KnownProgram,
+        rules::calendar::Calendar,
+        step::Step,
+    },
+    limits,
 };
-use crate::{error::CoreError, keys, limits};
 
 /// Undoes a sale, or refuses to, or repeats the answer to the same request.
 ///
 /// The attempt is kept with the sale. If a site names an unknown or denied sale, a repeat of it may still be on its way, so its id is kept
 /// instead. Deciding such an attempt again is safe: it undoes a slip that has arrived meanwhile.
-pub(super) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
+pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
     let known = step.program(&command.program)?;
     let known = known.ok_or_else(|| unknown_program(&command.program))?;

@@ -9,16 +9,20 @@ use quorate_proto::{
     stock::{AcceptStock, StockOffset, StockRecord},
 };
 
-use super::{
-    books::{self, Book, ProductDays},
-    errors::{Undecided, check_owner},
-    rows,
-    step::Step,
+use super::books::{self, Book, ProductDays};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner},
+        rows,
+        step::Step,
+    },
+    limits,
 };
-use crate::{error::CoreError, keys, limits};
 
 /// Idempotent, because the command has the whole difference.
-pub(super) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<Outcome, Undecided> {
+pub(crate) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<Outcome, Undecided> {
     check_owner(&step.facts, command.site.position())?;
     let row = keys::stock(&command.site, &command.product);
     let accepted = Some(command.offset).filter(|it| *it != StockOffset::default());

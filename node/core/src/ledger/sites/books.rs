@@ -7,8 +7,8 @@
 //! sales reach a stock only through [`Book::enter`].
 
 mod days;
-pub(super) mod notes;
-pub(super) mod statements;
+pub(crate) mod notes;
+pub(crate) mod statements;
 mod totals;
 
 use quorate_proto::{
@@ -19,8 +19,13 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::{rows, step::Step};
-use crate::{error::CoreError, keys, limits, state::Overlay};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{rows, step::Step},
+    limits,
+    state::Overlay,
+};
 
 pub(crate) use days::ProductDays;
 pub use notes::BookNotes;
@@ -36,7 +41,7 @@ pub(crate) struct Book<'b, 'v> {
 
 impl Book<'_, '_> {
     /// Prepares the stock for a change at this instant, Unix milliseconds, and returns the day on which that is booked.
-    pub(super) fn open(
+    pub(crate) fn open(
         &mut self,
         days: &ProductDays<'_>,
         now_ms: i64,
@@ -132,7 +137,7 @@ pub(crate) fn mark_corrected(moved: &mut Movements, irregular: i64) {
 }
 
 /// Erases the totals of the stock at `key` that no statement needs any more.
-pub(super) fn erase(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
+pub(crate) fn erase(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
     let (site, product) = stock_of(key).map_err(|fault| rows::damaged(key, fault))?;
     // A local day begins up to a day after that of UTC.
     let kept_from = LocalDay::of_utc(step.trusted_ms()).plus(-limits::STATEMENT_DAYS_KEPT - 1);

@@ -17,8 +17,13 @@ use quorate_proto::{
     stock::{OutboxKind, OutboxRow, StockRecord},
 };
 
-use super::{rows, step::Step};
-use crate::{codec::Stored, error::CoreError, keys, limits};
+use crate::{
+    codec::Stored,
+    error::CoreError,
+    keys,
+    ledger::{rows, step::Step},
+    limits,
+};
 
 /// One line of a sale, as its site has counted it. The rows of a sale can arrive in any order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -57,7 +62,7 @@ struct Mark {
 }
 
 /// What a row does to the stock.
-pub(super) struct Effect {
+pub(crate) struct Effect {
     added: SoldUnits,
     /// What was counted for the same sale before a repair.
     removed: SoldUnits,
@@ -66,12 +71,12 @@ pub(super) struct Effect {
     /// Set if the site knew the sale before a repair: the time under which it is listed, Unix milliseconds.
     pub(super) listed_ms: Option<i64>,
     /// Whether the row restates that sale with another time or quantity.
-    pub(super) replaces: bool,
+    pub(crate) replaces: bool,
 }
 
 impl Effect {
     /// That of a row about which nothing was counted before.
-    pub(super) fn of(row: &OutboxRow) -> Self {
+    pub(crate) fn of(row: &OutboxRow) -> Self {
         Self {
             added: row.units(),
             removed: SoldUnits::default(),
@@ -82,7 +87,7 @@ impl Effect {
     }
 
     /// How it changes the totals of a stock, which never fall below 0.
-    pub(super) fn on(&self, stock: &StockRecord) -> Movements {
+    pub(crate) fn on(&self, stock: &StockRecord) -> Movements {
         let change = |total: u64, added: u64, removed: u64| {
             added.cast_signed() - removed.min(total + added).cast_signed()
         };
@@ -106,7 +111,7 @@ impl Effect {
 }
 
 /// Remembers a row that moves units, from a delivery with this number of repairs.
-pub(super) fn count(
+pub(crate) fn count(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,
@@ -147,7 +152,7 @@ pub(super) fn count(
 }
 
 /// Takes a sale off the list of unsettled ones if a row that moves no units shows it as closed.
-pub(super) fn follow(
+pub(crate) fn follow(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,
@@ -203,7 +208,7 @@ impl CountedLine {
     }
 
     /// Whether it is no longer needed at this instant, Unix milliseconds, in a cluster with this number of repairs.
-    pub(super) fn is_due(&self, now_ms: i64, repairs: u64) -> bool {
+    pub(crate) fn is_due(&self, now_ms: i64, repairs: u64) -> bool {
         self.marks().all(|mark| {
             let may_return = self.kind == SaleKind::Paper || mark.repairs < repairs;
             let kept_ms = if may_return {

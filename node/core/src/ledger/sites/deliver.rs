@@ -22,15 +22,24 @@ use quorate_proto::{
 use super::{
     books::{self, Book, BookNotes, ProductDays},
     counted::{self, Effect},
-    errors::{Undecided, check_site},
-    facts::Watermark,
-    listing, rows, sold_out,
-    step::Step,
+    listing, sold_out,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{
+        errors::{Undecided, check_site},
+        facts::Watermark,
+        rows,
+        step::Step,
+    },
+    limits,
+    state::StateReader,
+};
 
 /// Applies the rows above the watermark. A single site that is not this shard's refuses the whole delivery.
-pub(super) fn deliver(
+pub(crate) fn deliver(
     step: &mut Step<'_, '_>,
     delivery: &DeliverStock,
 ) -> Result<Outcome, Undecided> {
@@ -135,7 +144,7 @@ fn hour(time_ms: i64) -> i64 {
 }
 
 /// Notes that rows were applied by the shards of their sites, and deletes rows that were acknowledged a while ago.
-pub(super) fn acknowledge(step: &mut Step<'_, '_>, seq: u64) -> Outcome {
+pub(crate) fn acknowledge(step: &mut Step<'_, '_>, seq: u64) -> Outcome {
     let facts = &mut step.facts;
     let acknowledged = facts.outbox_acknowledged.max(seq.min(facts.outbox_rows));
     facts.outbox_acknowledged = acknowledged;

@@ -11,16 +11,19 @@ use quorate_proto::{
     site::{KeyId, Revocation, RevocationOrder, SiteRecord},
 };
 
-use super::{
-    errors::{Undecided, check_owner, check_site},
-    record::RevokedKey,
-    rows, sessions,
-    step::Step,
+use super::sessions;
+use crate::{
+    keys,
+    ledger::{
+        errors::{Undecided, check_owner, check_site},
+        holder::record::RevokedKey,
+        rows,
+        step::Step,
+    },
 };
-use crate::keys;
 
 /// Revokes the key of a device, or answers who has revoked it before.
-pub(super) fn revoke(
+pub(crate) fn revoke(
     step: &mut Step<'_, '_>,
     command: &RevokeDevice,
 ) -> Result<Outcome, Undecided> {
@@ -36,7 +39,7 @@ pub(super) fn revoke(
 
 /// Accepts the slips of a device that it signed with revoked keys, or that are too many for a day. What was accepted stays
 /// accepted.
-pub(super) fn accept_slips(
+pub(crate) fn accept_slips(
     step: &mut Step<'_, '_>,
     command: &AcceptDeviceSlips,
 ) -> Result<Outcome, Undecided> {
@@ -67,7 +70,7 @@ pub(super) fn accept_slips(
 }
 
 /// Notes that a key was revoked, for the sites of all shards.
-pub(super) fn block_key(
+pub(crate) fn block_key(
     step: &mut Step<'_, '_>,
     public_key: &[u8; 32],
 ) -> Result<Outcome, Undecided> {
@@ -104,7 +107,7 @@ pub(super) fn revoke_key(
 }
 
 /// The row of a site and its record; `None`: there is no such site.
-pub(super) fn load(
+pub(crate) fn load(
     step: &Step<'_, '_>,
     site_code: &SiteCode,
 ) -> Result<Option<(Vec<u8>, SiteRecord)>, Undecided> {

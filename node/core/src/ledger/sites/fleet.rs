@@ -10,11 +10,18 @@ use quorate_proto::{
     site::SiteRecord,
 };
 
-use super::{devices, errors::Undecided, facts::ShardFacts, reports, rows, step::Step};
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+use super::devices;
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{errors::Undecided, facts::ShardFacts, reports, rows, step::Step},
+    limits,
+    state::StateReader,
+};
 
 /// Answers with the open codes of the wanted tills, and notes new ones for those that have none.
-pub(super) fn issue(step: &mut Step<'_, '_>, command: &IssueCodes) -> Result<Outcome, Undecided> {
+pub(crate) fn issue(step: &mut Step<'_, '_>, command: &IssueCodes) -> Result<Outcome, Undecided> {
     let Some((key, mut site)) = devices::load(step, &command.site_code)? else {
         return Ok(Outcome::Codes(None));
     };
@@ -57,7 +64,7 @@ fn choose(site: &SiteRecord, codes: &SiteCodes, command: &IssueCodes) -> (Vec<Ti
 }
 
 /// Raises the series of a till or of a site, whether or not the record lists a code.
-pub(super) fn withdraw(
+pub(crate) fn withdraw(
     step: &mut Step<'_, '_>,
     command: &WithdrawCodes,
 ) -> Result<Outcome, Undecided> {
@@ -74,7 +81,7 @@ pub(super) fn withdraw(
 }
 
 /// The devices with this key, among a page of the shard's sites.
-pub(super) fn key_holders(
+pub(crate) fn key_holders(
     state: &dyn StateReader,
     facts: &ShardFacts,
     public_key: &[u8; 32],
@@ -88,7 +95,7 @@ pub(super) fn key_holders(
 }
 
 /// A page of the shard's sites.
-pub(super) fn list(
+pub(crate) fn list(
     state: &dyn StateReader,
     facts: &ShardFacts,
     page: &PageRequest,

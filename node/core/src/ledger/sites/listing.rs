@@ -9,16 +9,18 @@ use quorate_proto::{
     stock::{OutboxKind, OutboxRow, SiteSale},
 };
 
-use super::{counted::Effect, rows, step::Step};
+use super::counted::Effect;
 use crate::{
     codec,
     error::CoreError,
-    keys, limits,
+    keys,
+    ledger::{rows, step::Step},
+    limits,
     state::{Overlay, StateReader},
 };
 
 /// Adds a sale to the lists of its site, or brings it up to date there. Returns by how many steps the irregular sales have grown.
-pub(super) fn list(
+pub(crate) fn list(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,

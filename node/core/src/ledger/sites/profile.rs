@@ -10,16 +10,19 @@ use quorate_proto::{
     site::{Device, SiteProfile, SiteRecord},
 };
 
-use super::{
-    devices,
-    errors::{Undecided, check_site},
-    rows,
-    step::Step,
+use super::devices;
+use crate::{
+    keys,
+    ledger::{
+        errors::{Undecided, check_site},
+        rows,
+        step::Step,
+    },
+    limits,
 };
-use crate::{keys, limits};
 
 /// Adds sites, or replaces their profiles and nothing else. Writes nothing if one of the sites is not this shard's.
-pub(super) fn put_sites(
+pub(crate) fn put_sites(
     step: &mut Step<'_, '_>,
     profiles: &[SiteProfile],
 ) -> Result<Outcome, Undecided> {
@@ -50,7 +53,7 @@ pub(super) fn put_sites(
 }
 
 /// Registers a device's key. A device keeps its key until it is revoked, and a revoked key is never registered again.
-pub(super) fn put_device(
+pub(crate) fn put_device(
     step: &mut Step<'_, '_>,
     command: &PutDevice,
 ) -> Result<Outcome, Undecided> {
@@ -110,7 +113,7 @@ fn make_room(site: &mut SiteRecord, now_ms: i64) {
 }
 
 /// Suspends a site, closes it for good, or lets it sell again.
-pub(super) fn suspend(
+pub(crate) fn suspend(
     step: &mut Step<'_, '_>,
     site_code: &SiteCode,
     suspended: bool,

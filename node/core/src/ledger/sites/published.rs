@@ -7,8 +7,7 @@ use quorate_proto::{
     site::{Device, KeyId, SiteRecord, SiteState},
 };
 
-use super::rows;
-use crate::{error::CoreError, keys, limits, state::StateReader};
+use crate::{error::CoreError, keys, ledger::rows, limits, state::StateReader};
 
 /// A site with its stock; `None` if it was never imported, even if it has stock. `now_ms` is the shard's clock: keys
 /// that were revoked long before are left out.

@@ -9,16 +9,18 @@ use quorate_proto::{
     outcome::{Outcome, SessionOutcome},
 };
 
-use super::{
-    errors::{Undecided, check_site},
-    record::{CountedSession, SiteSessions},
-    rows,
-    step::Step,
+use crate::{
+    keys,
+    ledger::{
+        errors::{Undecided, check_site},
+        holder::record::{CountedSession, SiteSessions},
+        rows,
+        step::Step,
+    },
 };
-use crate::keys;
 
 /// Counts a terminal, or renews its session. Terminals that logged in first keep their places if there are fewer now.
-pub(super) fn count(step: &mut Step<'_, '_>, command: &CountSession) -> Result<Outcome, Undecided> {
+pub(crate) fn count(step: &mut Step<'_, '_>, command: &CountSession) -> Result<Outcome, Undecided> {
     let (key, mut sessions) = counted(step, &command.site_code)?;
     let places = usize::try_from(command.terminals_max.get()).unwrap_or(usize::MAX);
     let own = sessions
@@ -49,7 +51,7 @@ pub(super) fn count(step: &mut Step<'_, '_>, command: &CountSession) -> Result<O
 }
 
 /// Frees all places of a site.
-pub(super) fn forget(step: &mut Step<'_, '_>, site_code: &SiteCode) -> Result<Outcome, Undecided> {
+pub(crate) fn forget(step: &mut Step<'_, '_>, site_code: &SiteCode) -> Result<Outcome, Undecided> {
     let (key, sessions) = counted(step, site_code)?;
     step.overlay.delete(key);
     let forgotten = u32::try_from(sessions.len()).unwrap_or(u32::MAX);

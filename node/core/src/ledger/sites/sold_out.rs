@@ -8,12 +8,15 @@ use quorate_proto::{
     time::date_number,
 };
 
-use super::{rows, step::Step};
-use crate::{error::CoreError, keys};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{rows, step::Step},
+};
 
 /// Counts the site if this row has left less than the level `few` of its product, once a day for each program. `before`: what
 /// was available before the row.
-pub(super) fn note(
+pub(crate) fn note(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,

@@ -10,17 +10,20 @@ use quorate_proto::{
     stock::{AdjustmentReason, StockAdjustment, StockChange, StockChangeKind, StockRecord},
 };
 
-use super::{
-    books::{Book, ProductDays},
-    errors::{Undecided, check_site, conflict},
-    record::StockJournal,
-    rows::{self, KnownProgram},
-    step::Step,
+use super::books::{Book, ProductDays};
+use crate::{
+    keys,
+    ledger::{
+        errors::{Undecided, check_site, conflict},
+        holder::record::StockJournal,
+        rows::{self, KnownProgram},
+        step::Step,
+    },
+    limits,
 };
-use crate::{keys, limits};
 
 /// Applies a change. Repeating it answers with the stock as it is now.
-pub(super) fn change(
+pub(crate) fn change(
     step: &mut Step<'_, '_>,
     site_code: &SiteCode,
     change: &StockChange,

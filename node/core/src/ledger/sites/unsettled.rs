@@ -8,11 +8,18 @@ use quorate_proto::{
     site::SiteRecord,
 };
 
-use super::{counted::CountedLine, facts::ShardFacts, reports, rows};
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+use super::counted::CountedLine;
+use crate::{
+    codec,
+    error::CoreError,
+    keys,
+    ledger::{facts::ShardFacts, reports, rows},
+    limits,
+    state::StateReader,
+};
 
 /// Those among the next lines that the shard's sites have counted, or that one site has. The site of another shard has none here.
-pub(super) fn list(
+pub(crate) fn list(
     state: &dyn StateReader,
     facts: &ShardFacts,
     site: Option<SiteCode>,

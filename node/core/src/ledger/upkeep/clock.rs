@@ -1,17 +1,20 @@
 //! Sets a shard's clock back after a wrong leader's clock has moved it into the future.
 //!
-//! Nothing else lets a shard's time run backwards. From cluster version 7 on, [`super::redate`] then corrects the records.
+//! Nothing else lets a shard's time run backwards. From cluster version 7 on, [`redate`](crate::ledger::holder::redate) then corrects the records.
 
 use quorate_proto::{
     command::SetClockBack,
     outcome::{ClockOutcome, Outcome},
 };
 
-use super::{books::notes, facts::ClockCorrection, step::Step};
-use crate::{error::CoreError, limits};
+use crate::{
+    error::CoreError,
+    ledger::{facts::ClockCorrection, sites::books::notes, step::Step},
+    limits,
+};
 
 /// Sets the clock to the time of this log entry if that is earlier, and records why.
-pub(super) fn set_back(
+pub(crate) fn set_back(
     step: &mut Step<'_, '_>,
     command: &SetClockBack,
 ) -> Result<Outcome, CoreError> {

@@ -34,7 +34,7 @@ pub struct Erasure {
 
 impl Erasure {
     /// Notes that a leader has measured `elapsed_ms`, and that its clock now shows `clock_ms`. Begins a sweep if one is due.
-    pub(super) fn advance(&mut self, elapsed_ms: i64, clock_ms: i64) {
+    pub(crate) fn advance(&mut self, elapsed_ms: i64, clock_ms: i64) {
         self.trusted_ms = clock_ms.min(self.trusted_ms + elapsed_ms);
         self.on_probation_ms = clock_ms.min(self.on_probation_ms + elapsed_ms);
         self.probation_left_ms -= elapsed_ms;

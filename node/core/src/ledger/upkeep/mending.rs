@@ -21,24 +21,24 @@ use quorate_proto::{
     },
 };
 
-use super::{
-    account::{Account, Known},
-    books::BookNotes,
-    decide,
-    earlier::Then,
-    errors::{Undecided, is_set_aside, unknown_program},
-    facts::ShardFacts,
-    kept_slip::UnconfirmedSlip,
-    pepper,
-    record::CitizenRecord,
-    rows::{self, KnownProgram},
-    slip,
-    step::Step,
-};
 use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
+    ledger::{
+        errors::{Undecided, is_set_aside, unknown_program},
+        facts::ShardFacts,
+        holder::{
+            account::{Account, Known},
+            earlier::Then,
+            pepper,
+            record::CitizenRecord,
+        },
+        rows::{self, KnownProgram},
+        sales::{decide, kept_slip::UnconfirmedSlip, slip},
+        sites::books::BookNotes,
+        step::Step,
+    },
     limits,
     state::{Overlay, StateReader},
 };

@@ -13,11 +13,11 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{books::notes, errors::Undecided, facts::ShardFacts, rows, step::Step};
 use crate::{
     checkpoint, codec,
     error::CoreError,
     keys::{self, StateKind},
+    ledger::{errors::Undecided, facts::ShardFacts, rows, sites::books::notes, step::Step},
     state::StateReader as _,
 };
 
@@ -75,7 +75,7 @@ impl ShardFacts {
     }
 
     /// Refuses a query or, with its body, a command while the shard is being refilled. The sender tries again.
-    pub(super) fn check_refilled(&self, command: Option<&CommandBody>) -> Result<(), CommandError> {
+    pub(crate) fn check_refilled(&self, command: Option<&CommandBody>) -> Result<(), CommandError> {
         let is_allowed = matches!(
             command,
             Some(CommandBody::Refill(_) | CommandBody::PutProgram(_))
@@ -89,7 +89,7 @@ impl ShardFacts {
 }
 
 /// Begins the epoch of a repair.
-pub(super) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome, CoreError> {
+pub(crate) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome, CoreError> {
     let facts = &mut step.facts;
     facts.range = facts.range.or(Some(reopen.range));
     facts.epoch = reopen.epoch;
@@ -106,7 +106,7 @@ pub(super) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome
 }
 
 /// Has the relay deliver again what the outbox still holds. Shards that have these rows skip them.
-pub(super) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Result<Outcome, CoreError> {
+pub(crate) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Result<Outcome, CoreError> {
     let facts = &mut step.facts;
     if facts.rewound_for() < repairs {
         facts.repairs.get_or_insert_default().rewound_for = repairs;
@@ -119,7 +119,7 @@ pub(super) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Result<Out
 }
 
 /// Adds rows from the archive, and opens the shard with the last step.
-pub(super) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome, Undecided> {
+pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome, Undecided> {
     if refill.epoch != step.facts.epoch {
         return Err(refused("the shard was repaired again meanwhile").into());
     }

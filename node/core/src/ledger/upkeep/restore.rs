@@ -12,22 +12,23 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind, Outcome},
 };
 
-use super::{
-    audit, books,
-    errors::Undecided,
-    facts::{RestoredBackup, ShardFacts},
-    rows,
-    step::Step,
-};
 use crate::{
     checkpoint, codec,
     error::CoreError,
     keys::{self, StateKind},
+    ledger::{
+        errors::Undecided,
+        facts::{RestoredBackup, ShardFacts},
+        reports::audit,
+        rows,
+        sites::books,
+        step::Step,
+    },
     limits,
 };
 
 /// Refuses what a shard cannot do while it is being filled. The sender tries again, as for a shard without a range.
-pub(super) fn check_meanwhile(command: &CommandBody) -> Result<(), CommandError> {
+pub(crate) fn check_meanwhile(command: &CommandBody) -> Result<(), CommandError> {
     match command {
         CommandBody::Restore(_)
         | CommandBody::RecordAction(_)
@@ -43,7 +44,7 @@ pub(super) fn check_meanwhile(command: &CommandBody) -> Result<(), CommandError>
 }
 
 /// Takes one step.
-pub(super) fn restore(step: &mut Step<'_, '_>, command: &Restore) -> Result<Outcome, Undecided> {
+pub(crate) fn restore(step: &mut Step<'_, '_>, command: &Restore) -> Result<Outcome, Undecided> {
     if let RestoreStep::Rows(rows) = &command.step {
         rows.iter().try_for_each(|row| check_row(step, row))?;
     }

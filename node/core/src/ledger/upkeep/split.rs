@@ -12,11 +12,16 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{errors::Undecided, facts::ShardFacts, rows, step::Step};
-use crate::{error::CoreError, keys, limits, state::StateReader};
+use crate::{
+    error::CoreError,
+    keys,
+    ledger::{errors::Undecided, facts::ShardFacts, rows, step::Step},
+    limits,
+    state::StateReader,
+};
 
 /// Gives the upper part of the range to a new shard. A repeated command is refused: its position is no longer in the range.
-pub(super) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Undecided> {
+pub(crate) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Undecided> {
     let Split { at, new_shard } = split;
     let parts = step.facts.range.and_then(|range| range.split_at(at));
     let Some((lower, upper)) = parts.filter(|_| new_shard > step.shard) else {

@@ -12,34 +12,32 @@ use quorate_proto::{
     stock::SiteSale,
 };
 
-use super::{
-    account::Account,
-    audit, books,
-    counted::CountedLine,
-    desk, earlier,
-    errors::Undecided,
-    feed,
-    kept_slip::UnconfirmedSlip,
-    listing,
-    outside::UnsoldRequest,
-    pepper,
-    record::{CitizenRecord, StockJournal},
-    register,
-    rows::{self, KnownProgram},
-    settle,
-    step::Step,
-    unconfirmed,
-};
 use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys::{self, StateKind},
+    ledger::{
+        errors::Undecided,
+        holder::{
+            account::Account,
+            earlier,
+            outside::UnsoldRequest,
+            pepper,
+            record::{CitizenRecord, StockJournal},
+        },
+        register,
+        reports::{audit, desk, feed},
+        rows::{self, KnownProgram},
+        sales::{kept_slip::UnconfirmedSlip, settle, unconfirmed},
+        sites::{books, counted::CountedLine, listing},
+        step::Step,
+    },
     limits,
     state::StateReader as _,
 };
 
 /// Advances the trusted time, and takes the next step of the sweep if one is under way.
-pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome, Undecided> {
+pub(crate) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome, Undecided> {
     let erasure = step.facts.erasure.get_or_insert_default();
     erasure.advance(elapsed_ms, step.proposed_at_ms);
     let Some((after, range)) = erasure.sweeping_after.clone().zip(step.facts.range) else {
@@ -78,7 +76,7 @@ pub(super) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
 }
 
 /// Deletes the counts of a program that was removed, and begins the sweep that erases its other rows.
-pub(super) fn remove_program(step: &mut Step<'_, '_>, id: &ProgramId) -> Result<(), CoreError> {
+pub(crate) fn remove_program(step: &mut Step<'_, '_>, id: &ProgramId) -> Result<(), CoreError> {
     let counts = [
         keys::day_counts_between(step.shard, id, 0, u32::MAX),
         keys::shadow_counts_of(step.shard, id),

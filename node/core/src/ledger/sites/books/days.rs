@@ -6,7 +6,7 @@ use quorate_proto::{
 };
 
 use super::BookNotes;
-use crate::{error::CoreError, ledger::KnownProgram};
+use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 /// How far the first time zone is ahead of UTC, milliseconds.
 const FIRST_ZONE_MS: i64 = 14 * 60 * 60 * 1000;

@@ -14,7 +14,11 @@ use crate::{
     codec::Stored,
     error::CoreError,
     keys,
-    ledger::{KnownProgram, ShardFacts, rows, step::Step},
+    ledger::{
+        facts::ShardFacts,
+        rows::{self, KnownProgram},
+        step::Step,
+    },
     limits,
     state::StateReader,
 };
@@ -108,13 +112,13 @@ impl BookNotes {
 }
 
 /// Notes that a repair may have lost sales from this instant on, Unix milliseconds. Their slips return within the retention time.
-pub(in crate::ledger) fn repaired(step: &mut Step<'_, '_>, from_ms: i64) -> Result<(), CoreError> {
+pub(crate) fn repaired(step: &mut Step<'_, '_>, from_ms: i64) -> Result<(), CoreError> {
     let until_ms = step.now_ms + limits::RETENTION_MS;
     change(step, |notes| notes.add(from_ms, Some(until_ms)))
 }
 
 /// Notes that the shard has all rows of its backup.
-pub(in crate::ledger) fn restored(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
+pub(crate) fn restored(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
     let now_ms = step.now_ms;
     change(step, |notes| {
         for it in &mut notes.disturbances {
@@ -125,10 +129,7 @@ pub(in crate::ledger) fn restored(step: &mut Step<'_, '_>) -> Result<(), CoreErr
 }
 
 /// Notes that the clock was set back from this instant, Unix milliseconds. The days in between are open again.
-pub(in crate::ledger) fn clock_set_back(
-    step: &mut Step<'_, '_>,
-    before_ms: i64,
-) -> Result<(), CoreError> {
+pub(crate) fn clock_set_back(step: &mut Step<'_, '_>, before_ms: i64) -> Result<(), CoreError> {
     let now_ms = step.now_ms;
     change(step, |notes| {
         notes.first_open.clear();
@@ -137,10 +138,7 @@ pub(in crate::ledger) fn clock_set_back(
 }
 
 /// Keeps closed what is closed, before the shard stores a program whose date may be earlier.
-pub(in crate::ledger) fn keep_closed(
-    step: &mut Step<'_, '_>,
-    new: &KnownProgram,
-) -> Result<(), CoreError> {
+pub(crate) fn keep_closed(step: &mut Step<'_, '_>, new: &KnownProgram) -> Result<(), CoreError> {
     let Some(notes) = step.book_notes()? else {
         return Ok(());
     };

@@ -25,7 +25,7 @@ use crate::{
 
 /// The statements of the next stocks, by site and product. Stocks that are empty and have not moved are left out, so a period that
 /// has ended gets no further lines.
-pub(in crate::ledger) fn read(
+pub(crate) fn read(
     state: &dyn StateReader,
     (shard, facts): (ShardId, &ShardFacts),
     StatementQuery { scope, page }: &StatementQuery,

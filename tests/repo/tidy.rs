@@ -14,6 +14,8 @@ mod rules;
 mod source;
 #[path = "tidy/version.rs"]
 mod version;
+#[path = "tidy/versions.rs"]
+mod versions;
 
 use std::{collections::BTreeSet, fs, path::Path};
 

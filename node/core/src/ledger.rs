@@ -71,6 +71,7 @@ pub use upkeep::{
 };
 
 pub(crate) use holder::{account::add_stock_moved, history::exceeded_its_rule};
+pub(crate) use legacy::versions;
 pub(crate) use rows::{KnownProgram, damaged, load};
 pub(crate) use sites::{
     books::{Book, ProductDays, mark_corrected, mark_late},

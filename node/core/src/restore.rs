@@ -35,7 +35,7 @@ use crate::{
     keys::{self, StateKind},
     ledger::{
         self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
-        ShardFacts, UnconfirmedSlip,
+        ShardFacts, UnconfirmedSlip, versions,
     },
 };
 
@@ -131,7 +131,7 @@ impl Redistribution {
             earlier_programs: BTreeSet::new(),
             clock_ms: 0,
             copied_ms: None,
-            notes: (version >= ClusterVersion::SEVENTH).then(BookNotes::default),
+            notes: versions::keeps_book_notes(version).then(BookNotes::default),
             feed_switch: None,
             recount: Recount::default(),
             days: BTreeMap::new(),

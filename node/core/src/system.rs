@@ -8,6 +8,7 @@ mod approval;
 mod bootstrap;
 mod deferred;
 mod disks;
+mod legacy;
 mod nodes;
 mod operations;
 mod pepper;

@@ -85,7 +85,7 @@ impl<'v> Answerer<'v> {
         let now_ms = now_ms.max(self.facts.clock_ms);
         match answered(self.try_answer(query, now_ms), Answer::Error) {
             // The next command or sweep that reads the record sets it aside.
-            Err(CoreError::BadRecord { .. }) if self.facts.is_sixth() => {
+            Err(CoreError::BadRecord { .. }) if self.facts.sets_bad_records_aside() => {
                 Ok(Answer::Error(is_set_aside()))
             }
             answer => answer,
@@ -227,7 +227,7 @@ impl<'v> Answerer<'v> {
                 shard,
                 *after,
                 *events_max as usize,
-                self.facts.is_seventh().then_some(now_ms),
+                self.facts.dates_feed_pages().then_some(now_ms),
             )?),
             Query::Unsettled { site, page } => {
                 Answer::Unsettled(unsettled::list(state, &self.facts, *site, page)?)

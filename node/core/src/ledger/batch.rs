@@ -63,14 +63,14 @@ fn apply_entry(
         let mut attempt = Overlay::new(&state);
         let mut step = Step::new(&mut attempt, shard, version, batch.time_ms)?;
         step.is_answered = is_answered;
-        let (is_sixth, now_ms) = (step.facts.is_sixth(), step.now_ms);
+        let (sets_aside, now_ms) = (step.facts.sets_bad_records_aside(), step.now_ms);
         match apply_all(step, batch) {
             Ok(outcomes) => {
                 let writes = attempt.into_writes();
                 overlay.extend(writes);
                 return Ok(outcomes);
             }
-            Err(CoreError::BadRecord { key, why }) if is_sixth => {
+            Err(CoreError::BadRecord { key, why }) if sets_aside => {
                 set_aside::set_aside(overlay, key, why, now_ms)?;
             }
             Err(error) => return Err(error),
@@ -157,10 +157,10 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
 }
 
 /// Ignores a program that is not newer. The system shard has checked each version against the one before; a shard may skip
-/// versions, and from [`ClusterVersion::SECOND`] on those may have dropped rules.
+/// versions, and those may have dropped rules.
 fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Undecided> {
     let id = program.id();
-    let may_drop_rules = step.facts.version >= ClusterVersion::SECOND;
+    let may_drop_rules = step.facts.allows_dropped_rules();
     let replaces = |stored: &KnownProgram| {
         let stored = &stored.program;
         program.supersedes(stored) && (may_drop_rules || stored.check_successor(program).is_ok())
@@ -168,7 +168,7 @@ fn put_program(step: &mut Step<'_, '_>, program: &Program) -> Result<Outcome, Un
     let stored = step.program_or_removed(&id)?;
     if stored.as_deref().is_none_or(replaces) {
         let earlier = stored.filter(|it| it.program.version() < program.version());
-        if let Some(earlier) = earlier.filter(|_| step.facts.is_sixth()) {
+        if let Some(earlier) = earlier.filter(|_| step.facts.keeps_earlier_programs()) {
             earlier::note_program(step, &earlier.program)?;
         }
         let known = KnownProgram::new(program.clone());

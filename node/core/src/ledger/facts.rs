@@ -115,24 +115,6 @@ impl ShardFacts {
         self.range.is_some_and(|range| range.contains(position))
     }
 
-    /// Whether rows are erased by sweeps and the trusted time, as from the fourth cluster version on.
-    #[must_use]
-    pub fn sweeps(&self) -> bool {
-        self.version >= ClusterVersion::FOURTH
-    }
-
-    /// Whether entries are applied by cluster version 6 or a later one.
-    #[must_use]
-    pub fn is_sixth(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
-
-    /// Whether entries are applied by cluster version 7 or a later one.
-    #[must_use]
-    pub fn is_seventh(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
-
     /// Whether a sweep is under way.
     #[must_use]
     pub fn is_sweeping(&self) -> bool {

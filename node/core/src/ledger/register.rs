@@ -37,6 +37,7 @@ use super::{
     errors::{Undecided, unknown_program},
     facts::ShardFacts,
     holder::{account::Account, history, record::CitizenRecord},
+    legacy,
     rows::{self, KnownProgram},
     rules::ration::Ration,
     step::Step,
@@ -184,37 +185,29 @@ pub(super) fn erase_lapsed(
     record: &mut CitizenRecord,
     known: &KnownProgram,
 ) -> Result<bool, CoreError> {
+    if !step.facts.erases_rows_by_history() {
+        return legacy::register::erase_lapsed(step, record, known);
+    }
     let Some(row) = record.row.as_deref().copied() else {
         return Ok(false);
     };
-    let (erased_ms, is_sixth) = (step.erased_through_ms(known), step.facts.is_sixth());
+    let erased_ms = step.erased_through_ms(known);
     // The rows under both peppers are counted to show that all were copied, so an empty one must stay meanwhile.
     let is_counted = step.facts.peppers.is_some_and(|it| it.previous.is_some());
-    let is_old = row.dated_ms.map_or(is_sixth, |it| it <= erased_ms);
+    let is_old = row.dated_ms.is_none_or(|it| it <= erased_ms);
     // A file with an old date may have ended the row only yesterday.
     let can_be_undone = mark::all(record).any(mark::ImportMark::has_replaced);
-    if erased_ms < 0
-        || !is_old
-        || can_be_undone
-        || repels_late_rows(step, record)
-        || (is_counted && !is_sixth)
-    {
+    if erased_ms < 0 || !is_old || can_be_undone || repels_late_rows(step, record) {
         return Ok(false);
     }
     let entitlement = row.entitlement;
-    let has_ended = match entitlement.last_day() {
-        Date::MIN => true,
-        Date::MAX => false,
-        last => last < known.calendar.day(erased_ms)?.date,
-    };
-    let members_count = !is_sixth || counts_members_of_others(&known.program);
-    if !has_ended
-        || (entitlement.members > 1 && members_count)
+    if !has_ended(&entitlement, known, erased_ms)?
+        || (entitlement.members > 1 && counts_members_of_others(&known.program))
         || has_lasting_reference(&entitlement)
     {
         return Ok(false);
     }
-    let was_cut = is_sixth && record.was_cut.unwrap_or(entitlement.until.is_none());
+    let was_cut = record.was_cut.unwrap_or(entitlement.until.is_none());
     let rest = RegisterRow {
         dated_ms: row.dated_ms.filter(|_| was_cut),
         card_serial: row.card_serial,
@@ -235,12 +228,25 @@ pub(super) fn erase_lapsed(
 /// Whether the record has the mark of an undone import whose rows can still arrive. Without it, they would be written again.
 pub(super) fn repels_late_rows(step: &Step<'_, '_>, record: &CitizenRecord) -> bool {
     let open_from_ms = step.trusted_ms() - limits::IMPORT_OPEN_DAYS * limits::DAY_MS;
-    step.facts.is_seventh()
+    step.facts.keeps_marks_of_undone_imports()
         && mark::all(record).any(|it| it.is_undone() && it.begun_ms() >= open_from_ms)
 }
 
+/// Whether the last day of a row is before the local day of this instant, Unix milliseconds.
+pub(super) fn has_ended(
+    row: &Entitlement,
+    known: &KnownProgram,
+    at_ms: i64,
+) -> Result<bool, CoreError> {
+    Ok(match row.last_day() {
+        Date::MIN => true,
+        Date::MAX => false,
+        last => last < known.calendar.day(at_ms)?.date,
+    })
+}
+
 /// A row can exist for its reference alone. With a last day, the reference lapses with the row.
-const fn has_lasting_reference(row: &Entitlement) -> bool {
+pub(super) const fn has_lasting_reference(row: &Entitlement) -> bool {
     row.reference.is_some() && row.until.is_none()
 }
 
@@ -265,7 +271,7 @@ fn change(
     let mut record = rows::load_record(&*step.overlay, &key)?;
     let (before, was_cut) = (edit::row_of(&record), record.was_cut);
     check_time(&edit, &before, step.now_ms)?;
-    let change = edit.apply(&mut record, step.now_ms, step.facts.is_sixth());
+    let change = edit.apply(&mut record, step.now_ms, step.facts.keeps_row_history());
     let row = edit::row_of(&record);
     if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms) {
         mark::all_mut(&mut record).for_each(mark::ImportMark::supersede);

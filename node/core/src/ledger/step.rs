@@ -78,7 +78,7 @@ impl<'s, 'v> Step<'s, 'v> {
         // A local day begins up to a day before that of UTC.
         let trusted = self
             .facts
-            .is_seventh()
+            .erases_counts_by_trusted_time()
             .then(|| LocalDay::of_utc(self.trusted_ms()).plus(1).date());
         self.tallies.write(self.overlay, self.shard, trusted)?;
         rows::store(self.overlay, keys::facts(self.shard), &self.facts);
@@ -108,7 +108,7 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(known)
     }
 
-    /// `None` before cluster version 7.
+    /// The shard's notes on its books; `None` if its version keeps none.
     pub(super) fn book_notes(&self) -> Result<Option<BookNotes>, CoreError> {
         BookNotes::load(&*self.overlay, self.shard, &self.facts)
     }
@@ -120,7 +120,7 @@ impl<'s, 'v> Step<'s, 'v> {
         sale: &Sale,
         known: &KnownProgram,
     ) -> Option<FeedReference> {
-        if !self.facts.is_seventh() {
+        if !self.facts.feeds_reference_at_sale() {
             return record.row.as_ref()?.entitlement.reference;
         }
         let is_remembered = sale.sold_at_ms > self.now_ms - known.program.erase_after_ms();
@@ -201,22 +201,13 @@ impl<'s, 'v> Step<'s, 'v> {
         account.retire(known)?;
         let (mut retired, dropped) = (Retired::default(), std::mem::take(&mut account.dropped));
         dropped.iter().for_each(|sale| retired.add(sale, known));
-        if account.is_sixth() {
+        if account.counts_by_fixed_days() {
             outside::write_back(self.overlay, account, is_full(&account.record))?;
             let record = &mut account.record;
             let has_sales = !record.sales.is_empty() || record.has_older_sales();
             record.usage.take_if(|usage| usage.is_empty() && !has_sales);
         } else {
-            dropped
-                .iter()
-                .try_for_each(|sale| legacy::counting::fold(account, sale, known))?;
-            legacy::older_sales::make_room(
-                self.overlay,
-                &account.key.clone(),
-                account,
-                known,
-                &mut retired,
-            )?;
+            legacy::counting::trim(self.overlay, account, &dropped, known, &mut retired)?;
         }
         self.note_retired(&retired)
     }
@@ -299,7 +290,7 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(())
     }
 
-    /// Reports such a change to the shard of the sale's site and, from cluster version 7 on, to the feed.
+    /// Reports such a change to the shard of the sale's site and to the feed.
     pub(super) fn note_flags(
         &mut self,
         sale: &Sale,
@@ -316,7 +307,7 @@ impl<'s, 'v> Step<'s, 'v> {
     pub(super) fn remind_site(&mut self, sale: &Sale, known: &KnownProgram) {
         let was_open =
             sale.details.as_ref().is_some_and(|it| it.asked.is_some()) && !sale.is_unsettled();
-        if was_open && self.facts.is_seventh() && self.facts.rewound_for() > 0 {
+        if was_open && self.facts.lists_unsettled_sales() && self.facts.rewound_for() > 0 {
             self.facts.totals.add_settlement(sale);
             for mut row in self.rows_of(OutboxKind::Flagged, sale, known, self.now_ms) {
                 row.sale.voided_at_ms = sale.voided_at_ms();
@@ -349,7 +340,7 @@ impl<'s, 'v> Step<'s, 'v> {
         for row in self.rows_of(kind, sale, known, at_ms) {
             self.append_outbox(&row);
         }
-        if self.facts.is_seventh() || kind != OutboxKind::Flagged {
+        if self.facts.feeds_changed_flags() || kind != OutboxKind::Flagged {
             feed::note(self, self.rows_of(kind, sale, known, at_ms), reference)?;
         }
         Ok(())
@@ -363,7 +354,7 @@ impl<'s, 'v> Step<'s, 'v> {
         known: &'r KnownProgram,
         at_ms: i64,
     ) -> impl Iterator<Item = OutboxRow> + use<'r> {
-        let is_unsettled = self.facts.is_seventh() && sale.is_unsettled();
+        let is_unsettled = self.facts.lists_unsettled_sales() && sale.is_unsettled();
         SiteSale::lines_of(sale, &known.program).map(move |line| OutboxRow {
             kind,
             at_ms,

@@ -63,8 +63,8 @@ struct Relisted {
 impl Recount {
     pub(super) fn add_copy(&mut self, facts: &ShardFacts) {
         self.clock_ms = self.clock_ms.max(facts.clock_ms);
-        self.has_books |= facts.is_sixth();
-        self.books_lists |= facts.is_seventh();
+        self.has_books |= facts.keeps_books();
+        self.books_lists |= facts.books_follow_lists();
     }
 
     /// Notes whether a sale of a record awaits its settlement.

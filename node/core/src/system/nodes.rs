@@ -2,16 +2,16 @@
 
 use quorate_proto::{
     cluster::{ClusterView, NodeInfo, ShardInfo, SystemCommand},
-    ids::{ClusterVersion, NodeId, ShardId},
+    ids::{NodeId, ShardId},
 };
 
-use super::{Decided, disks, operations};
-use crate::limits;
+use super::{Decided, disks, legacy, operations};
+use crate::{ledger::versions, limits};
 
 /// Why the replicas of a node with a new disk cannot be given up yet; `None` if they can, or need not be.
 ///
 /// While another replica of the same shard is being refilled, the old disk may hold the last complete copy. During a split,
-/// the replicas of a shard stay the same. From [`ClusterVersion::SECOND`] on, only that shard waits; see [`disks`].
+/// the replicas of a shard stay the same. Only that shard waits; see [`disks`].
 pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<String> {
     let SystemCommand::RegisterNode {
         node,
@@ -36,7 +36,7 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
         .shards
         .iter()
         .filter(|info| info.replica_on(node.id).is_some());
-    let mut lost = hosted.filter(|info| has_lost(info.shard, known, node, *has_system_replica));
+    let lost = hosted.filter(|info| has_lost(info.shard, known, node, *has_system_replica));
     // The group may or may not exist, and forming it again could create a second group for the same range.
     let forms = |info: &&ShardInfo| info.forming == info.replica_on(node.id);
     if let Some(info) = lost.clone().find(forms).filter(|_| known != node) {
@@ -46,24 +46,10 @@ pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<S
             node.id, info.shard
         ));
     }
-    if is_removed || view.cluster_version >= ClusterVersion::SECOND {
-        return None;
+    if !is_removed && !versions::tracks_absent_disks(view) {
+        return legacy::must_wait(node, lost);
     }
-    if let Some(info) = lost.clone().find(|info| info.splitting.is_some()) {
-        return Some(format!(
-            "node {} has a new disk, and joins when the other replicas of shard {} have finished its split",
-            node.id, info.shard
-        ));
-    }
-    let refilled = lost.find_map(|info| Some((info.shard, info.refilling_elsewhere(node.id)?)));
-    refilled.map(|(shard, other)| {
-        format!(
-            "node {} has a new disk, but node {other} is still receiving its copy of shard {shard}, and the old disk may \
-             hold the last complete one: if the old data directory still exists, start the node with it; otherwise the \
-             node joins when `quorate admin status` shows every replica of node {other} as a voter",
-            node.id
-        )
-    })
+    None
 }
 
 /// Whether the node has lost its replica of the shard, if the view places one on it.
@@ -125,7 +111,7 @@ pub(super) fn register(
             if has_other_disk {
                 operations::bar_disk(&mut view, (known.id, known.incarnation));
             }
-            if has_other_disk && view.cluster_version >= ClusterVersion::SECOND {
+            if has_other_disk && versions::tracks_absent_disks(&view) {
                 disks::exchange(&mut view, node.id, known.incarnation, node.incarnation);
             } else {
                 replace_replicas(&mut view, node.id, is_lost);

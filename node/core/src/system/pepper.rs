@@ -5,12 +5,12 @@
 
 use quorate_proto::{
     cluster::ClusterView,
-    ids::{ClusterVersion, PepperEpoch},
+    ids::PepperEpoch,
     pepper::{PepperName, Peppers, PreviousPepper},
 };
 
 use super::Decided;
-use crate::limits::DAY_MS;
+use crate::{ledger::versions, limits::DAY_MS};
 
 /// Names the pepper of a new cluster; `None` if it has one.
 pub(super) fn name(mut view: ClusterView, name: PepperName) -> Option<ClusterView> {
@@ -69,9 +69,9 @@ pub(super) fn retire_counted(
     let Some((previous, needed_ms)) = previous.zip(view.pepper_needed_until_ms()) else {
         return Ok(None);
     };
-    let (earliest_ms, is_sixth) = (
+    let (earliest_ms, can_abandon) = (
         previous.needed_until_ms(),
-        view.cluster_version >= ClusterVersion::SIXTH,
+        versions::can_abandon_sales(&view),
     );
     let until_ms = if abandon_sales {
         earliest_ms
@@ -82,12 +82,12 @@ pub(super) fn retire_counted(
         let days = (until_ms - now_ms - 1) / DAY_MS + 1;
         let mut why =
             format!("sales under pepper {counted} still count: it can be retired in {days} days");
-        if is_sixth && now_ms >= earliest_ms {
+        if can_abandon && now_ms >= earliest_ms {
             why += ", or now with `quorate admin pepper retire --abandon-sales`, which erases the sales of holders who have not returned since it was replaced";
         }
         return Err(why);
     }
-    if is_sixth && now_ms < needed_ms {
+    if can_abandon && now_ms < needed_ms {
         view.sales_abandoned_before_ms = Some(previous.replaced_at_ms);
     }
     if let Some(peppers) = &mut view.peppers {

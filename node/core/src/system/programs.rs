@@ -3,12 +3,12 @@
 use jiff::{Timestamp, civil::Date};
 use quorate_proto::{
     cluster::ClusterView,
-    ids::{ClusterVersion, ProductId, ProgramId},
+    ids::{ProductId, ProgramId},
     program::{Program, Rule, RuleState, ZoneRules},
 };
 
 use super::Decided;
-use crate::limits;
+use crate::{ledger::versions, limits};
 
 /// When a change of a program was proposed.
 #[derive(Clone, Copy)]
@@ -58,19 +58,19 @@ pub(super) fn put(
     }
 
     check_shared_products(view.programs.iter(), &program, |_| true)?;
-    if proposed.is_some() && view.cluster_version >= ClusterVersion::SIXTH {
+    if proposed.is_some() && versions::checks_products_of_removed_programs(&view) {
         let is_new = |product| known.is_none_or(|at| !view.programs[at].has_product(product));
         check_shared_products(view.removed_programs.iter(), &program, is_new)?;
     }
     // The earlier versions that a backup has are told apart by their numbers.
-    let is_restored = proposed.is_none() && view.cluster_version >= ClusterVersion::SIXTH;
+    let is_restored = proposed.is_none() && versions::restores_program_numbers(&view);
     let number = (version + 1).max(if is_restored { program.version() } else { 0 });
     let newer = program.with_version(number);
     match known {
         Some(at) => {
             let mut current = view.programs[at].clone();
             if let Some(Proposed { at_ms, .. }) = proposed
-                && view.cluster_version >= ClusterVersion::SECOND
+                && versions::drops_ended_rules(&view)
             {
                 let ended_by_ms = at_ms.saturating_sub(limits::ENDED_RULE_KEPT_MS);
                 current = current.without_ended_rules(&newer, ended_by_ms);
@@ -89,7 +89,7 @@ pub(super) fn put(
             return Err(format!("a cluster has at most {most} programs"));
         }
         None => {
-            if view.cluster_version >= ClusterVersion::THIRD {
+            if versions::pins_default_program(&view) {
                 // Otherwise a new program whose id sorts first would become the default.
                 view.chosen_default = Some(view.default_program().unwrap_or(&newer).id());
             }
@@ -167,14 +167,14 @@ pub(super) fn remove(mut view: ClusterView, id: ProgramId, at_ms: i64) -> Decide
         return Err(format!("a cluster can remove at most {most} programs"));
     }
     view.chosen_default.take_if(|chosen| *chosen == id);
-    view.removed_programs
-        .push(if view.cluster_version >= ClusterVersion::SEVENTH {
-            program.removed_with_zone(at_ms)
-        } else if view.cluster_version >= ClusterVersion::SIXTH {
-            program.removed_with_products(at_ms)
-        } else {
-            program.removed(at_ms)
-        });
+    let removed = if versions::keeps_zone_of_removed_programs(&view) {
+        program.removed_with_zone(at_ms)
+    } else if versions::keeps_products_of_removed_programs(&view) {
+        program.removed_with_products(at_ms)
+    } else {
+        program.removed(at_ms)
+    };
+    view.removed_programs.push(removed);
     Ok(Some(view))
 }
 

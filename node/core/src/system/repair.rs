@@ -8,12 +8,12 @@
 use quorate_proto::{
     cluster::{ClusterView, JoiningReplica, ShardInfo},
     deferred::DeferredWrite,
-    ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId},
+    ids::{Epoch, NodeId, ReplicaId, ShardId},
     repair::{DataRepair, RepairSource, RepairedShard, ShardRepair, SystemRepair},
 };
 
 use super::{Decided, deferred, disks, planner};
-use crate::limits;
+use crate::{ledger::versions, limits};
 
 /// The view with which the system shard starts again. `at_ms`: the time for the audit log, Unix milliseconds.
 ///
@@ -111,7 +111,7 @@ pub(super) fn first_free_shard(view: &ClusterView) -> ShardId {
 }
 
 fn check_possible(view: &ClusterView, repairs_before: u64) -> Result<(), String> {
-    if view.cluster_version < ClusterVersion::FOURTH {
+    if !versions::can_repair(view) {
         let version = view.cluster_version;
         return Err(format!(
             "a repair needs cluster version 4, but the cluster is at {version}"

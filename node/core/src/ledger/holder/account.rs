@@ -132,7 +132,7 @@ impl Account {
         if self.record.set_aside_ms.is_some() {
             return Err(is_set_aside().into());
         }
-        if facts.is_sixth() && self.record.usage.is_none() {
+        if facts.counts_by_fixed_days() && self.record.usage.is_none() {
             rebuild::convert(state, self, known)?;
         }
         // A conversion that has taken rows back is written first.
@@ -146,18 +146,15 @@ impl Account {
         Ok(())
     }
 
-    /// Whether it is decided by cluster version 6 or a later one.
-    pub(crate) const fn is_sixth(&self) -> bool {
-        self.record.usage.is_some()
-    }
-
     /// The day on which a sale of this instant counts from now on; `None` before cluster version 6.
     pub(crate) fn day_of(
         &self,
         sold_at_ms: i64,
         known: &KnownProgram,
     ) -> Result<Option<LocalDay>, CoreError> {
-        let day = self.is_sixth().then(|| known.calendar.day(sold_at_ms));
+        let day = self
+            .counts_by_fixed_days()
+            .then(|| known.calendar.day(sold_at_ms));
         Ok(day.transpose()?.map(|day| day.number))
     }
 
@@ -347,7 +344,7 @@ impl Account {
 
     /// Adds a void that has arrived before its sale. Before cluster version 6, the oldest goes when there are too many.
     pub(crate) fn add_early_void(&mut self, void: EarlyVoid) {
-        let is_bounded = !self.is_sixth();
+        let is_bounded = !self.keeps_all_early_voids();
         let voids = self.record.early_voids.get_or_insert_default();
         voids.push(void);
         if is_bounded && voids.len() > limits::EARLY_VOIDS_KEPT_MAX {

@@ -8,7 +8,7 @@
 use quorate_proto::{
     backup::StoredRow,
     command::CopyRecord,
-    ids::{CitizenKey, ClusterVersion, PepperEpoch, ProgramId, RequestId, ShardId},
+    ids::{CitizenKey, PepperEpoch, ProgramId, RequestId, ShardId},
     outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
     pepper::Peppers,
     query::Page,
@@ -28,7 +28,7 @@ use crate::{
     ledger::{
         errors::{Undecided, check_owner, is_set_aside, unknown_program},
         facts::ShardFacts,
-        legacy,
+        legacy::{self, versions},
         reports::{continue_after, next_page},
         rows::{self, KnownProgram, Row},
         sales::kept_slip::UnconfirmedSlip,
@@ -150,7 +150,7 @@ pub(crate) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     let parts = page
         .rows
         .iter()
-        .map(|row| Part::read(row, citizen, &known, step.facts.version));
+        .map(|row| Part::read(row, citizen, &known, &step.facts));
     let parts: Option<Vec<Part>> = parts.collect();
     for part in parts.ok_or_else(unusable_page)? {
         match part {
@@ -237,7 +237,7 @@ pub(crate) fn follow(step: &mut Step<'_, '_>, peppers: Peppers) -> Result<Outcom
     )?;
     step.facts.deleting_after = (!next.is_empty()).then(|| next.into());
     rows.retain(|(key, _)| keys::epoch_of_citizen_key(key).is_some_and(|epoch| epoch < oldest));
-    if step.facts.sweeps() {
+    if versions::keeps_awaited_slips(step.facts.version) {
         rows.retain(|(key, value)| !is_awaited_slip(key, value));
     }
     delete(step, rows)?;
@@ -288,15 +288,14 @@ enum Part {
 }
 
 impl Part {
-    /// `None` for a row that would later stop this shard: it has passed through a gateway. Builds of the first cluster version
-    /// stop at a rule that has not arrived here yet; later, a row may name one that was dropped.
+    /// `None` for a row that would later stop this shard: it has passed through a gateway. It may name a rule that was dropped.
     fn read(
         row: &StoredRow,
         citizen: &CitizenKey,
         known: &KnownProgram,
-        version: ClusterVersion,
+        facts: &ShardFacts,
     ) -> Option<Self> {
-        let is_rule = |id| version >= ClusterVersion::SECOND || known.program.rule(id).is_some();
+        let is_rule = |id| facts.allows_dropped_rules() || known.program.rule(id).is_some();
         let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
         let is_sale = |sale: &Sale| {
             let mut times = sale

@@ -26,7 +26,7 @@ pub(super) fn redate(
         .clock_corrections
         .iter()
         .rfind(|it| it.before_ms > ahead_ms);
-    let Some(correction) = correction.filter(|_| facts.is_seventh()) else {
+    let Some(correction) = correction.filter(|_| facts.redates_records()) else {
         return Ok(());
     };
     let last_sale = account

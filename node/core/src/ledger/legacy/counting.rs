@@ -1,19 +1,24 @@
 //! How entries of cluster versions 1 to 5 count sales. A cluster applies them until its upgrade is finished, and a restore replays
 //! them from old archives, so the results must never change.
 //!
-//! There a sale counts in one of three shapes: in the record, in the sums of its [older sales](super::older_sales), or in the [sums](sale_sums) of erased
+//! There a sale counts in one of three shapes: in the record, in the sums of its [older sales](older_sales), or in the [sums](sale_sums) of erased
 //! ones. Each is placed in its day by the time zone rules of the moment.
 
 use std::borrow::Cow;
 
-use quorate_proto::{command::RecordSlip, ids::RequestId, quantity::Counted, sale::Sale};
+use quorate_proto::{
+    command::RecordSlip,
+    ids::RequestId,
+    quantity::Counted,
+    sale::{Claims, Sale},
+};
 
-use super::sale_sums;
+use super::{older_sales, sale_sums};
 use crate::{
     error::CoreError,
     ledger::{
         holder::{
-            account::{self, Account},
+            account::{self, Account, Retired},
             record::DayUnits,
         },
         rows::KnownProgram,
@@ -23,6 +28,7 @@ use crate::{
         },
     },
     limits,
+    state::Overlay,
 };
 
 /// What counts, without the live sale of this request.
@@ -44,7 +50,7 @@ pub(crate) fn usage(
 
 /// Steps of its first line by which a sale exceeds the ration, in its own windows or in those of later sales which contain it
 /// too. Outside every window there is no ration to exceed.
-pub(crate) fn over_by(
+fn over_by(
     account: &Account,
     known: &KnownProgram,
     (holder, left_out): (&Holder<'_>, Option<RequestId>),
@@ -75,7 +81,7 @@ pub(crate) fn over_by(
 }
 
 /// The same for a slip that raises the sale at this index.
-pub(crate) fn over_by_of_raise(
+pub(super) fn over_by_of_raise(
     account: &Account,
     index: usize,
     slip: &RecordSlip,
@@ -91,8 +97,34 @@ pub(crate) fn over_by_of_raise(
     over_by(account, known, (&others, left_out), &[line], sold_at_ms)
 }
 
+/// The excess of a sale that is being recorded.
+pub(crate) fn over_by_of_sale(
+    account: &Account,
+    sale: &Sale,
+    claims: Claims,
+    known: &KnownProgram,
+) -> Result<u32, CoreError> {
+    let holder = account.holder(known, claims)?;
+    let lines = Line::kept(sale, &known.program);
+    over_by(account, known, (&holder, None), &lines, sale.sold_at_ms)
+}
+
+/// Keeps the units of the sales that were dropped from a record, and gives its oldest sales rows of their own if it has too many.
+pub(crate) fn trim(
+    overlay: &mut Overlay<'_>,
+    account: &mut Account,
+    dropped: &[Sale],
+    known: &KnownProgram,
+    retired: &mut Retired,
+) -> Result<(), CoreError> {
+    for sale in dropped {
+        fold(account, sale, known)?;
+    }
+    older_sales::make_room(overlay, &account.key.clone(), account, known, retired)
+}
+
 /// Keeps the units of a sale that is being dropped, if a window can still contain it.
-pub(crate) fn fold(
+pub(super) fn fold(
     account: &mut Account,
     sale: &Sale,
     known: &KnownProgram,

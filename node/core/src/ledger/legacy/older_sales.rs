@@ -69,7 +69,7 @@ fn recount(
 
 /// Moves the oldest sales out of a record that holds too many, and deletes some rows that expired long ago. Called before
 /// the record is written.
-pub(crate) fn make_room(
+pub(super) fn make_room(
     overlay: &mut Overlay<'_>,
     key: &[u8],
     account: &mut Account,

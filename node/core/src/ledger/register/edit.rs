@@ -21,12 +21,12 @@ pub(super) fn row_of(record: &CitizenRecord) -> RegisterRow {
 }
 
 impl Edit {
-    /// `is_sixth`: whether the cluster version is 6 or later.
+    /// Applies the edit to the record's row. `keeps_history`: whether the record also notes the row that is replaced.
     pub(super) fn apply(
         self,
         record: &mut CitizenRecord,
         now_ms: i64,
-        is_sixth: bool,
+        keeps_history: bool,
     ) -> RowChange {
         let before = row_of(record);
         let mut row = before;
@@ -62,7 +62,7 @@ impl Edit {
                 (RowChange::Replaced, false)
             }
         };
-        if is_sixth {
+        if keeps_history {
             earlier::note_row(record, &before, &row, now_ms);
             if is_cut || change == RowChange::Added {
                 record.was_cut = Some(is_cut);

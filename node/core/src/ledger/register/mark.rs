@@ -67,7 +67,7 @@ impl ImportMark {
     }
 
     /// Whether an undo would bring other values back.
-    pub(super) const fn has_replaced(&self) -> bool {
+    pub(crate) const fn has_replaced(&self) -> bool {
         self.replaced.is_some() && matches!(self.fate, None | Some(Fate::Covered))
     }
 
@@ -101,7 +101,7 @@ impl ImportMark {
 }
 
 /// The marks of a record, newest first.
-pub(super) fn all(record: &CitizenRecord) -> impl Iterator<Item = &ImportMark> {
+pub(crate) fn all(record: &CitizenRecord) -> impl Iterator<Item = &ImportMark> {
     record
         .import
         .as_deref()
@@ -157,13 +157,13 @@ fn present(record: &CitizenRecord) -> Prior {
     }
 }
 
-/// Notes that a line of this import has written the row. Before cluster version 7, a row has one mark.
+/// Notes that a line of this import has written the row. `keeps_earlier`: whether the marks of earlier imports stay.
 pub(super) fn set(
     record: &mut CitizenRecord,
     stamp: Stamp,
     line: u64,
     prior: Prior,
-    is_seventh: bool,
+    keeps_earlier: bool,
 ) {
     let mut mark = ImportMark {
         begun_ms: stamp.begun_ms,
@@ -174,7 +174,7 @@ pub(super) fn set(
     };
     mark.remember(prior, &row_of(record).entitlement);
     let before = record.import.replace(Box::new(mark));
-    if let Some(before) = before.filter(|it| is_seventh && it.begun_ms != stamp.begun_ms) {
+    if let Some(before) = before.filter(|it| keeps_earlier && it.begun_ms != stamp.begun_ms) {
         record.earlier_imports.insert(0, *before);
         record.earlier_imports.truncate(IMPORTS_REMEMBERED - 1);
     }
@@ -226,7 +226,7 @@ fn restore(record: &mut CitizenRecord, prior: Prior, has_two_peppers: bool) {
 }
 
 /// Erases the newest mark of this instant or earlier, and all below it. Returns whether there was one.
-pub(super) fn erase(record: &mut CitizenRecord, erased_ms: i64) -> bool {
+pub(crate) fn erase(record: &mut CitizenRecord, erased_ms: i64) -> bool {
     let Some(kept) = all(record).position(|it| it.begun_ms <= erased_ms) else {
         return false;
     };

@@ -138,7 +138,13 @@ impl Register<'_> {
             None => {}
         }
         effect.change = edit.apply(record, self.now_ms, true);
-        mark::set(record, stamp, row.line, prior, self.facts.is_seventh());
+        mark::set(
+            record,
+            stamp,
+            row.line,
+            prior,
+            self.facts.remembers_several_imports(),
+        );
         (effect, true)
     }
 }

@@ -153,7 +153,13 @@ impl Register<'_> {
                 };
                 let none = Statement::new(Entitlement::default(), omitted);
                 Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, true);
-                mark::set(record, stamp, LACKING, prior, self.facts.is_seventh());
+                mark::set(
+                    record,
+                    stamp,
+                    LACKING,
+                    prior,
+                    self.facts.remembers_several_imports(),
+                );
                 Found::Row(prior.values)
             }
             _ => Found::Nothing,

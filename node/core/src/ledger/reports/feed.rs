@@ -95,7 +95,7 @@ pub(crate) fn note(
     lines: impl Iterator<Item = OutboxRow>,
     reference: Option<FeedReference>,
 ) -> Result<(), CoreError> {
-    if step.feed.is_on.is_none() && step.facts.is_sixth() {
+    if step.feed.is_on.is_none() && step.facts.has_feed() {
         let stored = rows::load(&*step.overlay, &keys::feed_switch(step.shard))?;
         step.feed.is_on = Some(stored.is_some_and(|it: FeedSwitch| it.is_on));
     }

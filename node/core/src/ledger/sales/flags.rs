@@ -70,15 +70,8 @@ impl<'a> Measure<'a> {
     /// Sets the excess of a sale that is being recorded, and its flags if it is to be reported.
     pub(crate) fn mark(&self, sale: &mut Sale, then: &Then) -> Result<(), CoreError> {
         let Some(usage) = &self.account.record.usage else {
-            let holder = self.account.holder(self.known, self.claims)?;
-            let lines = Line::kept(sale, &self.known.program);
-            sale.over_by = legacy::counting::over_by(
-                self.account,
-                self.known,
-                (&holder, None),
-                &lines,
-                sale.sold_at_ms,
-            )?;
+            sale.over_by =
+                legacy::counting::over_by_of_sale(self.account, sale, self.claims, self.known)?;
             return Ok(());
         };
         let excess = self.excess(sale, then, usage)?;
@@ -137,7 +130,7 @@ impl<'a> Measure<'a> {
 }
 
 /// Lowers the excess of a sale that has just been settled by what each line has given back. Returns whether it has changed.
-pub(super) fn deduct_settlement(
+pub(crate) fn deduct_settlement(
     step: &mut Step<'_, '_>,
     sale: &mut Sale,
     known: &KnownProgram,
@@ -160,7 +153,7 @@ pub(crate) fn follow(
     claims: Claims,
     at_ms: i64,
 ) -> Result<(), CoreError> {
-    if !account.is_sixth() {
+    if !account.follows_flags() {
         return Ok(());
     }
     // The sums and the rules of older sales may be erased.
@@ -202,7 +195,7 @@ pub(crate) fn follow(
 }
 
 /// Measures the sale at this index again after a slip has raised it. Returns whether its excess has changed.
-pub(super) fn raise(
+pub(crate) fn raise(
     step: &mut Step<'_, '_>,
     account: &mut Account,
     index: usize,

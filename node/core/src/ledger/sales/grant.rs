@@ -115,7 +115,8 @@ fn refusal(
             Some(GrantRefusal::NotEntitled)
         }
         (Some(DenialReason::NotYourDay), _)
-            if step.facts.is_seventh() && would_lapse(known, command, &asked, &holder, at_ms)? =>
+            if step.facts.refuses_lapsing_grants()
+                && would_lapse(known, command, &asked, &holder, at_ms)? =>
         {
             Some(GrantRefusal::WouldLapse)
         }

@@ -8,7 +8,7 @@ use quorate_proto::{
     sale::{Confirmation, DenialReason, Sale, SaleDetails, SaleKind, VoidAttempt},
 };
 
-use crate::{codec::Stored, limits};
+use crate::{codec::Stored, ledger::legacy::versions, limits};
 
 /// A slip that no operator has confirmed. It has more units than one sale may have, or is so old that it may be a duplicate.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -47,11 +47,10 @@ impl UnconfirmedSlip {
         self.rejected.is_none() && !self.unlisted
     }
 
-    /// Whether it can be listed and reviewed: inside the retention time, and from the fourth cluster version on for as long as
-    /// it is awaited.
+    /// Whether it can be listed and reviewed: for as long as it is awaited, and otherwise inside the retention time.
     #[must_use]
     pub fn is_live(&self, version: ClusterVersion, now_ms: i64) -> bool {
-        if version < ClusterVersion::FOURTH {
+        if !versions::keeps_awaited_slips(version) {
             return self.is_younger_than(limits::RETENTION_MS, now_ms);
         }
         self.is_awaited() || self.last_changed_ms() > now_ms.saturating_sub(limits::RETENTION_MS)

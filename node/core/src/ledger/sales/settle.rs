@@ -92,45 +92,60 @@ pub(super) fn by_slip(
     (slip, then): (&RecordSlip, &Then),
     known: &Rc<KnownProgram>,
 ) -> Result<Outcome, CoreError> {
+    if !account.measures_raised_sales() {
+        return legacy::settlements::by_slip(step, account, index, (slip, then), known);
+    }
     let (goods, claims, at_ms) = (
         slip.sale.goods,
         slip.sale.claims,
         account.void_decision_ms(),
     );
     let is_raised = goods.quantity > account.record.sales[index].goods.quantity;
-    let by = VoidBy::Site(slip.sale.site.code);
-    let mut settlement = settlement(slip.request_id, by, vec![goods.quantity.get()], at_ms);
-    if is_raised && !account.is_sixth() {
-        settlement.over_by = legacy::counting::over_by_of_raise(&account, index, slip, known)?;
-    }
-    let mut over_by = settlement.over_by;
     let remaining = apply(
         step,
         &mut account,
         index,
-        settlement,
+        settlement_by(slip, at_ms),
         (claims, is_raised.then_some(then)),
         known,
     )?;
-    if is_raised && account.is_sixth() {
-        over_by = account.record.sales[index].over_by_as_settled();
+    let over_by = if is_raised {
+        account.record.sales[index].over_by_as_settled()
     } else {
+        // What was not handed over makes room for the holder's flagged sales.
         flags::follow(step, &mut account, known, claims, at_ms)?;
-    }
+        0
+    };
     step.store_account(account, known)?;
-    Ok(Outcome::Slip(SlipOutcome {
+    Ok(slip_answer(slip, over_by, remaining[0]))
+}
+
+/// The settlement that a slip states.
+pub(crate) fn settlement_by(slip: &RecordSlip, at_ms: i64) -> Settlement {
+    let by = VoidBy::Site(slip.sale.site.code);
+    settlement(
+        slip.request_id,
+        by,
+        vec![slip.sale.goods.quantity.get()],
+        at_ms,
+    )
+}
+
+/// The answer to a slip that has settled its sale.
+pub(crate) const fn slip_answer(slip: &RecordSlip, over_by: u32, remaining: u32) -> Outcome {
+    Outcome::Slip(SlipOutcome {
         result: if over_by > 0 {
             SlipResult::OverQuotaRecorded
         } else {
             SlipResult::Accepted
         },
         over_by,
-        remaining: remaining[0],
+        remaining,
         irregularity: None,
         irregularity_detail: None,
-        product: goods.product,
+        product: slip.sale.goods.product,
         undone_at_ms: None,
-    }))
+    })
 }
 
 fn is_about(sale: &Sale, slip: &RecordSlip) -> bool {
@@ -197,12 +212,42 @@ pub(crate) const fn settlement(
 }
 
 /// Adds the settlement to its sale and reports it. Returns what remains of each line. `raised_under`: set if a slip raises the sale.
-fn apply(
+pub(crate) fn apply(
     step: &mut Step<'_, '_>,
     account: &mut Account,
     index: usize,
     settlement: Settlement,
     (claims, raised_under): (Claims, Option<&Then>),
+    known: &KnownProgram,
+) -> Result<Vec<u32>, CoreError> {
+    if !step.facts.reports_settlements_once() {
+        return legacy::settlements::apply(
+            step,
+            account,
+            index,
+            settlement,
+            (claims, raised_under),
+            known,
+        );
+    }
+    let at_ms = settlement.decided_at_ms;
+    let remaining = attach(account, index, settlement, claims, known)?;
+    let reference = step.reference(&account.record, &account.record.sales[index], known);
+    flags::deduct_settlement(step, &mut account.record.sales[index], known, at_ms)?;
+    if let Some(then) = raised_under {
+        flags::raise(step, account, index, (claims, then), known, at_ms)?;
+    }
+    // Reported last, so that one row carries the settlement together with the excess that it leaves.
+    step.note_settlement(&account.record.sales[index], reference, known, at_ms)?;
+    Ok(remaining)
+}
+
+/// Stores the settlement in the sale at this index, with what remains of each line. Returns what remains.
+pub(crate) fn attach(
+    account: &mut Account,
+    index: usize,
+    settlement: Settlement,
+    claims: Claims,
     known: &KnownProgram,
 ) -> Result<Vec<u32>, CoreError> {
     let at_ms = settlement.decided_at_ms;
@@ -212,26 +257,9 @@ fn apply(
     // Only now is what the settlement gives back part of what remains.
     let remaining =
         account.remaining_of_lines(known, claims, &account.record.sales[index], at_ms)?;
-    let reference = step.reference(&account.record, &account.record.sales[index], known);
     let sale = &mut account.record.sales[index];
     if let Some(settlement) = sale.details.as_mut().and_then(|it| it.settlement.as_mut()) {
         settlement.remaining.clone_from(&remaining);
-    }
-    // Earlier versions report the settlement before they measure it, and then each change of its flags.
-    let is_seventh = step.facts.is_seventh();
-    if !is_seventh {
-        step.note_settlement(sale, reference, known, at_ms)?;
-    }
-    if step.facts.is_sixth() && flags::deduct_settlement(step, sale, known, at_ms)? && !is_seventh {
-        step.note_flags(sale, reference, known, at_ms)?;
-    }
-    let raise = |then| flags::raise(step, account, index, (claims, then), known, at_ms);
-    let has_changed = raised_under.map_or(Ok(false), raise)?;
-    let sale = &account.record.sales[index];
-    if is_seventh {
-        step.note_settlement(sale, reference, known, at_ms)?;
-    } else if has_changed {
-        step.note_flags(sale, reference, known, at_ms)?;
     }
     Ok(remaining)
 }

@@ -135,11 +135,11 @@ pub(crate) fn record(
     Ok(add(step, account, &known, &command.sale, sale)?)
 }
 
-/// From cluster version 6 on, a grant waits for the slip of its own day also after it has expired.
+/// The grant that this slip settles. A grant waits for the slip of its own day also after it has expired.
 fn open_grant(account: &Account, slip: &RecordSlip) -> Option<Known> {
     let index = account
         .stored_sale(slip.request_id)
-        .filter(|_| account.is_sixth())?;
+        .filter(|_| account.settles_expired_grants())?;
     let sale = &account.record.sales[index];
     let is_of_its_day = slip.sold_at_ms <= sale.reported_ms() + limits::SETTLE_MS_MAX;
     (is_of_its_day && settle::is_open_for(sale, slip)).then_some(Known::Sale { index })
@@ -211,8 +211,8 @@ pub(crate) fn recorded(
                 DenialReason::OverLimit | DenialReason::AlreadyVisited
             )
     };
-    let has_details =
-        command.sale.terms.is_some() || (account.is_sixth() && judged.detail.is_some());
+    let has_details = command.sale.terms.is_some()
+        || (account.details_all_irregularities() && judged.detail.is_some());
     let details = has_details.then(|| SaleDetails {
         more: command.sale.more().to_vec(),
         exception: command.sale.exception(),
@@ -243,7 +243,7 @@ pub(crate) fn recorded(
         misdated: None,
     };
     Measure::new(account, known, command.sale.claims, step.now_ms).mark(&mut sale, then)?;
-    if let Some(flags) = sale.flags.as_mut().filter(|_| step.facts.is_seventh()) {
+    if let Some(flags) = sale.flags.as_mut().filter(|_| step.facts.tags_flags()) {
         // Its place in the outbox says nothing about the holder.
         let place = (step.shard, step.facts.outbox_rows);
         flags.tag = Some(crc32c::crc32c(&encoding::encode(&place)));

@@ -5,7 +5,7 @@
 //! and listed with the person's sales and in the report of sales beyond the ration. A confirmed slip is recorded like
 //! any other; one that was rejected is remembered, so that uploading it again changes nothing.
 //!
-//! From the fourth cluster version on, a slip waits for as long as it takes, and a late one that may be a duplicate waits too.
+//! A slip waits for as long as it takes, and a late one that may be a duplicate waits too.
 
 use std::rc::Rc;
 
@@ -29,6 +29,7 @@ use crate::{
             earlier::Then,
             pepper,
         },
+        legacy,
         rows::{self, KnownProgram},
         rules::{
             judge::{self, Asked},
@@ -80,7 +81,8 @@ pub(super) fn keep(
     let row = keys::unconfirmed_slip(key, slip.request_id);
     let stored = load(step, &row)?;
     let then = Then::at(step, known, &account.record, slip.counts_at_ms(step.now_ms))?;
-    let is_only_late = step.facts.sweeps() && !is_too_large(&then.known, known, &slip, step.now_ms);
+    let is_only_late =
+        step.facts.reviews_late_slips() && !is_too_large(&then.known, known, &slip, step.now_ms);
     let result = match stored {
         Some(stored) if content(&stored.slip) != content(&slip) => {
             SlipResult::Rejected(SlipRejection::RequestIdConflict)
@@ -91,7 +93,7 @@ pub(super) fn keep(
         Some(_) => SlipResult::AwaitsConfirmation,
         None => {
             if !step.facts.sweeps() {
-                delete_old(step, key)?;
+                legacy::slips::delete_old(step, key)?;
             }
             let named = slip.sale.goods.product;
             let mut uploaded = UnconfirmedSlip {
@@ -100,11 +102,11 @@ pub(super) fn keep(
                 uploaded_at_ms: step.now_ms,
                 rejected: None,
                 unlisted: false,
-                row_then: account.is_sixth().then_some(then.row),
+                row_then: account.keeps_context_of_slips().then_some(then.row),
                 grant: None,
                 booked: None,
             };
-            if account.is_sixth() {
+            if account.keeps_context_of_slips() {
                 uploaded.grant = sale_of(account, &uploaded)
                     .map(|index| account.record.sales[index].clone().into());
             }
@@ -186,7 +188,8 @@ fn decide_without_record(
         .peppers
         .is_some_and(|it| it.oldest_epoch() <= command.citizen.epoch());
     let counts_until_ms = stored.sold_at_ms() + known.program.horizons().window_ms;
-    if step.facts.is_sixth() && can_be_found && step.now_ms < counts_until_ms {
+    if step.facts.needs_holder_while_slip_counts() && can_be_found && step.now_ms < counts_until_ms
+    {
         let why = "the pepper was replaced after this paper sale, which still counts towards a ration: it needs the person's ID";
         return Err(CommandError::new(CommandErrorKind::UnknownSlip, why).into());
     }
@@ -224,7 +227,9 @@ fn book(
     }
     let mut sale = kept.clone().into_sale();
     let then = Then::at(step, known, &Default::default(), sale.sold_at_ms)?;
-    if step.facts.is_sixth() && is_too_large(&then.known, known, &kept.slip, kept.uploaded_at_ms) {
+    if step.facts.flags_slips_without_holder()
+        && is_too_large(&then.known, known, &kept.slip, kept.uploaded_at_ms)
+    {
         sale.recorded_at_ms = step.now_ms;
         sale.flags = Some(Box::new(Excess::default().into()));
     }
@@ -270,13 +275,13 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
         let rejected = SlipResult::Rejected(SlipRejection::NotConfirmed);
         return Ok(answer(rejected, remaining));
     }
-    let sold = if account.is_sixth() {
+    let sold = if account.keeps_context_of_slips() {
         sale_of(&account, &stored).or_else(|| put_back_grant(&mut account, &stored))
     } else {
         account.stored_sale(command.request_id)
     };
     let is_open = |index: &usize| settle::is_open_for(&account.record.sales[*index], &stored.slip);
-    let grant = sold.filter(|index| account.is_sixth() && is_open(index));
+    let grant = sold.filter(|index| account.keeps_context_of_slips() && is_open(index));
     match grant
         .map(|index| Known::Sale { index })
         .or(account.known(command.request_id))
@@ -306,7 +311,7 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
         Some(Known::Void { .. }) => return Err(conflict("a void").into()),
         Some(Known::Settlement { .. }) => return Err(conflict("a settlement").into()),
         Some(Known::Denial { index }) => drop(account.record.denials.remove(index)),
-        None if step.facts.sweeps() && sold.is_some() => {
+        None if step.facts.reviews_late_slips() && sold.is_some() => {
             step.overlay.delete(row);
             return Ok(answer(SlipResult::Duplicate, 0));
         }
@@ -371,7 +376,7 @@ pub(super) fn end_review(
     request_id: RequestId,
     void: VoidAttempt,
 ) -> Result<(), CoreError> {
-    if !account.is_sixth() {
+    if !account.keeps_context_of_slips() {
         return Ok(());
     }
     let row = keys::unconfirmed_slip(&account.key, request_id);
@@ -420,25 +425,6 @@ fn unknown_slip() -> CommandError {
 fn load(step: &Step<'_, '_>, row: &[u8]) -> Result<Option<UnconfirmedSlip>, CoreError> {
     let stored: Option<UnconfirmedSlip> = rows::load(&*step.overlay, row)?;
     Ok(stored.filter(|slip| slip.is_live(step.facts.version, step.now_ms)))
-}
-
-/// Deletes slips that expired long ago among the first of this person.
-fn delete_old(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), CoreError> {
-    let (first, end) = keys::unconfirmed_slips(key);
-    let (rows, _) = rows::page(
-        &*step.overlay,
-        &first,
-        &end,
-        limits::OLDER_SALES_CHECKED_MAX,
-    )?;
-    for (row, value) in rows {
-        let slip: UnconfirmedSlip =
-            codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
-        if slip.is_deletable(step.now_ms) {
-            step.overlay.delete(row);
-        }
-    }
-    Ok(())
 }
 
 /// What must be the same when a slip is uploaded again.

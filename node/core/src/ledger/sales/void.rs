@@ -2,7 +2,6 @@
 
 use quorate_proto::{
     command::VoidSale,
-    ids::ClusterVersion,
     outcome::{Outcome, VoidOutcome},
     sale::{Sale, SaleKind, VoidAttempt, VoidBy, VoidRefusal},
 };
@@ -41,7 +40,7 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     }
     let at_ms = account.void_decision_ms();
     let sale_request_id = command.sale_request_id;
-    if let (true, VoidBy::Site(_)) = (account.is_sixth(), &command.by) {
+    if matches!(command.by, VoidBy::Site(_)) && account.counts_voids_outside_record() {
         // The limit of a site's voids counts those of today, wherever their sales are.
         let today = known.calendar.day(at_ms)?.span;
         outside::take_sales(&*step.overlay, &mut account, usize::MAX, |sale| {
@@ -52,10 +51,11 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let Some(Known::Sale { index }) = named else {
         let remaining = account.remaining(&known, command.claims, None, at_ms)?;
         // A denial can be dropped, and its request would then be decided again.
-        let is_denied = account.is_sixth() && matches!(named, Some(Known::Denial { .. }));
+        let is_denied =
+            account.remembers_voids_of_denials() && matches!(named, Some(Known::Denial { .. }));
         if let VoidBy::Site(site_code) = &command.by
             && (named.is_none() || is_denied)
-            && step.facts.version >= ClusterVersion::THIRD
+            && step.facts.remembers_early_voids()
             && !account.was_voided_early(sale_request_id, *site_code)
         {
             account.add_early_void(EarlyVoid {

@@ -1,6 +1,6 @@
 //! Accepts a difference between a stock and the holders' records, which a repair has left. A verification then leaves it out.
 //!
-//! From cluster version 7 on, the books show it. What the site has missed is booked as sold or returned, so the shop is paid for it.
+//! The books show it. What the site has missed is booked as sold or returned, so the shop is paid for it.
 //! What the records have lost was handed over and is booked already, so it is only pointed out.
 
 use quorate_proto::{
@@ -27,7 +27,7 @@ pub(crate) fn accept(step: &mut Step<'_, '_>, command: &AcceptStock) -> Result<O
     let row = keys::stock(&command.site, &command.product);
     let accepted = Some(command.offset).filter(|it| *it != StockOffset::default());
     let mut stock: StockRecord = rows::load(&*step.overlay, &row)?.unwrap_or_default();
-    if step.facts.is_seventh() && stock.accepted != accepted {
+    if step.facts.books_accepted_differences() && stock.accepted != accepted {
         book(step, command, &mut stock)?;
     }
     stock.accepted = accepted;

@@ -31,7 +31,7 @@ use crate::{
     ledger::{
         errors::{Undecided, check_site},
         facts::Watermark,
-        rows,
+        legacy, rows,
         step::Step,
     },
     limits,
@@ -49,21 +49,11 @@ pub(crate) fn deliver(
     let watermark = rows::load_watermark(&*step.overlay, step.shard, delivery.source)?;
     let mut stocks: BTreeMap<(SiteKey, ProductId), StockRecord> = BTreeMap::new();
     let notes = step.book_notes()?;
+    let repairs = delivery.repairs.unwrap_or(0);
     let rows = delivery.rows.iter().zip(sites);
     for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
-        let effect = match row.kind {
-            OutboxKind::Flagged if step.facts.is_seventh() => counted::follow(step, &site, row)?,
-            OutboxKind::Flagged => {
-                listing::list(step, &site, row)?;
-                continue;
-            }
-            _ if step.facts.is_sixth() => {
-                counted::count(step, &site, row, delivery.repairs.unwrap_or(0))?
-            }
-            _ if *seq > limits::REPAIR_STEP && listing::is_listed(&*step.overlay, &site, row)? => {
-                continue;
-            }
-            _ => Effect::of(row),
+        let Some(effect) = effect_of(step, &site, (*seq, row), repairs)? else {
+            continue;
         };
         let stock = match stocks.entry((site, row.sale.product)) {
             Entry::Occupied(known) => known.into_mut(),
@@ -97,6 +87,22 @@ pub(crate) fn deliver(
     Ok(Outcome::Done)
 }
 
+/// Notes that the site has counted a row, and returns what the row does to the stock. `None`: there is nothing to book.
+fn effect_of(
+    step: &mut Step<'_, '_>,
+    site: &SiteKey,
+    (seq, row): (u64, &OutboxRow),
+    repairs: u64,
+) -> Result<Option<Effect>, CoreError> {
+    if !step.facts.keeps_books_by_program() {
+        return legacy::deliveries::effect_of(step, site, (seq, row), repairs);
+    }
+    Ok(Some(match row.kind {
+        OutboxKind::Flagged => counted::follow(step, site, row)?,
+        _ => counted::count(step, site, row, repairs)?,
+    }))
+}
+
 /// Enters a row in the lists and the books of its site.
 fn book(
     step: &mut Step<'_, '_>,
@@ -104,27 +110,29 @@ fn book(
     (row, effect): (&OutboxRow, &Effect),
     notes: Option<&BookNotes>,
 ) -> Result<(), CoreError> {
+    if !step.facts.keeps_books_by_program() {
+        return legacy::deliveries::book(step, (site, stock), (row, effect));
+    }
     let irregular =
         listing::unlist_replaced(step, &site, row, effect)? + listing::list(step, &site, row)?;
-    let (product, is_seventh) = (row.sale.product, step.facts.is_seventh());
+    let product = row.sale.product;
     let mut moved = effect.on(stock);
     // Only a slip can raise a sale.
-    if row.sale.kind == SaleKind::Paper || (is_seventh && row.kind == OutboxKind::Settled) {
+    if row.sale.kind == SaleKind::Paper || row.kind == OutboxKind::Settled {
         moved.parts.sold_on_paper = moved.sold;
     }
     moved.parts.sold_irregular = moved.sold.clamp(0, row.sale.irregular().into());
-    if is_seventh {
-        moved.parts.irregular_cleared = moved.parts.sold_irregular - irregular;
-        if effect.is_correction_of(row) {
-            moved.parts.sold_on_paper = moved.parts.sold_on_paper.max(0);
-            books::mark_corrected(&mut moved, irregular);
-        }
+    moved.parts.irregular_cleared = moved.parts.sold_irregular - irregular;
+    if effect.is_correction_of(row) {
+        moved.parts.sold_on_paper = moved.parts.sold_on_paper.max(0);
+        books::mark_corrected(&mut moved, irregular);
     }
 
     // Once a program is removed, the others with its product say which days are closed.
     let program = step.program(&row.sale.program)?;
-    let others =
-        (is_seventh && program.is_none()).then(|| rows::load_programs(&*step.overlay, step.shard));
+    let others = program
+        .is_none()
+        .then(|| rows::load_programs(&*step.overlay, step.shard));
     let others = others.transpose()?.unwrap_or_default();
     let days = ProductDays::of(product, others.values().chain(program.as_deref()), notes);
     let mut book = Book {
@@ -133,10 +141,10 @@ fn book(
         product,
         stock,
     };
-    if step.facts.is_sixth() && days.at(row.sold_at_ms)? < book.open(&days, step.now_ms)? {
+    if days.at(row.sold_at_ms)? < book.open(&days, step.now_ms)? {
         books::mark_late(&mut moved);
     }
-    book.enter(is_seventh.then_some(row.sale.program), &moved)
+    book.enter(Some(row.sale.program), &moved)
 }
 
 fn hour(time_ms: i64) -> i64 {

@@ -16,7 +16,7 @@ use crate::{
     keys,
     ledger::{rows, step::Step},
     limits,
-    state::{Overlay, StateReader},
+    state::Overlay,
 };
 
 /// Adds a sale to the lists of its site, or brings it up to date there. Returns by how many steps the irregular sales have grown.
@@ -34,17 +34,17 @@ pub(crate) fn list(
     }
     let known = step
         .program(&row.sale.program)?
-        .filter(|_| step.facts.is_sixth());
+        .filter(|_| step.facts.lists_flags_for_program_period());
     let kept_ms = known.map_or(limits::DELETION_MS, |it| it.program.horizons().sales_ms);
     let is_recent = flagged_from_ms(&row.sale, sold_at_ms) > now_ms.saturating_sub(kept_ms);
     // The books follow this list, so goods that leave the stock are listed at any age, until the next sweep.
-    let is_booked = step.facts.is_seventh() && row.units().sold > 0;
+    let is_booked = step.facts.books_follow_lists() && row.units().sold > 0;
     let key = keys::flagged_line(site, sold_at_ms, row.request_id, &row.sale);
     list_at(step.overlay, key, row, is_recent || is_booked)
 }
 
 /// Removes what the lists have of a sale that the row states anew after a repair. Returns the change as [`list`] does.
-pub(super) fn unlist_replaced(
+pub(crate) fn unlist_replaced(
     step: &mut Step<'_, '_>,
     site: &SiteKey,
     row: &OutboxRow,
@@ -60,7 +60,7 @@ pub(super) fn unlist_replaced(
             row.request_id,
             row.sale.line,
         ));
-    } else if !step.facts.is_seventh() || row.kind != OutboxKind::Sold {
+    } else if !step.facts.tags_flags() || row.kind != OutboxKind::Sold {
         return Ok(0);
     }
     // A slip returns with another tag, or without a flag.
@@ -107,21 +107,6 @@ pub(crate) fn keys_of_line(
 /// When the program's period begins for a flagged line, Unix milliseconds.
 pub(crate) fn flagged_from_ms(line: &SiteSale, sold_at_ms: i64) -> i64 {
     line.flag.map_or(sold_at_ms, |flag| flag.recorded_at_ms)
-}
-
-/// How cluster versions 4 and 5 guess whether a site has counted a row of a repaired shard before.
-pub(super) fn is_listed(
-    state: &dyn StateReader,
-    site: &SiteKey,
-    row: &OutboxRow,
-) -> Result<bool, CoreError> {
-    let key = keys::site_line(site, row.sold_at_ms, row.request_id, row.sale.line);
-    let listed: Option<SiteSale> = rows::load(state, &key)?;
-    Ok(listed.is_some_and(|sale| match row.kind {
-        OutboxKind::Sold => sale.voided_at_ms.is_none(),
-        OutboxKind::Voided => sale.voided_at_ms.is_some(),
-        OutboxKind::Settled | OutboxKind::Flagged => sale.granted.is_some(),
-    }))
 }
 
 /// Drops sales that were listed long enough, a bounded number at a time.

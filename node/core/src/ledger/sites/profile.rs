@@ -2,7 +2,7 @@
 
 use quorate_proto::{
     command::PutDevice,
-    ids::{ClusterVersion, SiteCode, SiteKey},
+    ids::{SiteCode, SiteKey},
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, StockOutcome,
     },
@@ -66,7 +66,7 @@ pub(crate) fn put_device(
     if site.devices.iter().any(is_revoked) {
         return Ok(Outcome::PutDevice(PutDeviceOutcome::KeyRevoked));
     }
-    if step.facts.version >= ClusterVersion::SECOND {
+    if step.facts.forgets_revoked_devices() {
         make_room(&mut site, step.now_ms);
     }
     let enrolled = site.device(command.device_id);
@@ -125,7 +125,7 @@ pub(crate) fn suspend(
     };
     let repeated = (site.suspended, site.closed) == (suspended, closed);
     if !repeated {
-        if step.facts.is_sixth() && site.suspended != suspended {
+        if step.facts.keeps_suspensions() && site.suspended != suspended {
             note_suspension(&mut site, step.now_ms);
         }
         site.suspended = suspended;

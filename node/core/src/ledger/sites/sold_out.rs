@@ -1,7 +1,7 @@
 //! Counts the sites that sell out, by day and region.
 
 use quorate_proto::{
-    ids::{ClusterVersion, SiteKey},
+    ids::SiteKey,
     sale::SaleSite,
     site::SiteRecord,
     stock::{OutboxRow, StockRecord},
@@ -23,7 +23,7 @@ pub(crate) fn note(
     stock: &mut StockRecord,
     before: u64,
 ) -> Result<(), CoreError> {
-    if step.facts.version < ClusterVersion::FIFTH || stock.available() >= before {
+    if !step.facts.counts_sold_out_sites() || stock.available() >= before {
         return Ok(());
     }
     let Some(known) = step.program(&row.sale.program)? else {

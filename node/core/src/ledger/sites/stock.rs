@@ -62,7 +62,7 @@ pub(crate) fn change(
             let mut stock = known.unwrap_or_default();
             if !repeated {
                 let programs = rows::load_programs(&*step.overlay, step.shard)?;
-                if step.facts.is_sixth() {
+                if step.facts.keeps_books() {
                     let days =
                         ProductDays::of(product, programs.values(), step.book_notes()?.as_ref());
                     let mut book = Book {

@@ -1,6 +1,6 @@
 //! Sets a shard's clock back after a wrong leader's clock has moved it into the future.
 //!
-//! Nothing else lets a shard's time run backwards. From cluster version 7 on, [`redate`](crate::ledger::holder::redate) then corrects the records.
+//! Nothing else lets a shard's time run backwards. [`redate`](crate::ledger::holder::redate) then corrects the records.
 
 use quorate_proto::{
     command::SetClockBack,
@@ -35,7 +35,7 @@ pub(crate) fn set_back(
         if facts.clock_corrections.len() > limits::CLOCK_CORRECTIONS_KEPT_MAX {
             facts.clock_corrections.remove(0);
         }
-        if facts.is_seventh() {
+        if facts.redates_records() {
             // Once the wrong dates have come, nothing tells them from right ones. So all records are corrected now.
             facts.erasure.get_or_insert_default().begin_sweep(now_ms);
         }

@@ -51,7 +51,7 @@ impl ShardFacts {
     /// See [`DeliverStock::repairs`](quorate_proto::command::DeliverStock::repairs).
     #[must_use]
     pub fn repairs_of_deliveries(&self) -> Option<u64> {
-        Some(self.rewound_for()).filter(|repairs| *repairs > 0 && self.is_sixth())
+        Some(self.rewound_for()).filter(|repairs| *repairs > 0 && self.recognises_counted_sales())
     }
 
     /// The number by which other shards know a row of the outbox. Their watermarks count in these numbers.

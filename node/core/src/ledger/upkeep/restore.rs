@@ -19,6 +19,7 @@ use crate::{
     ledger::{
         errors::Undecided,
         facts::{RestoredBackup, ShardFacts},
+        legacy::versions,
         reports::audit,
         rows,
         sites::books,
@@ -92,7 +93,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
     for (key, _) in log {
         step.overlay.delete(key);
     }
-    if step.facts.is_sixth() && step.facts.owns(POSITION) {
+    if step.facts.restores_import_guards() && step.facts.owns(POSITION) {
         // The cluster continues the backup's, with its guards or without any.
         step.overlay.delete(keys::import_guards());
     }
@@ -142,11 +143,12 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
             | StateKind::AuditEntry,
         ) => is_owned,
         Some(StateKind::BookNotes) => {
-            step.facts.is_seventh() && keys::shard_of_fact(&row.key) == Some(step.shard)
+            versions::keeps_book_notes(step.facts.version)
+                && keys::shard_of_fact(&row.key) == Some(step.shard)
         }
         Some(
             StateKind::Shares | StateKind::CountedLine | StateKind::DeskDay | StateKind::DeskWork,
-        ) => step.facts.is_seventh() && is_owned,
+        ) => step.facts.restores_shares_and_desk_work() && is_owned,
         _ => false,
     };
     let refused = |why: String| {

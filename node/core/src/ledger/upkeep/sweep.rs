@@ -25,7 +25,7 @@ use crate::{
             pepper,
             record::{CitizenRecord, StockJournal},
         },
-        register,
+        legacy, register,
         reports::{audit, desk, feed},
         rows::{self, KnownProgram},
         sales::{kept_slip::UnconfirmedSlip, settle, unconfirmed},
@@ -48,14 +48,14 @@ pub(crate) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
     {
         return Ok(Outcome::Done);
     }
-    if after.is_empty() && step.facts.is_sixth() {
+    if after.is_empty() && step.facts.keeps_earlier_programs() {
         for (id, known) in rows::load_programs(&*step.overlay, step.shard)? {
             earlier::erase_programs(step, &id, step.erased_through_ms(&known))?;
         }
     }
     let mut ranges = keys::erased_by_age(range).to_vec();
     // Daily totals are found through their stocks, which are 400 times fewer.
-    ranges.extend(step.facts.is_sixth().then(|| keys::stocks_in(range)));
+    ranges.extend(step.facts.keeps_books().then(|| keys::stocks_in(range)));
     ranges.sort();
     let Page { rows, next } = pepper::page(&*step.overlay, ranges, &after, limits::SWEEP_ROWS_MAX)?;
     for (key, value) in rows {
@@ -108,10 +108,10 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
         return sweep_own_row(step, (&key, &value), record_key, id, &known);
     }
     let record = rows::checked_record(&key, codec::decode_unchecked(&value))?;
-    if step.facts.is_sixth() && pepper::is_half_copied(&step.facts, &key, &record) {
+    if step.facts.discards_half_copies() && pepper::is_half_copied(&step.facts, &key, &record) {
         return Ok(pepper::discard_copy(step, &key)?);
     }
-    let is_of_fifth = record.usage.is_none()
+    let has_old_form = record.usage.is_none()
         && !(record.sales.is_empty() && record.older.is_none() && record.totals.is_empty());
     let Some(mut account) = open(step, key, record, &known, &[])? else {
         return Ok(());
@@ -120,7 +120,7 @@ fn sweep_citizen(step: &mut Step<'_, '_>, key: Vec<u8>, value: Vec<u8>) -> Resul
     let is_due = register::erase_orders(&mut account.record, erased_ms)
         | register::erase_lapsed(step, &mut account.record, &known)?
         | earlier::erase_rows(&mut account.record, erased_ms);
-    let is_converted = is_of_fifth && account.is_sixth();
+    let is_converted = has_old_form && account.counts_by_fixed_days();
     if is_due
         || is_converted
         || account.is_redated
@@ -147,9 +147,10 @@ fn sweep_own_row(
         let request: UnsoldRequest = decode(key, value)?;
         request.times_ms().any(|at_ms| at_ms <= empty.deleted_ms())
     };
-    // From cluster version 6 on, an earlier row of this step may have had it erased.
+    // An earlier row of this step may have had it erased.
     if !is_due
-        || (step.facts.is_sixth() && step.overlay.get(key).map_err(CoreError::from)?.is_none())
+        || (step.facts.skips_erased_rows()
+            && step.overlay.get(key).map_err(CoreError::from)?.is_none())
     {
         return Ok(());
     }
@@ -162,7 +163,7 @@ fn sweep_own_row(
     } else {
         account.taken.requests.contains(&id)
     };
-    if account.is_sixth() && !is_taken {
+    if account.counts_own_rows() && !is_taken {
         return Err(rows::bad_record(&account.key, "has more rows than it counts").into());
     }
     Ok(store(step, account, known)?)
@@ -179,7 +180,7 @@ fn open(
     let is_retired = |it: Peppers| keys::epoch_of_citizen_key(&key) < Some(it.oldest_epoch());
     let is_changing = pepper::is_half_copied(&step.facts, &key, &record)
         || step.facts.peppers.is_some_and(is_retired);
-    if step.facts.is_sixth() && (is_changing || record.set_aside_ms.is_some()) {
+    if step.facts.skips_changing_records() && (is_changing || record.set_aside_ms.is_some()) {
         return Ok(None);
     }
     let mut account = step.account_of(key, record, known);
@@ -212,7 +213,7 @@ fn store(
 fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>, known: &KnownProgram) -> bool {
     let current = step.facts.peppers.filter(|it| Some(it.epoch) == epoch);
     let previous = current.and_then(|peppers| peppers.previous);
-    let kept_ms = if step.facts.is_sixth() {
+    let kept_ms = if step.facts.marks_copies_for_program_period() {
         known.program.horizons().pepper_ms
     } else if known.program.lists_limits() {
         i64::MAX
@@ -236,22 +237,8 @@ fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(),
         let Some(account) = open(step, record_key, record, &known, &[id])? else {
             return Ok(());
         };
-        let sold = if account.is_sixth() {
-            unconfirmed::sale_of(&account, &stored)
-        } else {
-            account.stored_sale(id)
-        };
-        let sold = sold.map(|index| &account.record.sales[index]);
-        let is_open = |sale: &&Sale| {
-            (account.is_sixth() || account.is_live(sale)) && settle::is_open_for(sale, &stored.slip)
-        };
-        let grant = sold.filter(is_open);
-        if let Some(grant) = grant.filter(|_| account.is_sixth() && stored.grant.is_none()) {
-            stored.grant = Some(grant.clone().into());
-            rows::store(step.overlay, key.clone(), &stored);
-        }
-        // It was sold online after all. Once that sale is erased, nothing would keep a confirmation from counting it twice.
-        sold.is_some() && grant.is_none()
+        // Once such a sale is erased, nothing would keep a confirmation from counting it twice.
+        was_sold_online(step, &account, &key, &mut stored)
     } else {
         stored.last_changed_ms() <= step.erased_through_ms(&known)
     };
@@ -259,6 +246,29 @@ fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(),
         step.overlay.delete(key);
     }
     Ok(())
+}
+
+/// Whether the awaited slip at `key` was sold online after all. If its sale is a grant that is still open, the slip stays and gets
+/// a copy of that grant, which may be erased first.
+fn was_sold_online(
+    step: &mut Step<'_, '_>,
+    account: &Account,
+    key: &[u8],
+    stored: &mut UnconfirmedSlip,
+) -> bool {
+    if !account.keeps_context_of_slips() {
+        return legacy::slips::was_sold_online(account, stored);
+    }
+    let Some(index) = unconfirmed::sale_of(account, stored) else {
+        return false;
+    };
+    let sale = &account.record.sales[index];
+    let is_open = settle::is_open_for(sale, &stored.slip);
+    if is_open && stored.grant.is_none() {
+        stored.grant = Some(sale.clone().into());
+        rows::store(step.overlay, key.to_vec(), &*stored);
+    }
+    !is_open
 }
 
 fn sweep_counted(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {

@@ -1,4 +1,4 @@
-//! What concerns the books of all sites of a shard, from cluster version 7 on: the events after which a closed day may read
+//! What concerns the books of all sites of a shard: the events after which a closed day may read
 //! differently, and the days that a new time zone must not reopen.
 
 use std::collections::BTreeMap;
@@ -16,6 +16,7 @@ use crate::{
     keys,
     ledger::{
         facts::ShardFacts,
+        legacy::versions,
         rows::{self, KnownProgram},
         step::Step,
     },
@@ -46,14 +47,16 @@ struct Disturbance {
 }
 
 impl BookNotes {
-    /// `None` before cluster version 7.
+    /// Reads the notes of a shard; `None` if its version keeps none.
     pub(crate) fn load(
         state: &dyn StateReader,
         shard: ShardId,
         facts: &ShardFacts,
     ) -> Result<Option<Self>, CoreError> {
         let load = || Ok(rows::load(state, &keys::book_notes(shard))?.unwrap_or_default());
-        facts.is_seventh().then(load).transpose()
+        versions::keeps_book_notes(facts.version)
+            .then(load)
+            .transpose()
     }
 
     /// From which instant on two histories of a shard may differ, Unix milliseconds: where the earliest repair, restore or correction
@@ -158,7 +161,7 @@ pub(crate) fn keep_closed(step: &mut Step<'_, '_>, new: &KnownProgram) -> Result
 }
 
 fn change(step: &mut Step<'_, '_>, change: impl FnOnce(&mut BookNotes)) -> Result<(), CoreError> {
-    if step.facts.is_seventh() {
+    if versions::keeps_book_notes(step.facts.version) {
         rows::update(step.overlay, keys::book_notes(step.shard), change)?;
     }
     Ok(())

@@ -1,0 +1,104 @@
+//! Only one file of `node/core` decides by the cluster version. All other code asks its named switches.
+
+use crate::{
+    report,
+    source::{Finding, SourceFile, files},
+};
+
+const CORE: &str = "node/core/src";
+
+const SWITCHES: &str = "node/core/src/ledger/legacy/versions.rs";
+
+/// These handle versions as data, and choose no behaviour: one says from which version on a command may be in the log, and the
+/// other raises the version of the cluster.
+const BOOKKEEPING: [&str; 2] = [
+    "node/core/src/version.rs",
+    "node/core/src/system/upgrade.rs",
+];
+
+const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
+
+/// Parts of an expression that is a cluster version. Programs and views have a `version` too, so that word alone says nothing.
+const OPERANDS: [&str; 3] = ["facts.version", "cluster_version", "ClusterVersion"];
+
+#[test]
+fn only_the_switches_compare_cluster_versions() {
+    let files = files(&[CORE], &["rs"]);
+    for path in BOOKKEEPING.into_iter().chain([SWITCHES]) {
+        assert!(
+            files.iter().any(|file| file.path == path),
+            "{path} is missing"
+        );
+    }
+    report(
+        files.iter().flat_map(comparisons).collect(),
+        &format!("Add a switch to {SWITCHES} that is named after the behaviour, and ask that."),
+    );
+}
+
+/// Finds the lines of production code that compare a cluster version, or name a particular one.
+fn comparisons(file: &SourceFile) -> Vec<Finding> {
+    if file.is_test() || file.path == SWITCHES || BOOKKEEPING.contains(&file.path.as_str()) {
+        return Vec::new();
+    }
+    let code = file.production_code();
+    // rustfmt puts white space around an operator, and none around the brackets of a generic type.
+    let words: Vec<(usize, &str)> = (1..)
+        .zip(code.lines())
+        .flat_map(|(line, text)| text.split_whitespace().map(move |word| (line, word)))
+        .collect();
+    let is_operator = |at: usize| {
+        words
+            .get(at)
+            .is_some_and(|(_, word)| COMPARISONS.contains(word))
+    };
+    let mut found = Vec::new();
+    for (at, &(line, word)) in words.iter().enumerate() {
+        let is_compared = is_operator(at + 1) || at.checked_sub(1).is_some_and(is_operator);
+        let is_version = OPERANDS.iter().any(|operand| word.contains(operand));
+        let is_renamed = word.ends_with("ClusterVersion")
+            && words.get(at + 1).is_some_and(|(_, next)| *next == "as");
+        if names_a_version(word) || is_renamed || (is_version && is_compared) {
+            found.push(file.at(line, word));
+        }
+    }
+    found.dedup_by(|one, other| one.place == other.place);
+    found
+}
+
+/// The first version is exempt, because code passes it to mean "whatever the shard has".
+fn names_a_version(word: &str) -> bool {
+    let word = word.replace("ClusterVersion::FIRST", "");
+    word.contains("ClusterVersion::") || word.contains("ClusterVersion(")
+}
+
+#[test]
+fn comparisons_of_cluster_versions_are_found() {
+    const SALE: &str = "node/core/src/ledger/sales/sale.rs";
+    let count = |path: &str, text: &str| {
+        let (path, text) = (path.to_owned(), text.to_owned());
+        comparisons(&SourceFile { path, text }).len()
+    };
+    for text in [
+        "if step.facts.version >= ClusterVersion::SIXTH {}",
+        "if version > ClusterVersion::FIRST {}",
+        "if view.cluster_version.get() < 4 {}",
+        "let is_new = needed\n    <= self.facts.version;",
+        "matches!(version, ClusterVersion(6))",
+        "use quorate_proto::ids::ClusterVersion as V;",
+    ] {
+        assert_eq!(count(SALE, text), 1, "{text}");
+        assert_eq!(count(SWITCHES, text), 0, "{text}");
+        assert_eq!(count("node/core/src/system/tests.rs", text), 0, "{text}");
+    }
+    for text in [
+        "if step.facts.keeps_books() && stored.version() < program.version() {}",
+        "fn of(version: ClusterVersion) -> Option<ClusterVersion> {}",
+        "facts.version = facts.version.max(version);",
+        "Step::new(overlay, shard, ClusterVersion::FIRST, now_ms)",
+        "// facts.version >= ClusterVersion::SIXTH",
+        "#[cfg(test)]\nmod tests { const V: ClusterVersion = ClusterVersion::SIXTH; }",
+    ] {
+        assert_eq!(count(SALE, text), 0, "{text}");
+    }
+}

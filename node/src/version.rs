@@ -1,4 +1,5 @@
-//! The cluster version as this node knows it, and the versions that it supports.
+//! The cluster version as this node knows it, the versions that it supports, and the switches for what a node does only from
+//! some version on. The switches of the ledger are in `node/core/src/ledger/legacy/versions.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -35,4 +36,34 @@ impl KnownVersion {
         self.cluster.fetch_max(cluster.get(), Ordering::Relaxed);
         Ok(())
     }
+}
+
+/// Whether every node can call back to the address of a node that joins. Builds of version 1 cannot.
+pub(crate) fn can_call_back(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::SECOND
+}
+
+/// Whether the view has a founding id, and its programs have the rules of their time zones. Version 1 has neither.
+pub(crate) fn completes_view(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::SECOND
+}
+
+/// Whether the view lists the nodes that do not answer. Version 1 has no such list.
+pub(crate) fn lists_unresponsive_nodes(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::SECOND
+}
+
+/// Whether leaders count denied checks. Versions 1 and 2 have no command for the counts.
+pub(crate) fn counts_denied_checks(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::THIRD
+}
+
+/// Whether leaders drive sweeps. Before version 4, a row is erased only when a command writes to its holder or site.
+pub(crate) fn has_sweeps(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::FOURTH
+}
+
+/// Whether a shard can have records that are set aside. Before version 6, such a record fails its batch.
+pub(crate) fn sets_bad_records_aside(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::SIXTH
 }

@@ -6,11 +6,12 @@
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_proto::cluster::{ClusterView, NodeInfo};
-use quorate_proto::ids::{ClusterVersion, NodeId};
+use quorate_proto::ids::NodeId;
 use quorate_proto::internal::NodeProcess;
 
 use crate::limits;
 use crate::system::System;
+use crate::version::can_call_back;
 
 /// What answers in this node's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,8 +50,7 @@ pub(super) async fn check(node: &NodeInfo, round: usize, system: &System) -> Fou
         }
     }
     let found = ask_witnesses(&node.address, round, system).await;
-    // Builds of the first cluster version cannot call back.
-    let is_mixed = view.is_some_and(|map| map.view().cluster_version < ClusterVersion::SECOND);
+    let is_mixed = view.is_some_and(|map| !can_call_back(map.view().cluster_version));
     if found == Found::NoWitness && is_mixed {
         let found = system.identify(node.id, node.address.clone()).await;
         return judge(found, &node.address, system);

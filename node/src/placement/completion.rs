@@ -7,11 +7,12 @@ use std::sync::Arc;
 
 use quorate_link::env::Env;
 use quorate_proto::cluster::{ClusterView, SystemCommand};
-use quorate_proto::ids::{ClusterVersion, FoundingId};
+use quorate_proto::ids::FoundingId;
 use quorate_proto::program::ZoneRules;
 
 use crate::limits;
 use crate::system::System;
+use crate::version::completes_view;
 
 /// Proposes what is missing whenever this node leads the system shard. Runs until the node stops.
 pub(crate) async fn run_view_completion(system: Arc<System>) {
@@ -33,7 +34,7 @@ pub(crate) async fn run_view_completion(system: Arc<System>) {
 }
 
 fn missing(view: &ClusterView, env: &Env) -> Option<SystemCommand> {
-    if view.cluster_version < ClusterVersion::SECOND {
+    if !completes_view(view.cluster_version) {
         return None;
     }
     if view.founding.is_none() {

@@ -9,11 +9,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_proto::cluster::{ClusterView, SystemCommand};
-use quorate_proto::ids::{ClusterVersion, NodeId};
+use quorate_proto::ids::NodeId;
 
 use crate::limits;
 use crate::links::PeerLinks;
 use crate::system::System;
+use crate::version::lists_unresponsive_nodes;
 
 /// Runs until the node stops. `longest`: how long a node may be silent before it is replaced; `None`: it never is.
 pub(crate) async fn run_silence_watch(
@@ -71,7 +72,7 @@ fn unresponsive(
     };
     let others = view.nodes.iter().map(|it| it.id).filter(|it| *it != this);
     let nodes: Vec<NodeId> = others.filter(is_unresponsive).collect();
-    let is_news = view.cluster_version >= ClusterVersion::SECOND && nodes != view.unresponsive;
+    let is_news = lists_unresponsive_nodes(view.cluster_version) && nodes != view.unresponsive;
     is_news.then_some(SystemCommand::NodesUnresponsive { nodes })
 }
 
@@ -137,6 +138,7 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use quorate_proto::cluster::NodeInfo;
+    use quorate_proto::ids::ClusterVersion;
     use quorate_proto::version::SupportedVersions;
 
     use super::*;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use quorate_core::ReadError;
 use quorate_core::ledger::{Answerer, CheckCounter};
 use quorate_proto::encoding;
-use quorate_proto::ids::{ClusterVersion, Epoch, ShardId};
+use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::internal::{QueryReply, refusal, shard_reply};
 use quorate_proto::log::LogWatermark;
 use quorate_proto::query::{Answer, Query};
@@ -24,6 +24,7 @@ use super::request_queue::{PendingQuery, QueuedQuery};
 use crate::limits;
 use crate::raft::{Group, ReadRefused};
 use crate::system::System;
+use crate::version::counts_denied_checks;
 
 /// Answers the queries of one shard until its queue is closed.
 pub(super) async fn run_reader(
@@ -77,7 +78,7 @@ pub(super) async fn run_reader(
             confirmed = Err(ReadRefused(None));
         }
         end_step(&mut queries, "confirm leadership");
-        let can_count = group.cluster_version() >= ClusterVersion::THIRD;
+        let can_count = counts_denied_checks(group.cluster_version());
         let counter = can_count.then_some(&mut counts.counter);
         answer_or_refuse(&group, queries, confirmed, counter, &system);
     }

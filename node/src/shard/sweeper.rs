@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use quorate_core::ledger;
 use quorate_proto::command::{Command, CommandBody};
-use quorate_proto::ids::{ClusterVersion, Epoch, ShardId};
+use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::limits::TIME_MS_MAX;
 
 use super::outbox_relay::apply;
 use super::replica_set::ReplicaSet;
 use crate::limits;
 use crate::raft::Group;
+use crate::version::has_sweeps;
 
 /// A shard that this node leads. Times are monotonic.
 #[derive(Clone, Copy)]
@@ -67,7 +68,7 @@ pub(crate) async fn run_sweeper(replicas: Arc<ReplicaSet>, interval: Duration, c
 /// `None` unless this replica leads a data shard of a cluster version that has sweeps.
 fn term_as_sweeping_leader(group: &Group) -> Option<u64> {
     let leadership = group.leadership().borrow().clone();
-    let sweeps = !group.shard().is_system() && group.cluster_version() >= ClusterVersion::FOURTH;
+    let sweeps = !group.shard().is_system() && has_sweeps(group.cluster_version());
     (sweeps && leadership.here).then_some(leadership.term)
 }
 

@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, select_all};
 use quorate_proto::cluster::{ProtectedChange, SettingChange, SystemCommand, SystemOutcome};
-use quorate_proto::ids::{ClusterVersion, NodeId};
+use quorate_proto::ids::NodeId;
 use quorate_proto::program::ZoneRules;
 
 use super::System;
 use crate::calls::SystemError;
 use crate::limits;
 use crate::raft::{Applied, CheckedProposal, Proposed};
+use crate::version::completes_view;
 
 impl System {
     /// Proposes through the leader, on this node or another one. Repeats the proposal until it is decided or
@@ -87,7 +88,7 @@ impl System {
             ..
         } = change
             && let Some(map) = &*self.views.borrow()
-            && map.view().cluster_version >= ClusterVersion::SECOND
+            && completes_view(map.view().cluster_version)
             && map.program(&program.id()).is_none()
             && let Some(rules) = ZoneRules::bundled(program.time_zone())
             && let Some(complete) = program.with_zone_rules(&rules)

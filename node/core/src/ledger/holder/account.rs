@@ -55,9 +55,9 @@ pub(crate) struct Account {
     pub(crate) is_redated: bool,
 }
 
-/// What a request id was used for.
+/// What a request id was used for. The numbers are indexes into the record's sales or denials, and into a sale's void attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Known {
+pub(crate) enum RequestUse {
     Sale { index: usize },
     Denial { index: usize },
     Void { sale: usize, attempt: usize },
@@ -259,18 +259,18 @@ impl Account {
 
     /// What this request id was used for inside the retention time. An attempt to undo a sale expires by its own time,
     /// which may be later than that of the sale.
-    pub(crate) fn known(&self, id: RequestId) -> Option<Known> {
+    pub(crate) fn use_of(&self, id: RequestId) -> Option<RequestUse> {
         let live_from = self.live_sales_from();
         for (index, sale) in self.record.sales.iter().enumerate() {
             if sale.request_id == id && index >= live_from {
-                return Some(Known::Sale { index });
+                return Some(RequestUse::Sale { index });
             }
             let mut attempts = sale.void_attempts.iter();
             let attempt = attempts.position(|attempt| {
                 attempt.request_id == id && attempt.decided_at_ms > self.expired_ms
             });
             if let Some(attempt) = attempt {
-                return Some(Known::Void {
+                return Some(RequestUse::Void {
                     sale: index,
                     attempt,
                 });
@@ -279,12 +279,12 @@ impl Account {
                 .settlement()
                 .is_some_and(|it| it.request_id == id && self.is_recent(it.decided_at_ms))
             {
-                return Some(Known::Settlement { sale: index });
+                return Some(RequestUse::Settlement { sale: index });
             }
         }
         let mut denials = self.record.denials.iter();
         let index = denials.position(|it| it.request_id == id && self.is_recent(it.decided_at_ms));
-        index.map(|index| Known::Denial { index })
+        index.map(|index| RequestUse::Denial { index })
     }
 
     /// The instant at which a sale is decided: now, or a little later, so that every void and settlement before it has an

@@ -85,7 +85,7 @@ fn repeat(account: &Account, command: &GiveGrant) -> Result<Option<GrantOutcome>
             Ok(Some(GrantOutcome::given(lines, order, true)))
         }
         Some(_) => Err(conflict("another grant")),
-        None if account.known(command.request_id).is_some() => {
+        None if account.use_of(command.request_id).is_some() => {
             Err(conflict("a sale or its correction"))
         }
         None => Ok(None),

@@ -19,7 +19,7 @@ use crate::{
     ledger::{
         errors::{Undecided, conflict, unknown_program},
         holder::{
-            account::{Account, Known},
+            account::{Account, RequestUse},
             earlier::Then,
             history,
             record::{Denial, DenialDetails},
@@ -43,8 +43,8 @@ pub(crate) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Ou
     let sale = &command.sale;
     let key = keys::citizen(&sale.citizen, &sale.program);
     let mut account = step.account(key, &known, &[*request_id])?;
-    if let Some(earlier) = account.known(*request_id) {
-        return repeat(step, &account, sale, &known, earlier);
+    if let Some(first_use) = account.use_of(*request_id) {
+        return repeat(step, &account, sale, &known, first_use);
     }
     if account.was_voided_early(*request_id, sale.site.code) {
         return Err(conflict("a sale that was undone before it arrived").into());
@@ -185,20 +185,22 @@ fn repeat(
     account: &Account,
     sale: &SaleRequest,
     known: &KnownProgram,
-    earlier: Known,
+    first_use: RequestUse,
 ) -> Result<Outcome, Undecided> {
     let (record, content, state) = (&account.record, Content::from(sale), step.listed_from());
-    let (verdict, sold) = match earlier {
-        Known::Sale { index } if Content::from(&record.sales[index]) == content => {
+    let (verdict, sold) = match first_use {
+        RequestUse::Sale { index } if Content::from(&record.sales[index]) == content => {
             let verdict = history::grant_verdict(state, account, index, known)?;
             (verdict, Some(&record.sales[index]))
         }
-        Known::Denial { index } if Content::from(&record.denials[index]) == content => {
+        RequestUse::Denial { index } if Content::from(&record.denials[index]) == content => {
             (history::denial_verdict(state, account, index, known)?, None)
         }
-        Known::Sale { .. } | Known::Denial { .. } => return Err(conflict("another sale").into()),
-        Known::Void { .. } => return Err(conflict("a void").into()),
-        Known::Settlement { .. } => return Err(conflict("a settlement").into()),
+        RequestUse::Sale { .. } | RequestUse::Denial { .. } => {
+            return Err(conflict("another sale").into());
+        }
+        RequestUse::Void { .. } => return Err(conflict("a void").into()),
+        RequestUse::Settlement { .. } => return Err(conflict("a settlement").into()),
     };
     Ok(Outcome::Record(RecordOutcome {
         verdict,

@@ -18,7 +18,7 @@ use crate::{
     ledger::{
         errors::{Undecided, conflict, unknown_program},
         holder::{
-            account::{Account, Known},
+            account::{Account, RequestUse},
             earlier::Then,
         },
         legacy,
@@ -36,12 +36,12 @@ pub(crate) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Ou
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;
-    if let Some(earlier) = account.known(command.request_id) {
-        return repeat(step, &account, command, &known, earlier);
+    if let Some(first_use) = account.use_of(command.request_id) {
+        return repeat(step, &account, command, &known, first_use);
     }
     let at_ms = account.void_decision_ms();
     let refuse = |refusal, lines| Ok(answer(Some(refusal), lines, at_ms, false));
-    let Some(Known::Sale { index }) = account.known(command.sale_request_id) else {
+    let Some(RequestUse::Sale { index }) = account.use_of(command.sale_request_id) else {
         return refuse(SettleRefusal::SaleNotFound, Vec::new());
     };
     let sale = &account.record.sales[index];
@@ -270,9 +270,9 @@ fn repeat(
     account: &Account,
     command: &SettleSale,
     known: &KnownProgram,
-    earlier: Known,
+    first_use: RequestUse,
 ) -> Result<Outcome, Undecided> {
-    let Known::Settlement { sale } = earlier else {
+    let RequestUse::Settlement { sale } = first_use else {
         return Err(conflict("a sale or a void").into());
     };
     let sale = &account.record.sales[sale];

@@ -24,7 +24,7 @@ use crate::{
     ledger::{
         errors::Undecided,
         holder::{
-            account::{Account, Known},
+            account::{Account, RequestUse},
             earlier::Then,
         },
         rows::KnownProgram,
@@ -72,8 +72,10 @@ pub(crate) fn record(
     let remaining = account.remaining(&known, claims, slip.sale.goods.product, step.now_ms)?;
     let is_late = command.sold_at_ms <= step.now_ms.saturating_sub(limits::RETENTION_MS);
     let grant = open_grant(&account, &slip).filter(|_| late == Late::Accepted || !is_late);
-    match account.known(command.request_id).or(grant) {
-        Some(Known::Sale { index }) if settle::is_open_for(&account.record.sales[index], &slip) => {
+    match account.use_of(command.request_id).or(grant) {
+        Some(RequestUse::Sale { index })
+            if settle::is_open_for(&account.record.sales[index], &slip) =>
+        {
             if unconfirmed::needs_review(step, &account, &known, &slip)? {
                 return Ok(unconfirmed::keep(step, &account, &known, slip, remaining)?);
             }
@@ -91,19 +93,19 @@ pub(crate) fn record(
                 &known,
             )?);
         }
-        Some(Known::Sale { index }) => {
+        Some(RequestUse::Sale { index }) => {
             step.remind_site(&account.record.sales[index], &known);
             return Ok(repeat(&account.record.sales[index], &slip, remaining));
         }
-        Some(Known::Void { .. }) => {
+        Some(RequestUse::Void { .. }) => {
             return Ok(rejected(SlipRejection::RequestIdConflict, remaining));
         }
         // The slip that has settled a sale is known for longer than the sale.
-        Some(Known::Settlement { sale }) => {
+        Some(RequestUse::Settlement { sale }) => {
             return Ok(repeat(&account.record.sales[sale], &slip, remaining));
         }
         // Denied online and sold all the same: the sale replaces the denial.
-        Some(Known::Denial { index }) => drop(account.record.denials.remove(index)),
+        Some(RequestUse::Denial { index }) => drop(account.record.denials.remove(index)),
         None => {}
     }
     if is_late {
@@ -136,13 +138,13 @@ pub(crate) fn record(
 }
 
 /// The grant that this slip settles. A grant waits for the slip of its own day also after it has expired.
-fn open_grant(account: &Account, slip: &RecordSlip) -> Option<Known> {
+fn open_grant(account: &Account, slip: &RecordSlip) -> Option<RequestUse> {
     let index = account
         .stored_sale(slip.request_id)
         .filter(|_| account.settles_expired_grants())?;
     let sale = &account.record.sales[index];
     let is_of_its_day = slip.sold_at_ms <= sale.reported_ms() + limits::SETTLE_MS_MAX;
-    (is_of_its_day && settle::is_open_for(sale, slip)).then_some(Known::Sale { index })
+    (is_of_its_day && settle::is_open_for(sale, slip)).then_some(RequestUse::Sale { index })
 }
 
 /// Every sale that was made after this instant is found by its request id, whatever periods its program has had. Unix milliseconds.

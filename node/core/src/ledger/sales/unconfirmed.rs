@@ -25,7 +25,7 @@ use crate::{
     ledger::{
         errors::{Undecided, check_owner, conflict, unknown_program},
         holder::{
-            account::{self, Account, Known, Retired},
+            account::{self, Account, RequestUse, Retired},
             earlier::Then,
             pepper,
         },
@@ -283,10 +283,10 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
     let is_open = |index: &usize| settle::is_open_for(&account.record.sales[*index], &stored.slip);
     let grant = sold.filter(|index| account.keeps_context_of_slips() && is_open(index));
     match grant
-        .map(|index| Known::Sale { index })
-        .or(account.known(command.request_id))
+        .map(|index| RequestUse::Sale { index })
+        .or(account.use_of(command.request_id))
     {
-        Some(Known::Sale { index }) if is_open(&index) => {
+        Some(RequestUse::Sale { index }) if is_open(&index) => {
             step.overlay.delete(row);
             let then = held(
                 step,
@@ -304,13 +304,13 @@ fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome,
             )?);
         }
         // Sold online after all, under a rule that allows as much.
-        Some(Known::Sale { .. }) => {
+        Some(RequestUse::Sale { .. }) => {
             step.overlay.delete(row);
             return repeat(&account, command, &known, step.now_ms);
         }
-        Some(Known::Void { .. }) => return Err(conflict("a void").into()),
-        Some(Known::Settlement { .. }) => return Err(conflict("a settlement").into()),
-        Some(Known::Denial { index }) => drop(account.record.denials.remove(index)),
+        Some(RequestUse::Void { .. }) => return Err(conflict("a void").into()),
+        Some(RequestUse::Settlement { .. }) => return Err(conflict("a settlement").into()),
+        Some(RequestUse::Denial { index }) => drop(account.record.denials.remove(index)),
         None if step.facts.reviews_late_slips() && sold.is_some() => {
             step.overlay.delete(row);
             return Ok(answer(SlipResult::Duplicate, 0));
@@ -407,7 +407,7 @@ fn repeat(
     known: &KnownProgram,
     now_ms: i64,
 ) -> Result<Outcome, Undecided> {
-    if let Some(Known::Sale { index }) = account.known(command.request_id)
+    if let Some(RequestUse::Sale { index }) = account.use_of(command.request_id)
         && command.confirmed
     {
         let sale = &account.record.sales[index];

@@ -13,7 +13,7 @@ use crate::{
     ledger::{
         errors::{Undecided, conflict, unknown_program},
         holder::{
-            account::{Account, Known},
+            account::{Account, RequestUse},
             outside,
             record::EarlyVoid,
         },
@@ -35,8 +35,8 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;
-    if let Some(earlier) = account.known(command.request_id) {
-        return repeat(step, &account, command, &known, earlier);
+    if let Some(first_use) = account.use_of(command.request_id) {
+        return repeat(step, &account, command, &known, first_use);
     }
     let at_ms = account.void_decision_ms();
     let sale_request_id = command.sale_request_id;
@@ -47,14 +47,14 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
             sale.voided_at_ms.is_some_and(|it| today.contains(it))
         })?;
     }
-    let named = account.known(sale_request_id);
-    let Some(Known::Sale { index }) = named else {
+    let sale_use = account.use_of(sale_request_id);
+    let Some(RequestUse::Sale { index }) = sale_use else {
         let remaining = account.remaining(&known, command.claims, None, at_ms)?;
         // A denial can be dropped, and its request would then be decided again.
-        let is_denied =
-            account.remembers_voids_of_denials() && matches!(named, Some(Known::Denial { .. }));
+        let is_denied = account.remembers_voids_of_denials()
+            && matches!(sale_use, Some(RequestUse::Denial { .. }));
         if let VoidBy::Site(site_code) = &command.by
-            && (named.is_none() || is_denied)
+            && (sale_use.is_none() || is_denied)
             && step.facts.remembers_early_voids()
             && !account.was_voided_early(sale_request_id, *site_code)
         {
@@ -75,6 +75,7 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
         }));
     };
 
+    // A refused attempt is stored too, so that repeating it gives the same answer.
     let sale = &account.record.sales[index];
     let refused = refusal(&account, sale, &command.by, &known.calendar, at_ms)?;
     account.change_sale(index, |sale| {
@@ -98,6 +99,7 @@ pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcom
     sale.void_attempts[newest].more_remaining = remaining;
     let outcome = outcome(sale, newest, &known, false);
     if refused.is_none() {
+        // The goods return to the stock, and the room in the ration may clear the flags of other sales.
         step.note_void(sale, reference, &known, at_ms)?;
         let void = sale.void_attempts[newest].clone();
         unconfirmed::end_review(step, &account, sale_request_id, void)?;
@@ -160,9 +162,9 @@ fn repeat(
     account: &Account,
     command: &VoidSale,
     known: &KnownProgram,
-    earlier: Known,
+    first_use: RequestUse,
 ) -> Result<Outcome, Undecided> {
-    let Known::Void { sale, attempt } = earlier else {
+    let RequestUse::Void { sale, attempt } = first_use else {
         return Err(conflict("a sale").into());
     };
     let sale = &account.record.sales[sale];

@@ -29,7 +29,7 @@ use crate::{
         errors::{Undecided, is_set_aside, unknown_program},
         facts::ShardFacts,
         holder::{
-            account::{Account, Known},
+            account::{Account, RequestUse},
             earlier::Then,
             pepper,
             record::CitizenRecord,
@@ -227,7 +227,7 @@ impl Comparison<'_, '_, '_> {
     /// A terminal repeats a request only if it has no answer, so the clerk has seen this denial and not the grant.
     fn was_denied_later(&self) -> bool {
         let sale = &self.kept.sale;
-        let Some(Known::Denial { index }) = self.account.known(sale.request_id) else {
+        let Some(RequestUse::Denial { index }) = self.account.use_of(sale.request_id) else {
             return false;
         };
         sale.kind == SaleKind::Online
@@ -327,7 +327,7 @@ impl Comparison<'_, '_, '_> {
     /// The original request, unless the record has refused it, such as for being late. Otherwise an operator's correction, whose
     /// id follows from that of the sale.
     fn request(&self, original: Option<(RequestId, &VoidBy)>, tag: [u8; 4]) -> (RequestId, VoidBy) {
-        if let Some((id, by)) = original.filter(|(id, _)| self.account.known(*id).is_none()) {
+        if let Some((id, by)) = original.filter(|(id, _)| self.account.use_of(*id).is_none()) {
             return (id, by.clone());
         }
         let sale = self.kept.sale.request_id;

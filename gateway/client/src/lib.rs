@@ -50,6 +50,7 @@ mod history;
 mod holder;
 mod import;
 pub mod key_file;
+mod legacy;
 mod line;
 mod list_line;
 mod liveness;

@@ -14,11 +14,10 @@ use crate::{
     error::{MalformedAnswer, ReadError, Rejection},
     national_id::NationalId,
     rpc::RationClient,
-    sale::SaleRequest,
     terminal::Terminal,
 };
 
-/// What [`Terminal::sale`] fills in.
+/// What a terminal fills in for its sales.
 #[derive(Clone, Debug)]
 pub(crate) struct SaleDefaults {
     /// `None`: the default program of the cluster.
@@ -36,25 +35,6 @@ impl Default for SaleDefaults {
 }
 
 impl Terminal {
-    /// A sale of the first product of [its program](Terminal::program), to the person with this number as it was typed or
-    /// scanned. Nothing is checked or recorded yet.
-    ///
-    /// # Errors
-    /// Those of [`Terminal::program`].
-    pub async fn sale(
-        &self,
-        number: &str,
-        quantity: u32,
-        time_limit: Duration,
-    ) -> Result<SaleRequest, ReadError> {
-        let program = self.program(time_limit).await?;
-        Ok(SaleRequest::new(
-            self.id_for(number, program),
-            program,
-            quantity,
-        ))
-    }
-
     /// The ID or card that was typed or scanned; see [`NationalId::for_program`]. The schemes of a program are known after the first
     /// login. Until then, an ID has the scheme that this terminal was given.
     #[must_use]

@@ -5,10 +5,7 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use quorate_proto::admin::{
-    FileRow, ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
-    ImportedRow,
-};
+use quorate_proto::admin::{FileRow, ImportRowsRequest, ImportRowsResponse};
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -41,7 +38,7 @@ pub struct RegisterImportError {
 }
 
 /// The request of a call that imports rows.
-trait Call: Clone + Send + Sized + 'static {
+pub(crate) trait Call: Clone + Send + Sized + 'static {
     type Row: Clone + Send;
     type Answer: Send;
 
@@ -69,25 +66,10 @@ struct Import<C: Call, Answered> {
 }
 
 impl Operator {
-    /// Imports batches of rows until their channel is closed. Each has at most 10,000 rows. `start` names the program and the date
-    /// of the file; its own rows come first. `answered` receives the response to each batch, once and in order. A gateway that is
-    /// silent for `silence_max`, but at least five seconds, counts as lost; one that waits for sales is not silent.
-    ///
-    /// # Errors
-    /// See [`RegisterImportError`].
-    pub async fn import_register(
-        &self,
-        mut start: ImportRegisterRequest,
-        batches: mpsc::Receiver<Vec<ImportedRow>>,
-        silence_max: Duration,
-        answered: impl FnMut(ImportRegisterResponse) + Send,
-    ) -> Result<(), RegisterImportError> {
-        let first = std::mem::take(&mut start.rows);
-        self.import(start, first, batches, silence_max, answered)
-            .await
-    }
-
-    /// As [`Self::import_register`], for a plan or a numbered import. The batches count from 0, and none may be empty.
+    /// Sends batches of rows for a plan or a numbered import, until their channel is closed. The batches count from 0; each has at
+    /// most 10,000 rows, and none may be empty. The rows of `start` come first. `answered` receives the response to each batch, once
+    /// and in order. A gateway that is silent for `silence_max`, but at least five seconds, counts as lost; one that waits for sales
+    /// is not silent.
     ///
     /// # Errors
     /// See [`RegisterImportError`].
@@ -103,7 +85,7 @@ impl Operator {
             .await
     }
 
-    async fn import<C: Call>(
+    pub(crate) async fn import<C: Call>(
         &self,
         start: C,
         first: Vec<C::Row>,
@@ -199,29 +181,6 @@ async fn next_answer<C: Call>(
             Some(answer) => return Ok(answer),
             None => return Err(Status::unavailable("the stream ended early")),
         }
-    }
-}
-
-impl Call for ImportRegisterRequest {
-    type Row = ImportedRow;
-    type Answer = ImportRegisterResponse;
-
-    fn batch(_: u32, rows: Vec<ImportedRow>) -> Self {
-        Self {
-            rows,
-            ..Self::default()
-        }
-    }
-
-    async fn open(
-        client: &mut AdminClient,
-        requests: Request<ReceiverStream<Self>>,
-    ) -> Result<Response<Streaming<Self::Answer>>, Status> {
-        client.import_register(requests).await
-    }
-
-    fn is_heartbeat(answer: &Self::Answer) -> bool {
-        answer.is_heartbeat
     }
 }
 

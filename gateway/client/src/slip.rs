@@ -51,19 +51,7 @@ pub struct NotASlip;
 
 impl SignedSlip {
     /// Seals the ID and signs the slip. Sealing is randomised: two slips of one sale differ in their sealed ID.
-    ///
-    /// # Errors
-    /// See [`SealError`].
-    pub fn write(
-        paper: &PaperSale,
-        by: &TerminalIdentity,
-        key: &SealingKey,
-        env: &Env,
-    ) -> Result<Self, SealError> {
-        Self::write_lines(paper, &[], None, by, key, env)
-    }
-
-    /// The same with lines and an exception. `lines`, if there are any, replace the product and quantity of the sale.
+    /// `lines`, if there are any, replace the product and quantity of the sale.
     ///
     /// # Errors
     /// See [`SealError`].

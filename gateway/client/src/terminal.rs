@@ -24,7 +24,7 @@ use crate::{
     pause::{self, Recorded},
     programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
-    sale::{RecordedSale, SaleRequest},
+    sale::RecordedSale,
     session::{SessionKeeper, TerminalIdentity, timed},
     trace::add_traceparent,
     turn::Turn,
@@ -158,19 +158,8 @@ impl Terminal {
         Ok(())
     }
 
-    /// Asks whether the sale would be granted here and now. Records nothing.
-    ///
-    /// # Errors
-    /// See [`ReadError`]; a denial is an answer.
-    pub fn check(
-        &self,
-        sale: &SaleRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
-        self.send_check(sale.to_check(), time_limit)
-    }
-
-    /// As [`Terminal::check`]. The verdict's `lines` and `standings` say what is left, if the program takes lines.
+    /// Asks whether the order would be granted here and now. Records nothing. The verdict's `lines` and `standings` say what is
+    /// left, if the program takes lines.
     ///
     /// # Errors
     /// See [`ReadError`]; a denial is an answer.
@@ -182,7 +171,7 @@ impl Terminal {
         self.send_check(order.to_check(), time_limit)
     }
 
-    fn send_check(
+    pub(crate) fn send_check(
         &self,
         request: v1::CheckRequest,
         time_limit: Duration,
@@ -202,20 +191,8 @@ impl Terminal {
         })
     }
 
-    /// Decides and records a sale. The caller keeps `request_id` until it knows the outcome.
-    ///
-    /// # Errors
-    /// See [`WriteError`]; a denial is an answer.
-    pub fn record(
-        &self,
-        request_id: RequestId,
-        sale: &SaleRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        self.send_record(request_id, sale.to_record(request_id), time_limit)
-    }
-
-    /// As [`Terminal::record`]. With `or_less`, hand over no more than the quantity in the verdict's `lines`.
+    /// Decides and records a sale. The caller keeps `request_id` until it knows the outcome. With `or_less`,
+    /// hand over no more than the quantity in the verdict's `lines`.
     ///
     /// # Errors
     /// See [`WriteError`]; a denial is an answer.
@@ -228,7 +205,7 @@ impl Terminal {
         self.send_record(request_id, order.to_record(request_id), time_limit)
     }
 
-    fn send_record(
+    pub(crate) fn send_record(
         &self,
         request_id: RequestId,
         request: v1::RecordRequest,

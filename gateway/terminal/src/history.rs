@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Asks whether the cluster may have lost the settled slips of a journal; then they wait again. Also removes those that are too
-/// old. [`hand_in`](crate::hand_in) does this, and so does [`PointOfSale::sell`](crate::PointOfSale::sell) after an online sale.
+/// old. [`hand_in`](crate::hand_in) does this, and so does [`sell_order`](crate::PointOfSale::sell_order) after an online sale.
 ///
 /// # Errors
 /// No gateway has said what the history is.

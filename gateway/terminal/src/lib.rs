@@ -2,7 +2,7 @@
 //!
 //! [`PointOfSale`] sells: online if a gateway answers, on paper if none does. [`Journal`] keeps the slips in a file of
 //! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
-//! as often as necessary. [`PointOfSale::undo_sale`] undoes a sale, and [`PointOfSale::review`] applies the stored rule to a sale;
+//! as often as necessary. [`PointOfSale::undo_sale`] undoes a sale, and [`PointOfSale::review_order`] applies the stored rule to a sale;
 //! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
 //! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] also serve decimals, baskets, cards and pumps.
 //! [`Slips::open_sales`] lists what is still to be settled, and [`Slips::problems`] what needs a person.
@@ -49,6 +49,7 @@ mod goods;
 mod hand_in;
 mod history;
 mod journal;
+mod legacy;
 pub mod limits;
 mod memory;
 mod offline;

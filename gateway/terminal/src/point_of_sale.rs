@@ -16,8 +16,8 @@ mod void;
 use std::time::Duration;
 
 use quorate_client::{
-    IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SaleRequest,
-    SessionError, SignedSlip, WriteError,
+    IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SessionError,
+    SignedSlip, WriteError,
 };
 use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
@@ -157,12 +157,6 @@ impl<O: Online> PointOfSale<O> {
             .map(|it| it.id))
     }
 
-    /// Applies the stored rule to a sale, without a gateway. Show its objections to the clerk before a sale on paper.
-    #[must_use]
-    pub fn review(&self, sale: &SaleRequest) -> Review {
-        self.review_order(&sale.clone().into(), None)
-    }
-
     /// The ID or card that was typed or scanned, by what the journal knows of the program; see [`NationalId::for_program`].
     #[must_use]
     pub fn id_for(&self, typed: &str, program: ProgramId, preferred_scheme: &str) -> NationalId {
@@ -170,7 +164,8 @@ impl<O: Online> PointOfSale<O> {
         NationalId::for_program(typed, preferred_scheme, journal.slips().summary(program))
     }
 
-    /// The same for an order; see [`Slips::review_order`].
+    /// Applies the stored rule to an order, without a gateway; see [`Slips::review_order`]. Show its objections to the clerk before a
+    /// sale on paper.
     #[must_use]
     pub fn review_order(&self, order: &Order, request_id: Option<RequestId>) -> Review {
         let (by, now_ms) = (self.online.identity(), self.env.unix_ms());
@@ -180,7 +175,7 @@ impl<O: Online> PointOfSale<O> {
             .review_order(order, request_id, by, now_ms)
     }
 
-    /// Stores what an outage needs: the gateways' keys, the programs, and the rules of `program`. [`PointOfSale::sell`] does
+    /// Stores what an outage needs: the gateways' keys, the programs, and the rules of `program`. [`PointOfSale::sell_order`] does
     /// this after an online sale, once in [`limits::RULES_FRESH_MS`]; call it to be ready before the first.
     ///
     /// # Errors
@@ -239,19 +234,7 @@ impl<O: Online> PointOfSale<O> {
     /// Sells. `patience` is the wait for a gateway. From [`limits::ONLINE_PATIENCE`] on, it grows with the round trip of a slow line.
     /// Without a gateway, the next sales do not wait. The customer's waiting slips count first.
     ///
-    /// # Errors
-    /// See [`SellError`]: nothing was sold.
-    pub async fn sell(
-        &self,
-        request_id: RequestId,
-        sale: &SaleRequest,
-        patience: Duration,
-    ) -> Result<Sold, SellError> {
-        self.sell_order(request_id, &sale.clone().into(), patience)
-            .await
-    }
-
-    /// The same for an order. With `or_less`, hand over no more than the verdict's line, or than that of the
+    /// With `or_less`, hand over no more than the verdict's line, or than that of the
     /// [slip](Slips::sold_lines), and then call [`PointOfSale::settle`].
     ///
     /// # Errors
@@ -364,7 +347,7 @@ impl<O: Online> PointOfSale<O> {
     /// Writes a slip without asking a gateway. It is on disk when this returns:
     ///
     /// ```
-    /// use quorate_client::{NationalId, SaleRequest, new_request_id};
+    /// use quorate_client::{NationalId, Order, new_request_id};
     /// use quorate_proto::ids::ProgramId;
     /// use quorate_terminal::{Journal, PointOfSale, SharedJournal, file::DiskFile};
     /// # use quorate_client::{Connection, DeviceKey, Terminal, TerminalIdentity};
@@ -386,8 +369,8 @@ impl<O: Online> PointOfSale<O> {
     /// let (journal, _) = Journal::open(Box::new(DiskFile::open(&path)?))?;
     /// let till = PointOfSale::new(terminal, SharedJournal::new(journal), Some(sealing_key), env.clone());
     /// let citizen = NationalId::new(NationalId::KR_RRN, "850504-1200000");
-    /// let sale = SaleRequest::new(citizen, ProgramId::parse("mask")?, 2);
-    /// let receipt = till.sell_on_paper(new_request_id(&env), &sale, "no network".to_owned(), false)?;
+    /// let order = Order::single(citizen, ProgramId::parse("mask")?, "2".parse()?);
+    /// let receipt = till.sell_order_on_paper(new_request_id(&env), &order, "no network".to_owned(), false)?;
     ///
     /// // After a restart, the slip still waits for its upload.
     /// drop(till);
@@ -398,19 +381,7 @@ impl<O: Online> PointOfSale<O> {
     /// # }
     /// ```
     ///
-    /// # Errors
-    /// See [`SellError`]: nothing was sold.
-    pub fn sell_on_paper(
-        &self,
-        request_id: RequestId,
-        sale: &SaleRequest,
-        cause: String,
-        maybe_recorded: bool,
-    ) -> Result<PaperReceipt, SellError> {
-        self.sell_order_on_paper(request_id, &sale.clone().into(), cause, maybe_recorded)
-    }
-
-    /// The same for an order. If the program takes lines, the ID or card and the lines are checked first. With `or_less`, the slip has
+    /// If the program takes lines, the ID or card and the lines are checked first. With `or_less`, the slip has
     /// as much as can be left of the ration, and is [held](Slips::is_held) for its settlement.
     ///
     /// # Errors

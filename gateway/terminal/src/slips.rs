@@ -28,7 +28,7 @@ use crate::{
     programs::KnownProgram,
     record::{FORMAT_PLAIN, Record, Settled},
     resend::{self, Resend},
-    rules::{self, KnownRules, Review},
+    rules::{KnownRules, Review},
     settlement::Settlement,
     stored_void::StoredVoid,
     undo::{Undo, UndoState},
@@ -203,15 +203,8 @@ impl Slips {
         &self.programs
     }
 
-    /// Applies the stored rule to a sale that is made when this machine's clock shows `now_ms`.
-    #[must_use]
-    pub fn review(&self, sale: &SaleRequest, now_ms: i64) -> Review {
-        let at_ms = self.ledger_time_ms(now_ms);
-        rules::review(sale, self.period_at(sale.program, at_ms), at_ms)
-    }
-
-    /// The same under any program, with what this terminal remembers of the customer. `request_id` names the sale if it may have been made
-    /// already, so that it does not count against itself.
+    /// Applies the stored rule to an order that is made when this machine's clock shows `now_ms`, with what this terminal remembers of
+    /// the customer. `request_id` names the sale if it may have been made already, so that it does not count against itself.
     #[must_use]
     pub fn review_order(
         &self,

@@ -11,7 +11,7 @@ use crate::{ledger::versions, limits};
 /// Why the replicas of a node with a new disk cannot be given up yet; `None` if they can, or need not be.
 ///
 /// While another replica of the same shard is being refilled, the old disk may hold the last complete copy. During a split,
-/// the replicas of a shard stay the same. Only that shard waits; see [`disks`].
+/// the replicas of a shard stay the same. In both cases the node joins, and only that shard waits; see [`disks`].
 pub(super) fn must_wait(view: &ClusterView, command: &SystemCommand) -> Option<String> {
     let SystemCommand::RegisterNode {
         node,

@@ -58,7 +58,7 @@ pub(crate) fn book(
     moved.parts.sold_irregular = moved.sold.clamp(0, row.sale.irregular().into());
 
     let program = step.program(&row.sale.program)?;
-    let days = ProductDays::of(product, program.as_deref().into_iter(), None);
+    let days = ProductDays::of(product, program.as_deref(), None);
     let mut book = Book {
         overlay: step.overlay,
         site,

@@ -1,7 +1,7 @@
 //! The switches between today's behaviour and that of earlier cluster versions. No other file of this crate decides by a version.
 //!
-//! Invariants: every switch is true at the newest version, so the code behind a false one runs only during an upgrade or in a
-//! replay; the version of a released switch never changes.
+//! Invariants: every switch is true at the newest version, so the code behind a false one runs only until an upgrade is
+//! finished, or in a replay; the version of a released switch never changes.
 //!
 //! To change a decision, add a switch that is named after the new behaviour. If the steps or their order differ, move the whole
 //! old function to a file beside this one, and call it from the top of the new function.
@@ -12,32 +12,30 @@ use crate::ledger::{facts::ShardFacts, holder::account::Account};
 
 /// Holders' records.
 impl ShardFacts {
-    /// Whether a record is converted when it is opened, so that each sale counts on a fixed day.
-    /// Entries before version 6 count sales as [`counting`](super::counting) describes.
+    /// Whether a record is converted when it is opened, so that each sale counts on a fixed day. Versions before 6 count sales
+    /// as [`counting`](super::counting) describes.
     pub(crate) fn counts_by_fixed_days(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a record that contradicts itself is set aside.
-    /// Entries before version 6 fail the batch or the query that reads it.
+    /// Whether a record that contradicts itself is set aside. Versions before 6 fail the batch or the query that reads it.
     pub(crate) fn sets_bad_records_aside(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether setting the clock back also corrects the dates in the records.
-    /// Entries before version 7 leave the wrong dates, which take the holder's later rations.
+    /// Whether setting the clock back also corrects the dates in the records. Versions before 7 leave the wrong dates, which
+    /// take the holder's later rations.
     pub(crate) fn redates_records(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether a program may lack rules that it had before, and that stored sales still name.
-    /// Entries of version 1 ignore such a program, and refuse a copied row that names an unknown rule.
+    /// Whether a program may lack rules that it had before, and that stored sales still name. Versions before 2 ignore such a
+    /// program, and refuse a copied row that names an unknown rule, at which their builds would stop.
     pub(crate) fn allows_dropped_rules(&self) -> bool {
         self.version >= ClusterVersion::SECOND
     }
 
-    /// Whether the replaced versions of a program are kept, to judge slips by them.
-    /// Entries before version 6 keep only the newest one.
+    /// Whether the replaced versions of a program are kept, to judge slips by them. Versions before 6 keep only the newest one.
     pub(crate) fn keeps_earlier_programs(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
@@ -45,51 +43,47 @@ impl ShardFacts {
 
 /// Sales and slips.
 impl ShardFacts {
-    /// Whether a void that arrives before its sale is remembered.
-    /// Entries before version 3 refuse it and store nothing.
+    /// Whether a void that arrives before its sale is remembered. Versions before 3 refuse it and store nothing.
     pub(crate) fn remembers_early_voids(&self) -> bool {
         self.version >= ClusterVersion::THIRD
     }
 
-    /// Whether a settlement is reported once, after its excess was measured.
-    /// Entries before version 7 report it first, and then each change of its excess.
+    /// Whether a settlement is reported once, after its excess was measured. Versions before 7 report it first, and then each
+    /// change of its excess.
     pub(crate) fn reports_settlements_once(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether a settlement lowers the excess of its sale.
-    /// Entries before version 6 leave the excess as it is.
+    /// Whether a settlement lowers the excess of its sale. Versions before 6 leave the excess as it is.
     pub(crate) fn deducts_settlements_from_excess(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
     /// Whether the flags of a slip have a tag, and a slip that returns after a repair replaces the lines with other tags.
-    /// Entries before version 7 have no tags.
+    /// Versions before 7 have no tags.
     pub(crate) fn tags_flags(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
     /// Whether a slip can also await confirmation because it may be a duplicate, and is one if its expired sale is still
-    /// stored.
-    /// Entries before version 4 keep only slips that are too large, and ignore an expired sale when one is confirmed.
+    /// stored. Versions before 4 keep only slips that are too large, and ignore an expired sale when one is confirmed.
     pub(crate) fn reviews_late_slips(&self) -> bool {
         self.version >= ClusterVersion::FOURTH
     }
 
-    /// Whether confirming a slip under an earlier pepper needs the holder's ID while the slip counts towards a ration.
-    /// Entries before version 6 need it only for the retention time.
+    /// Whether confirming a slip under an earlier pepper needs the holder's ID while the slip counts towards a ration. Versions
+    /// before 6 need it only for the retention time.
     pub(crate) fn needs_holder_while_slip_counts(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a slip that is too large is flagged when it is confirmed without its holder's record.
-    /// Entries before version 6 report it without flags.
+    /// Whether a slip that is too large is flagged when it is confirmed without its holder's record. Versions before 6 report
+    /// it without flags.
     pub(crate) fn flags_slips_without_holder(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a grant is refused if it would lapse before the holder's next day.
-    /// Entries before version 7 give it.
+    /// Whether a grant is refused if it would lapse before the holder's next day. Versions before 7 give it.
     pub(crate) fn refuses_lapsing_grants(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
@@ -97,26 +91,25 @@ impl ShardFacts {
 
 /// The register.
 impl ShardFacts {
-    /// Whether a record keeps its holder's earlier rows, and whether the row was cut short.
-    /// Entries before version 6 keep only the present row.
+    /// Whether a record keeps its holder's earlier rows, and whether the row was cut short. Versions before 6 keep only the
+    /// present row.
     pub(crate) fn keeps_row_history(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
     /// Whether a lapsed row is erased also without a date or between two peppers, and keeps its date if it was cut short.
-    /// Entries before version 6 erase as [`register`](super::register) describes.
+    /// Versions before 6 erase as [`register`](super::register) describes.
     pub(crate) fn erases_rows_by_history(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a row has the marks of several imports, so that each can be undone.
-    /// Entries before version 7 keep one mark.
+    /// Whether a row has the marks of several imports, so that each can be undone. Versions before 7 keep one mark.
     pub(crate) fn remembers_several_imports(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether the mark of an undone import is kept while rows of that import can arrive.
-    /// Entries before version 7 erase it with its row.
+    /// Whether the mark of an undone import is kept while rows of that import can arrive. Versions before 7 erase it with its
+    /// row.
     pub(crate) fn keeps_marks_of_undone_imports(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
@@ -124,62 +117,56 @@ impl ShardFacts {
 
 /// Sites and their books.
 impl ShardFacts {
-    /// Whether a full site drops a device that was revoked long ago.
-    /// Entries of version 1 refuse the new device.
+    /// Whether a full site drops a device that was revoked long ago. Versions before 2 refuse the new device.
     pub(crate) fn forgets_revoked_devices(&self) -> bool {
         self.version >= ClusterVersion::SECOND
     }
 
-    /// Whether a site remembers when it was suspended.
-    /// Entries before version 6 store only whether it is.
+    /// Whether a site remembers when it was suspended. Versions before 6 store only whether it is.
     pub(crate) fn keeps_suspensions(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether sites that sell out are counted.
-    /// Entries before version 5 do not count them.
+    /// Whether sites that sell out are counted. Versions before 5 do not count them.
     pub(crate) fn counts_sold_out_sites(&self) -> bool {
         self.version >= ClusterVersion::FIFTH
     }
 
-    /// Whether a site recognises by its request id a sale that is delivered again after a repair.
-    /// Entries before version 6 guess from the site's list of recent sales, and send no number of repairs.
+    /// Whether a site recognises by its request id a sale that is delivered again after a repair. Versions before 6 guess from
+    /// the site's list of recent sales, and send no number of repairs.
     pub(crate) fn recognises_counted_sales(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a flagged sale is listed for its program's period.
-    /// Entries before version 6 list it for [`DELETION_MS`](crate::limits::DELETION_MS).
+    /// Whether a flagged sale is listed for its program's period. Versions before 6 list it for
+    /// [`DELETION_MS`](crate::limits::DELETION_MS).
     pub(crate) fn lists_flags_for_program_period(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a site is told which of its sales await a settlement.
-    /// Entries before version 7 do not report that.
+    /// Whether a site is told which of its sales await a settlement. Versions before 7 do not report that.
     pub(crate) fn lists_unsettled_sales(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether the totals of a stock are copied at the first change of each day.
-    /// Entries before version 6 have only running totals.
+    /// Whether the totals of a stock are copied at the first change of each day. Versions before 6 have only running totals.
     pub(crate) fn keeps_books(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether the books have the share of each program, unsettled sales and corrections.
-    /// Entries before version 7 book as [`deliveries`](super::deliveries) describes.
+    /// Whether the books have the share of each program, unsettled sales and corrections. Versions before 7 book as
+    /// [`deliveries`](super::deliveries) describes.
     pub(crate) fn keeps_books_by_program(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether the books follow the site's lists, so a flagged sale that moves goods is listed at any age.
-    /// Entries before version 7 keep both apart, and do not list a sale that is too old.
+    /// Whether the books follow the site's lists, so a flagged sale that moves goods is listed at any age. Versions before 7
+    /// keep both apart, and do not list a sale that is too old.
     pub(crate) fn books_follow_lists(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether an accepted difference of a stock is entered in the books.
-    /// Entries before version 7 only store it.
+    /// Whether an accepted difference of a stock is entered in the books. Versions before 7 only store it.
     pub(crate) fn books_accepted_differences(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
@@ -187,32 +174,28 @@ impl ShardFacts {
 
 /// Reports and the feed.
 impl ShardFacts {
-    /// Whether the feed can be switched on.
-    /// Entries before version 6 have none.
+    /// Whether the feed can be switched on. Versions before 6 have none.
     pub(crate) fn has_feed(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether the feed has an event when the excess of a sale changes.
-    /// Entries before version 7 report that only to the site.
+    /// Whether the feed has an event when the excess of a sale changes. Versions before 7 report that only to the site.
     pub(crate) fn feeds_changed_flags(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether the feed has the reference that the holder had at the time of the sale.
-    /// Entries before version 7 send the present one.
+    /// Whether the feed has the reference that the holder had at the time of the sale. Versions before 7 send the present one.
     pub(crate) fn feeds_reference_at_sale(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether a page of the feed has the shard's time.
-    /// Entries before version 7 leave it out.
+    /// Whether a page of the feed has the shard's time. Versions before 7 leave it out.
     pub(crate) fn dates_feed_pages(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
 
-    /// Whether old daily counts are erased only as far as the trusted time agrees.
-    /// Entries before version 7 go by the date of a new sale alone.
+    /// Whether old daily counts are erased only as far as the trusted time agrees. Versions before 7 go by the date of a new
+    /// sale alone.
     pub(crate) fn erases_counts_by_trusted_time(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
@@ -220,44 +203,42 @@ impl ShardFacts {
 
 /// Sweeps and restores.
 impl ShardFacts {
-    /// Whether rows are erased by sweeps and the trusted time.
-    /// Entries before version 4 erase by the shard's clock, and only when a command writes to the same holder or site.
+    /// Whether rows are erased by sweeps and the trusted time. Versions before 4 erase by the shard's clock, and only when a
+    /// command writes to the same holder or site.
     pub(crate) fn sweeps(&self) -> bool {
         self.version >= ClusterVersion::FOURTH
     }
 
-    /// Whether a sweep deletes a record whose copy to a new pepper is incomplete.
-    /// Entries before version 6 sweep it like any other.
+    /// Whether a sweep deletes a record whose copy to a new pepper is incomplete. Versions before 6 sweep it like any other.
     pub(crate) fn discards_half_copies(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a sweep skips a record that is set aside, is being copied, or is being deleted with its pepper.
-    /// Entries before version 6 open it like any other.
+    /// Whether a sweep skips a record that is set aside, is being copied, or is being deleted with its pepper. Versions before
+    /// 6 open it like any other.
     pub(crate) fn skips_changing_records(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a sweep skips a holder's row that the same command has erased already.
-    /// Entries before version 6 open the record again.
+    /// Whether a sweep skips a holder's row that the same command has erased already. Versions before 6 open the record again.
     pub(crate) fn skips_erased_rows(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether an empty record marks a finished copy for as long as its program needs the previous pepper.
-    /// Entries before version 6 keep it for a fixed time, or without a limit if the program lists limits.
+    /// Whether an empty record marks a finished copy for as long as its program needs the previous pepper. Versions before 6
+    /// keep it for a fixed time, or without a limit if the program lists limits.
     pub(crate) fn marks_copies_for_program_period(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a restore replaces the guards of imports with the backup's, even if that has none.
-    /// Entries before version 6 do not delete the stored ones.
+    /// Whether a restore replaces the guards of imports with the backup's, even if that has none. Versions before 6 do not
+    /// delete the stored ones.
     pub(crate) fn restores_import_guards(&self) -> bool {
         self.version >= ClusterVersion::SIXTH
     }
 
-    /// Whether a restore accepts the shares of programs, counted lines and the work of the help desk.
-    /// Entries before version 7 refuse those rows.
+    /// Whether a restore accepts the shares of programs, counted lines and the work of the help desk. Versions before 7 refuse
+    /// those rows.
     pub(crate) fn restores_shares_and_desk_work(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
     }
@@ -265,63 +246,57 @@ impl ShardFacts {
 
 /// Switches of an open account. They go by the form of its record, which [`Account::open`] converts from version 6 on.
 impl Account {
-    /// Whether each sale counts on a fixed day, in the sums of the record.
-    /// Entries before version 6 count sales as [`counting`](super::counting) describes.
+    /// Whether each sale counts on a fixed day, in the sums of the record. Versions before 6 count sales as
+    /// [`counting`](super::counting) describes.
     pub(crate) const fn counts_by_fixed_days(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether the record knows how many of its entries have rows of their own.
-    /// Entries before version 6 have no such count to check.
+    /// Whether the record knows how many of its entries have rows of their own. Versions before 6 have no such count to check.
     pub(crate) const fn counts_own_rows(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether every void that has arrived before its sale is kept until it expires.
-    /// Entries before version 6 drop the oldest when there are too many.
+    /// Whether every void that has arrived before its sale is kept until it expires. Versions before 6 drop the oldest when
+    /// there are too many.
     pub(crate) const fn keeps_all_early_voids(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether a void that names a denied sale is remembered like an early one.
-    /// Entries before version 6 store nothing.
+    /// Whether a void that names a denied sale is remembered like an early one. Versions before 6 store nothing.
     pub(crate) const fn remembers_voids_of_denials(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether the limit of a site's voids also counts sales that have rows of their own.
-    /// Entries before version 6 count only those in the record.
+    /// Whether the limit of a site's voids also counts sales that have rows of their own. Versions before 6 count only those in
+    /// the record.
     pub(crate) const fn counts_voids_outside_record(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether flagged sales are measured again after a settlement or a void.
-    /// Entries before version 6 never change an excess.
+    /// Whether flagged sales are measured again after a settlement or a void. Versions before 6 never change an excess.
     pub(crate) const fn follows_flags(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether a sale that a slip raises is measured like any other.
-    /// Entries before version 6 store the excess in the settlement.
+    /// Whether a sale that a slip raises is measured like any other. Versions before 6 store the excess in the settlement.
     pub(crate) const fn measures_raised_sales(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether every irregular slip keeps the detail of its denial.
-    /// Entries before version 6 keep it only for a slip with terms.
+    /// Whether every irregular slip keeps the detail of its denial. Versions before 6 keep it only for a slip with terms.
     pub(crate) const fn details_all_irregularities(&self) -> bool {
         self.is_converted()
     }
 
-    /// Whether a slip of the same day settles its grant also after that has expired.
-    /// Entries before version 6 settle it only inside the retention time.
+    /// Whether a slip of the same day settles its grant also after that has expired. Versions before 6 settle it only inside
+    /// the retention time.
     pub(crate) const fn settles_expired_grants(&self) -> bool {
         self.is_converted()
     }
 
     /// Whether a slip that awaits confirmation is kept with its grant and its holder's row, and is rejected when that grant is
-    /// undone.
-    /// Entries before version 6 keep only the slip, and look for its sale by the request id alone.
+    /// undone. Versions before 6 keep only the slip, and look for its sale by the request id alone.
     pub(crate) const fn keeps_context_of_slips(&self) -> bool {
         self.is_converted()
     }
@@ -333,70 +308,63 @@ impl Account {
 
 // Switches that are also needed where there are no facts of a shard.
 
-/// Whether a slip awaits confirmation for as long as it takes, even after its pepper is retired.
-/// Entries before version 4 let it expire with the retention time.
+/// Whether a slip awaits confirmation for as long as it takes, even after its pepper is retired. Versions before 4 let it
+/// expire with the retention time.
 pub(crate) fn keeps_awaited_slips(version: ClusterVersion) -> bool {
     version >= ClusterVersion::FOURTH
 }
 
-/// Whether a shard notes the restores, repairs and changes of time that affect its books.
-/// Entries before version 7 have no such notes.
+/// Whether a shard notes the restores, repairs and changes of time that affect its books. Versions before 7 have no such
+/// notes.
 pub(crate) fn keeps_book_notes(version: ClusterVersion) -> bool {
     version >= ClusterVersion::SEVENTH
 }
 
 // Switches of the system shard.
 
-/// Whether a node with a new disk joins at once, and only the shards that need its old disk wait.
-/// Entries of version 1 make the whole node wait, and then give up all its replicas.
+/// Whether a node with a new disk joins at once, and only the shards that need its old disk wait. Versions before 2 make
+/// the whole node wait, and then give up all its replicas.
 pub(crate) fn tracks_absent_disks(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SECOND
 }
 
-/// Whether a new version of a program may drop rules that ended long ago.
-/// Entries of version 1 require every rule to stay.
+/// Whether a new version of a program may drop rules that ended long ago. Versions before 2 require every rule to stay.
 pub(crate) fn drops_ended_rules(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SECOND
 }
 
-/// Whether adding a program leaves the default as it is.
-/// Entries before version 3 take the program whose id sorts first.
+/// Whether adding a program leaves the default as it is. Versions before 3 take the program whose id sorts first.
 pub(crate) fn pins_default_program(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::THIRD
 }
 
-/// Whether shards can be repaired.
-/// Entries before version 4 refuse a repair.
+/// Whether shards can be repaired. Versions before 4 refuse a repair.
 pub(crate) fn can_repair(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::FOURTH
 }
 
-/// Whether a new product must have the decimals that it had in removed programs.
-/// Entries before version 6 compare it only with present programs.
+/// Whether a new product must have the decimals that it had in removed programs. Versions before 6 compare it only with
+/// present programs.
 pub(crate) fn checks_products_of_removed_programs(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SIXTH
 }
 
-/// Whether a program from a backup keeps the number of its version.
-/// Entries before version 6 number it like a new version.
+/// Whether a program from a backup keeps the number of its version. Versions before 6 number it like a new version.
 pub(crate) fn restores_program_numbers(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SIXTH
 }
 
-/// Whether a removed program keeps its products.
-/// Entries before version 6 drop them.
+/// Whether a removed program keeps its products. Versions before 6 drop them.
 pub(crate) fn keeps_products_of_removed_programs(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SIXTH
 }
 
-/// Whether a removed program also keeps its time zone.
-/// Entries before version 7 drop it.
+/// Whether a removed program also keeps its time zone. Versions before 7 drop it.
 pub(crate) fn keeps_zone_of_removed_programs(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SEVENTH
 }
 
-/// Whether retiring a pepper early is offered to the operator, and noted in the view.
-/// Entries before version 6 do neither.
+/// Whether retiring a pepper early is offered to the operator, and noted in the view. Versions before 6 do neither.
 pub(crate) fn can_abandon_sales(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SIXTH
 }

@@ -14,6 +14,8 @@ mod rules;
 mod source;
 #[path = "tidy/version.rs"]
 mod version;
+#[path = "tidy/versions.rs"]
+mod versions;
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -50,11 +52,13 @@ fn foreign_crates_are_used_in_their_own_modules() {
 }
 
 #[test]
-fn a_sale_does_not_depend_on_the_public_web_site() {
-    check(
-        rules::web_site,
-        &["rs"],
-        "Move what both need out of gateway/server/public/src: data about sites to `sites`, HTTP to `http`, settings to `config`.",
+fn every_path_of_a_rule_has_a_file() {
+    let files = files(&TOPS, &["rs"]);
+    let is_missing = |place: &&str| !files.iter().any(|file| file.path.starts_with(place));
+    let missing: Vec<&str> = rules::places().filter(is_missing).collect();
+    assert!(
+        missing.is_empty(),
+        "{missing:?}: correct tests/repo/tidy/rules.rs"
     );
 }
 

@@ -17,7 +17,7 @@ use quorate_gateway_access::{
     readiness::{NotReady, Readiness},
     trust,
 };
-use quorate_gateway_api::service::{self, Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_gateway_public as public;
 use quorate_gateway_public::config::PublicConfig;
 use quorate_gateway_router::{

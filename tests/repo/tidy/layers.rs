@@ -46,8 +46,80 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb", "tonic", "tokio"],
     },
     Layer {
-        name: "quorate-gateway",
+        name: "quorate-gateway-http",
+        may_use: &["quorate-proto", "quorate-link"],
+        never: &["openraft", "rocksdb", "clap", "rand", "tonic"],
+    },
+    Layer {
+        name: "quorate-gateway-view",
         may_use: &["quorate-proto", "quorate-link", "quorate-places"],
+        never: &["openraft", "rocksdb", "clap", "rand", "tonic"],
+    },
+    Layer {
+        name: "quorate-gateway-router",
+        may_use: &["quorate-proto", "quorate-link", "quorate-gateway-view"],
+        never: &["openraft", "rocksdb", "clap", "rand"],
+    },
+    Layer {
+        name: "quorate-gateway-access",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-gateway-view",
+            "quorate-gateway-router",
+        ],
+        never: &["openraft", "rocksdb", "clap", "rand"],
+    },
+    // Without `admin`, no sale can depend on the operators' API.
+    Layer {
+        name: "quorate-gateway-api",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-gateway-view",
+            "quorate-gateway-router",
+            "quorate-gateway-access",
+        ],
+        never: &["openraft", "rocksdb", "clap", "rand"],
+    },
+    Layer {
+        name: "quorate-gateway-admin",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-gateway-view",
+            "quorate-gateway-router",
+            "quorate-gateway-access",
+            "quorate-gateway-api",
+        ],
+        never: &["openraft", "rocksdb", "clap", "rand"],
+    },
+    // Without the router, no public request can reach a shard.
+    Layer {
+        name: "quorate-gateway-public",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-places",
+            "quorate-gateway-view",
+            "quorate-gateway-http",
+        ],
+        never: &["openraft", "rocksdb", "clap", "rand", "tonic"],
+    },
+    Layer {
+        name: "quorate-gateway",
+        may_use: &[
+            "quorate-proto",
+            "quorate-link",
+            "quorate-places",
+            "quorate-gateway-http",
+            "quorate-gateway-view",
+            "quorate-gateway-router",
+            "quorate-gateway-access",
+            "quorate-gateway-api",
+            "quorate-gateway-admin",
+            "quorate-gateway-public",
+        ],
         never: &["openraft", "rocksdb", "clap", "rand"],
     },
     Layer {
@@ -104,7 +176,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         name: "quorate-console",
-        may_use: &["quorate-gateway", "quorate-link"],
+        may_use: &["quorate-gateway-http", "quorate-link"],
         never: &["openraft", "rocksdb", "clap"],
     },
     Layer {
@@ -397,6 +469,8 @@ fn forbidden_dependencies_and_missing_files_are_found() {
     for (name, dependency) in [
         ("quorate-gateway", "quorate-node"),
         ("quorate-gateway", "rocksdb"),
+        ("quorate-gateway-public", "quorate-gateway-router"),
+        ("quorate-gateway-api", "quorate-gateway-admin"),
         ("quorate-core", "tokio"),
         ("quorate-proto", "quorate-core"),
         ("quorate-newcomer", "bytes"),

@@ -12,7 +12,7 @@ struct ForeignCrate {
 /// The binary `quorate`, and the libraries that contain its commands.
 const COMMANDS: &[&str] = &[
     "deploy/cli/archive/",
-    "deploy/cli/",
+    "deploy/cli/src/",
     "deploy/cli/setup/",
     "deploy/cli/common/",
     "deploy/cli/trial/src/",
@@ -41,7 +41,9 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/server/access/src/lockout.rs",
             "gateway/server/router/src/nodes/",
             "gateway/server/api/src/parse",
-            "gateway/src/service",
+            "gateway/server/api/src/service",
+            "gateway/server/admin/src/",
+            "gateway/server/src/listeners/",
             "gateway/client/",
             "deploy/cli/trial/src/sandbox/front",
             "deploy/cli/src/traces.rs",
@@ -58,15 +60,15 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "tonic_health",
-        places: &["gateway/src/service/", "node/src/transport/"],
+        places: &["gateway/server/src/listeners/", "node/src/transport/"],
     },
     ForeignCrate {
         name: "tonic_web",
-        places: &["gateway/src/service/"],
+        places: &["gateway/server/src/listeners/"],
     },
     ForeignCrate {
         name: "tonic_reflection",
-        places: &["gateway/src/service/"],
+        places: &["gateway/server/src/listeners/"],
     },
     ForeignCrate {
         name: "rustls",
@@ -172,7 +174,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "pasetors",
-        places: &["gateway/src/"],
+        places: &["gateway/server/access/src/auth"],
     },
     ForeignCrate {
         name: "clap",
@@ -189,7 +191,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     ForeignCrate {
         name: "toml",
         places: &[
-            "deploy/cli/",
+            "deploy/cli/src/",
             "deploy/cli/setup/",
             "deploy/cli/common/",
             "deploy/cli/trial/src/",
@@ -237,13 +239,19 @@ const AMBIENT_PLACES: &[&str] = &[
     "proto/link/src/env.rs",
     "proto/link/src/env/",
     "deploy/cli/archive/",
-    "deploy/cli/",
+    "deploy/cli/src/",
     "deploy/cli/setup/",
     "deploy/cli/common/",
     "deploy/cli/trial/src/",
     "tests/",
     "proto/build.rs",
 ];
+
+/// Every path prefix that a rule names.
+pub(crate) fn places() -> impl Iterator<Item = &'static str> {
+    let foreign = FOREIGN_CRATES.iter().flat_map(|it| it.places);
+    foreign.chain(COMMANDS).chain(AMBIENT_PLACES).copied()
+}
 
 /// Finds foreign crates outside the modules that may use them.
 pub(crate) fn foreign_crates(file: &SourceFile) -> Vec<Finding> {
@@ -262,24 +270,6 @@ pub(crate) fn ambient(file: &SourceFile) -> Vec<Finding> {
         // The call after `use std::time::Instant`.
         let calls_it = path == "Instant::now" || path == "SystemTime::now";
         (names_it || calls_it).then_some(AMBIENT_PLACES)
-    })
-}
-
-/// Finds uses of the gateway's public web site, except where it is started and fuzzed.
-pub(crate) fn web_site(file: &SourceFile) -> Vec<Finding> {
-    const PLACES: &[&str] = &[
-        "gateway/server/public/src/lib.rs",
-        "gateway/server/public/src/",
-        "gateway/server/src/run.rs",
-        "gateway/server/src/decoders.rs",
-    ];
-    if !file.path.starts_with("gateway/src/") {
-        return Vec::new();
-    }
-    paths_outside(file, |path| {
-        let mut names = path.split("::");
-        let first = names.find(|name| !matches!(*name, "crate" | "super" | "self"));
-        (first == Some("public")).then_some(PLACES)
     })
 }
 
@@ -409,17 +399,7 @@ fn lines_with(text: &str, words: &[&str], file: &SourceFile) -> Vec<Finding> {
 #[test]
 fn every_rule_finds_its_violations_and_nothing_else() {
     type Rule = fn(&SourceFile) -> Vec<Finding>;
-    let cases: [(Rule, &str, &str); 14] = [
-        (
-            web_site,
-            "gateway/server/access/src/lockout.rs",
-            "use crate::{limits, public::App};",
-        ),
-        (
-            web_site,
-            "gateway/server/src/lib.rs",
-            "pub use public::App;",
-        ),
+    let cases: [(Rule, &str, &str); 12] = [
         (foreign_crates, "node/src/shard/a.rs", "use openraft::Raft;"),
         (
             foreign_crates,
@@ -429,7 +409,7 @@ fn every_rule_finds_its_violations_and_nothing_else() {
         (ambient, "node/src/a.rs", "use std::{sync::Arc, env};"),
         (
             ambient,
-            "gateway/src/a.rs",
+            "gateway/server/src/a.rs",
             "async fn f() { tokio::time::sleep(d).await }",
         ),
         (ambient, "node/core/src/a.rs", "let t = Instant::now();"),

@@ -44,6 +44,7 @@ use samples::{Sample, Samples};
 
 /// The calls and tills of one gateway process.
 pub struct Activity {
+    /// When each till has last called.
     pub tills: Arc<Tills>,
     name: String,
     /// Changes with every sample.

@@ -289,6 +289,7 @@ impl Admission {
         place.ok_or_else(|| errors::too_many(&self.env))
     }
 
+    /// Takes one of the permits of an operator or a connected system.
     pub fn admit_operator(&self, name: &str) -> Result<OperatorPlace, Status> {
         let own = {
             let mut calls = self.calls_by_operator.lock();

@@ -65,6 +65,7 @@ use token::TokenError;
 pub struct Session {
     /// As at the time of login.
     pub site: SaleSite,
+    /// Its id within the site.
     pub device: DeviceId,
     /// The key with which it logged in.
     pub key: KeyId,
@@ -76,11 +77,13 @@ pub struct Session {
 pub struct Person {
     /// Under the pepper that was current when the call began.
     pub citizen: CitizenKey,
+    /// The keys of their record in one program, under each pepper.
     pub record: RecordKeys,
     /// Of the ID.
     pub id_scheme: IdScheme,
     /// Also tells the schemes apart that the program defines.
     pub scheme_tag: SchemeTag,
+    /// What their ID says about them.
     pub claims: Claims,
     /// Of the card that was shown; `None`: the ID was typed.
     pub card_serial: Option<u32>,
@@ -111,13 +114,16 @@ pub struct Auth {
     cluster_id: String,
     former_cluster_ids: Vec<String>,
     keys: watch::Sender<Arc<Keys>>,
+    /// How long a new session lasts.
     pub session_lifetime: Duration,
+    /// The connected systems and archivers whose certificates end soon.
     pub expiring: ExpiringClients,
     directory: Arc<Directory>,
     env: Env,
 }
 
 impl Auth {
+    /// Derives the keys of the configuration.
     pub fn new(
         config: &TerminalsConfig,
         cluster_id: String,
@@ -174,7 +180,7 @@ impl Auth {
     }
 
     /// Refuses a call if this gateway lacks a pepper of the cluster: it would find no earlier sale.
-    pub(crate) fn check_peppers(&self) -> Result<(), Status> {
+    pub fn check_peppers(&self) -> Result<(), Status> {
         match self.missing_pepper() {
             Some(missing) => Err(errors::pepper_missing(missing, &self.env)),
             None => Ok(()),

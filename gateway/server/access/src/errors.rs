@@ -61,16 +61,19 @@ pub fn invalid(field: &str, message: impl Into<Cow<'static, str>>) -> Status {
     wrong_field(ErrorReason::InvalidField, field, message)
 }
 
+/// No site has this code.
 pub fn site_unknown() -> Status {
     let message = "there is no such site";
     wrong_field(ErrorReason::UnknownSite, "site_code", message)
 }
 
+/// No program has this id.
 pub fn program_unknown() -> Status {
     let message = "there is no such program";
     wrong_field(ErrorReason::UnknownProgram, "program", message)
 }
 
+/// An error that has only a reason and a message.
 pub fn plain(reason: ErrorReason, message: &'static str) -> Status {
     to_status(reason, message, &[], None)
 }
@@ -82,6 +85,7 @@ pub(crate) fn deadline_passed() -> Status {
     )
 }
 
+/// The request exceeds the size that its service accepts.
 pub fn message_too_large() -> Status {
     plain(
         ErrorReason::MessageTooLarge,
@@ -150,6 +154,7 @@ pub(crate) fn busy_with_terminals(env: &Env) -> Status {
     to_status(ErrorReason::Overloaded, message, &[], Some(wait))
 }
 
+/// No shard has answered in time, and nothing was recorded.
 pub fn unavailable(env: &Env) -> Status {
     let message = "the shard has no reachable leader; nothing was done";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
@@ -179,6 +184,7 @@ pub fn being_restored(env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
+/// This gateway lacks a pepper that the cluster uses.
 pub fn pepper_missing(needed: PepperName, env: &Env) -> Status {
     not_ready(NotReady::Pepper(needed), env)
 }
@@ -241,6 +247,7 @@ pub fn not_copied(shard: ShardId, why: &str, env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
+/// The write may have been recorded. The caller must repeat it with the same request id.
 pub fn outcome_unknown(request_id: Option<RequestId>) -> Status {
     let message = match request_id {
         Some(_) => {

@@ -5,7 +5,6 @@ use std::time::Duration;
 pub(crate) use quorate_gateway_router::limits::{
     IN_FLIGHT_PER_SHARD_MAX, LOSS_PATIENCE, REACH_INTERVAL, TIME_LEFT_MIN,
 };
-pub(crate) use quorate_gateway_view::limits::SITES_SILENCE_MAX;
 
 // Sessions.
 

@@ -133,10 +133,12 @@ pub struct Lockout {
     snapshot: Arc<Snapshot>,
     env: Env,
     answers: Mutex<Answers>,
+    /// Reads the devices of a site from its shard.
     pub site_reader: SiteReader,
 }
 
 impl Lockout {
+    /// Answers from the view and the sites in memory where it can.
     pub fn new(directory: Arc<Directory>, snapshot: Arc<Snapshot>, env: Env) -> Lockout {
         Lockout {
             directory,
@@ -148,7 +150,7 @@ impl Lockout {
     }
 
     /// Refuses every call of a terminal while the cluster does not have its data yet.
-    pub(crate) fn check_cluster(&self) -> Result<(), Status> {
+    pub fn check_cluster(&self) -> Result<(), Status> {
         match self.directory.is_being_restored() {
             true => Err(errors::being_restored(&self.env)),
             false => Ok(()),

@@ -38,9 +38,13 @@ pub struct Metrics {
     pub(crate) calls: Calls,
     /// By reason of denial. Repeated answers are not counted.
     pub sale_verdicts: Tally,
+    /// Checks, by their verdict.
     pub check_verdicts: Tally,
+    /// Logins that have succeeded.
     pub sessions_opened: BySiteType,
+    /// Slips, by their outcome.
     pub slip_outcomes: Tally,
+    /// Rejected slips, by the reason.
     pub slip_rejections: Tally,
     /// Look-ups that were refused because the device had used up its budget.
     pub lookups_refused: Counter,
@@ -72,6 +76,7 @@ struct Reading {
 }
 
 impl Metrics {
+    /// All counters begin at zero.
     pub fn new() -> Metrics {
         let verdicts = || Tally::of(v1::DenialReason::as_str_name).with_unspecified_as("GRANTED");
         Metrics {

@@ -13,8 +13,8 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::{pending, select};
 use parking_lot::Mutex;
 use quorate_gateway_router::{dispatch::Dispatcher, nodes::Reached};
+use quorate_gateway_view::sites::Snapshot;
 use quorate_gateway_view::start::Start;
-use quorate_gateway_view::{directory::Directory, sites::Snapshot};
 use quorate_link::Env;
 use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
@@ -24,28 +24,36 @@ use crate::{auth::Auth, limits};
 /// Why a gateway cannot sell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotReady {
+    /// It has no cluster view.
     #[error(
         "it has not found the cluster yet: check `seeds` and its log; `quorate open` founds a new one"
     )]
     NoView,
+    /// It lacks this pepper.
     #[error(
         "it lacks the cluster's pepper {0} and would not find what people have bought: an operator must give it the file \
          `pepper` of the other gateways"
     )]
     Pepper(PepperName),
+    /// Its nodes belong to another founding.
     #[error(
         "its nodes are of another founding of the cluster, such as a rehearsal: start them with their own data directories, \
          or restart this gateway if the cluster was founded anew"
     )]
     OtherFounding,
+    /// No node answers.
     #[error("it reaches no node")]
     NoNodes,
+    /// No quorum of nodes answers.
     #[error("it reaches too few nodes to know the rules in force")]
     FewNodes,
+    /// No shard has a leader that answers.
     #[error("it reaches the leader of no shard")]
     NoLeader,
+    /// It has just started, and lacks sites.
     #[error("it is still reading the sites")]
     ReadingSites,
+    /// It is shutting down.
     #[error("it is stopping")]
     Stopping,
 }
@@ -76,6 +84,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
+    /// Begins in this state.
     pub fn new(state: State, env: Env) -> Arc<Readiness> {
         Arc::new(Readiness {
             state: watch::Sender::new(state),
@@ -86,6 +95,7 @@ impl Readiness {
         })
     }
 
+    /// As of the last assessment.
     pub fn state(&self) -> State {
         *self.state.borrow()
     }
@@ -94,13 +104,14 @@ impl Readiness {
         *self.reached.lock()
     }
 
+    /// Announces every change of the state.
     pub fn subscribe(&self) -> watch::Receiver<State> {
         self.state.subscribe()
     }
 
     /// Refuses a call that another gateway should get; `needs_nodes` is false for operators, who must be able to inspect a cluster
     /// that is down. While the gateway is starting, the call first waits for half of its `time_left`.
-    pub(crate) async fn admit(&self, needs_nodes: bool, time_left: Duration) -> State {
+    pub async fn admit(&self, needs_nodes: bool, time_left: Duration) -> State {
         let verdict = |state: State| match state {
             // Some calls need no leader, and each one checks the pepper itself.
             Err(NotReady::NoLeader | NotReady::Pepper(_)) => Ok(()),

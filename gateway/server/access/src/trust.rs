@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use quorate_gateway_router::dispatch::Dispatcher;
 use quorate_gateway_view::versions::Feature;
 use quorate_link::{Env, limits::EXPIRY_WARNING, rotation::Certificates, tls::PeerInfo};
-use quorate_proto::{cluster::SettingChange, ids::ClusterVersion, time::LocalDay};
+use quorate_proto::{cluster::SettingChange, time::LocalDay};
 
 use crate::{activity::Activity, auth::Auth, limits};
 

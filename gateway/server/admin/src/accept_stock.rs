@@ -9,7 +9,7 @@ use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     admin::AcceptStockRequest,
     command::GatewayCommand,
-    ids::{ClusterVersion, ProductId, SiteKey},
+    ids::{ProductId, SiteKey},
     limits::CORRECTION_TEXT_BYTES_MAX,
     stock::{AcceptStock, StockOffset},
 };

@@ -22,7 +22,6 @@ use quorate_proto::{
     audit::{OperatorAction, POSITION},
     command::GatewayCommand,
     deferred::DeferredWrite,
-    ids::ClusterVersion,
     shard_map::ShardMap,
 };
 use tonic::{Request, Status};

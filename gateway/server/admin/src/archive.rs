@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use quorate_gateway_access::errors;
-use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::versions::Feature;
-use quorate_proto::{admin::ReportArchiveRequest, cluster::SettingChange, ids::ClusterVersion};
+use quorate_proto::{admin::ReportArchiveRequest, cluster::SettingChange};
 use tonic::Status;
 
 use super::program;
@@ -34,7 +34,6 @@ pub(super) async fn expect(
     expected: bool,
     deadline: Duration,
 ) -> Result<(), Status> {
-    let map = shared.shard_map(deadline).await?;
     let change = SettingChange::ExpectArchive { expected };
     program::propose(shared, &change, "expected", deadline).await?;
     Ok(())

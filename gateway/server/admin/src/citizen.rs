@@ -17,7 +17,7 @@ use quorate_proto::{
     },
     backup::StoredRow,
     command::{GatewayCommand, RecordSlip, ReviewLargeSale, UnlistSlip, VoidSale},
-    ids::{ClusterVersion, RequestId},
+    ids::RequestId,
     limits,
     outcome::CommandErrorKind,
     query::{Page, Query},

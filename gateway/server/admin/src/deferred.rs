@@ -13,7 +13,6 @@ use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
     deferred::DeferredWrite,
-    ids::ClusterVersion,
     outcome::Outcome,
     status::{ErrorReason, reason_of},
 };

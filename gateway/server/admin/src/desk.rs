@@ -1,6 +1,6 @@
 //! The guards of the help desk: counts what an operator is about to do, and stops what they may not.
 
-use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::directory::Target;
 use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
@@ -10,7 +10,7 @@ use quorate_proto::{
     cluster::SettingChange,
     command::GatewayCommand,
     desk::{CountDeskWork, DeskAction, DeskGuards, DeskOutcome},
-    ids::{ClusterVersion, ProductId},
+    ids::ProductId,
     shard_map::ShardMap,
     status::{ErrorReason, to_status},
 };
@@ -176,7 +176,6 @@ pub(super) async fn set_guards(
     });
     let subject = format!("{}, registrars only: {registrars_only}", budgets.join(", "));
     let admitted = call.record(shared, &subject).await?;
-    let map = shared.shard_map(admitted.deadline).await?;
     program::propose(
         shared,
         &SettingChange::GuardDesk(guards),

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::errors;
-use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::GetFeedResponse,
     command::GatewayCommand,
     feed::{FeedPage, FeedSwitch},
-    ids::{ClusterVersion, ShardId},
+    ids::ShardId,
     query::Query,
     shard_map::ShardMap,
     time::timestamp,

@@ -18,7 +18,7 @@ use quorate_proto::{
     },
     command::GatewayCommand,
     fleet::{self, IssueCodes, IssuedCodes, SiteFleet, TillCode, WantedTills},
-    ids::{ClusterVersion, SiteCode},
+    ids::SiteCode,
     limits::{
         CODE_DAYS_DEFAULT, CODE_DAYS_MAX, CODE_SITES_MAX, CORRECTION_TEXT_BYTES_MAX,
         ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX,

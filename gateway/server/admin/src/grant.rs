@@ -7,7 +7,6 @@ use quorate_proto::{
     command::GatewayCommand,
     desk::DeskAction,
     grant::{GiveGrant, GrantOutcome},
-    ids::ClusterVersion,
     limits::{CASE_NUMBER_BYTES_MAX, CORRECTION_TEXT_BYTES_MAX},
     sale::contract::granted_lines,
     time::timestamp,

@@ -19,7 +19,7 @@ use quorate_proto::{
     },
     command::GatewayCommand,
     desk::DeskAction,
-    ids::{CitizenKey, ClusterVersion},
+    ids::CitizenKey,
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     query::Query,
     register::{

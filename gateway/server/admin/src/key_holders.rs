@@ -13,7 +13,7 @@ use quorate_proto::{
     command::RevokeDevice,
     deferred::DeferredWrite,
     fleet::KeyHolder,
-    ids::{ClusterVersion, ShardId, SiteCode},
+    ids::{ShardId, SiteCode},
     limits::PAGE_ROWS_MAX,
     outcome::RevocationOutcome,
     query::{Page, PageRequest, Query},

@@ -10,12 +10,12 @@ use futures_util::{
     stream::{self, BoxStream, SelectAll},
 };
 use quorate_gateway_access::{errors, readiness::NotReady};
-use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{FollowLogRequest, FollowLogResponse, FollowedCluster},
     backup::ClusterSettings,
     encoding,
-    ids::{ClusterVersion, FoundingId, ShardId},
+    ids::{FoundingId, ShardId},
     log::{EntryId, LogRun},
     query::{Answer, Query},
     shard_map::ShardMap,

@@ -7,7 +7,6 @@ use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{Peppers, RegisterTotals, RetirePepperRequest},
     cluster::SettingChange,
-    ids::ClusterVersion,
     pepper::PepperName,
     program::Program,
     shard_map::ShardMap,

@@ -15,7 +15,7 @@ use quorate_proto::{
     cluster::{ProtectedChange, SettingChange, SystemOutcome},
     command::RecordSlip,
     counts::{ShadowCounts, ShadowRow},
-    ids::{ClusterVersion, RuleId},
+    ids::RuleId,
     program::Program,
     query::Query,
     shard_map::ShardMap,

@@ -13,7 +13,7 @@ use quorate_proto::{
     admin::{self, ListSetAsideResponse, RebuildRecordsRequest},
     audit::pseudonym_digits,
     command::GatewayCommand,
-    ids::{CitizenKey, ClusterVersion, ProgramId, ShardId},
+    ids::{CitizenKey, ProgramId, ShardId},
     limits::PAGE_ROWS_MAX,
     query::{Page, PageRequest, Query},
     set_aside::{RecordName, SetAsideRecord},

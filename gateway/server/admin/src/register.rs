@@ -23,7 +23,7 @@ use quorate_gateway_access::errors;
 use quorate_gateway_api::parse;
 use quorate_gateway_view::versions::Feature;
 use quorate_link::Env;
-use quorate_proto::{ids::ClusterVersion, program::Program, shard_map::ShardMap};
+use quorate_proto::{program::Program, shard_map::ShardMap};
 use tonic::Status;
 
 use crate::limits;

@@ -15,7 +15,7 @@ use quorate_proto::{
         SuspendSiteRequest, SuspendSiteResponse,
     },
     command::{GatewayCommand, PutDevice},
-    ids::{ClusterVersion, ShardId, SiteKey},
+    ids::{ShardId, SiteKey},
     outcome::{PutSitesOutcome, StockOutcome},
     shard_map::ShardMap,
     site::SiteProfile,
@@ -162,10 +162,21 @@ pub(super) async fn suspend(
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use quorate_gateway_api::parse::sites::tests::valid;
     use quorate_gateway_view::fixtures::view;
 
     use super::*;
+
+    fn valid(code: &str) -> SiteProfile {
+        let mut request = ImportSitesRequest::default();
+        request.sites.push(quorate_proto::admin::Site {
+            code: code.to_owned(),
+            name: "Corner shop".to_owned(),
+            address: "1 Market Street".to_owned(),
+            site_type: "01".to_owned(),
+            ..Default::default()
+        });
+        parse::sites::batch(request).unwrap().remove(0)
+    }
 
     #[test]
     fn sites_go_to_their_shards_in_order() {

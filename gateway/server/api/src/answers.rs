@@ -91,6 +91,7 @@ pub fn verdict(
     }
 }
 
+/// The sales of a holder, with as much detail as the reader may see.
 pub fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     let own_site = reader.own_site.as_ref();
     let program = reader.program_with_lines();
@@ -114,6 +115,7 @@ pub fn purchases(sales: &[Sale], reader: &Reader) -> Vec<v1::Purchase> {
     sales.iter().map(purchase).collect()
 }
 
+/// The answer to a void.
 pub fn voided(
     answered: Answered<VoidOutcome>,
     reader: &Reader,
@@ -137,6 +139,7 @@ pub fn voided(
     }
 }
 
+/// The numbers of denials, by their reasons.
 pub fn denial_counts(counts: &ReasonCounts) -> Vec<DenialCount> {
     let count = |(reason, count)| DenialCount {
         reason: v1::DenialReason::from(reason).as_str_name().to_owned(),

@@ -18,17 +18,20 @@ use quorate_proto::{
 };
 use tonic::Status;
 
+/// Reads a request id. An error names `field`.
 pub fn request_id(field: &str, text: &str) -> Result<RequestId, Status> {
     RequestId::parse(text).map_err(|error| {
         errors::wrong_field(ErrorReason::InvalidRequestId, field, error.to_string())
     })
 }
 
+/// Reads the field `site_code`.
 pub fn site_code(text: &str) -> Result<SiteCode, Status> {
     SiteCode::parse(text)
         .map_err(|error| errors::invalid("site_code", format!("a site's code {error}")))
 }
 
+/// Reads the field `device_id`.
 pub fn device_id(text: &str) -> Result<DeviceId, Status> {
     DeviceId::parse(text)
         .map_err(|error| errors::invalid("device_id", format!("a device's id {error}")))

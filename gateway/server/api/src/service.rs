@@ -64,20 +64,30 @@ use crate::{
 
 /// What all services use.
 pub struct Shared {
+    /// The history of calls, for operators.
     pub activity: Arc<Activity>,
+    /// The keys, and who a caller is.
     pub auth: Arc<Auth>,
+    /// The permits of calls.
     pub admission: Arc<Admission>,
-    pub(crate) lookups: Lookups,
-    pub(crate) paper_sales: PaperSales,
+    /// Each device's budget of look-ups.
+    pub lookups: Lookups,
+    /// Each device's budget of paper sales.
+    pub paper_sales: PaperSales,
+    /// The counters of calls.
     pub metrics: Arc<Metrics>,
     /// See [`TerminalsConfig`](quorate_gateway_access::config::TerminalsConfig).
-    pub(crate) purchases_in_full: bool,
+    pub purchases_in_full: bool,
+    /// Sends commands and queries to the shards.
     pub shards: Dispatcher,
     /// Knows which sites are suspended. Session tokens do not, because a suspension must take effect before the next
     /// login.
     pub snapshot: Arc<Snapshot>,
+    /// Knows revoked devices and suspended sites.
     pub lockout: Arc<Lockout>,
+    /// Samples the calls of terminals.
     pub tracer: Tracer,
+    /// Whether the gateway can sell.
     pub readiness: Arc<Readiness>,
     /// A permit for each verification that may run.
     pub verifications: Semaphore,
@@ -86,7 +96,8 @@ pub struct Shared {
 /// Implements every service, each in a module of its own.
 #[derive(Clone)]
 pub struct Services {
-    shared: Arc<Shared>,
+    /// The state of the gateway.
+    pub shared: Arc<Shared>,
 }
 
 /// A terminal's call.
@@ -97,6 +108,7 @@ struct TerminalCall {
 }
 
 impl Shared {
+    /// The clock, the random numbers and the spawner.
     pub fn env(&self) -> &Env {
         &self.shards.env
     }
@@ -311,6 +323,7 @@ impl Shared {
         answered.map_err(|error| errors::call(error, Some(request_id), self.env()))
     }
 
+    /// Reads about a person. `query` makes the query for their key, which changes with the pepper.
     pub async fn read_about<T: TryFrom<Answer>>(
         &self,
         person: &Person,
@@ -324,6 +337,7 @@ impl Shared {
         answered.map_err(|error| errors::call(error, None, self.env()))
     }
 
+    /// Sends a query to the leader of a shard.
     pub async fn read<T: TryFrom<Answer>>(
         &self,
         target: impl Into<Target>,

@@ -7,18 +7,24 @@ use http::{
 
 use crate::limits;
 
+/// The content type of JSON.
 pub const JSON: &str = "application/json";
+/// The content type of an error in JSON, as in RFC 9457.
 pub const PROBLEM: &str = "application/problem+json";
 
 /// An answer before it becomes a response.
 #[derive(Debug)]
 pub struct Answer {
+    /// The status code.
     pub status: StatusCode,
+    /// They include the content type.
     pub headers: HeaderMap,
+    /// The whole body.
     pub body: Vec<u8>,
 }
 
 impl Answer {
+    /// An answer with this status and body.
     pub fn new(status: StatusCode, content_type: &'static str, body: Vec<u8>) -> Answer {
         let headers =
             HeaderMap::from_iter([(CONTENT_TYPE, HeaderValue::from_static(content_type))]);
@@ -29,6 +35,7 @@ impl Answer {
         }
     }
 
+    /// The same with status 200.
     pub fn ok(content_type: &'static str, body: Vec<u8>) -> Answer {
         Answer::new(StatusCode::OK, content_type, body)
     }
@@ -42,6 +49,7 @@ impl Answer {
         }
     }
 
+    /// Sets a header.
     pub fn with(mut self, name: HeaderName, value: HeaderValue) -> Answer {
         self.headers.insert(name, value);
         self
@@ -70,6 +78,7 @@ impl Answer {
         )
     }
 
+    /// Adds the header `Retry-After`.
     pub fn retry_later(self) -> Answer {
         self.with(
             RETRY_AFTER,

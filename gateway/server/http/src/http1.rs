@@ -58,14 +58,15 @@ pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halv
 /// How a listener treats its connections.
 #[derive(Clone)]
 pub struct Options {
-    pub(crate) connections: Arc<Shares>,
+    /// Limits the open connections, and shares them between networks.
+    pub connections: Arc<Shares>,
     /// Time to send the head of a request. It includes the time for which a connection is idle. A listed reverse proxy has
     /// [`limits::PROXY_IDLE_MAX`] instead.
-    pub(crate) idle_max: Duration,
+    pub idle_max: Duration,
     /// `None`: without TLS.
-    pub(crate) handshake: Option<Handshake>,
+    pub handshake: Option<Handshake>,
     /// Only without TLS. Each request then has the inlet of its connection as an extension.
-    pub(crate) intake: Option<Arc<Intake>>,
+    pub intake: Option<Arc<Intake>>,
 }
 
 impl Options {
@@ -263,8 +264,10 @@ fn too_many_requests<B: Default>() -> Response<B> {
 /// Why a connection ended early. Clients cause this, so it is logged at debug level only.
 #[derive(Debug, thiserror::Error)]
 pub enum ConnectionError {
+    /// The socket has failed.
     #[error("the socket failed: {0}")]
     Socket(#[from] io::Error),
+    /// The client has broken the protocol, or the connection has ended early.
     #[error("{0}")]
     Http(#[from] hyper::Error),
 }

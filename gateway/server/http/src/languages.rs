@@ -34,10 +34,13 @@ pub struct Language {
     pub tag: String,
     /// What it calls itself; empty if its file does not say.
     pub name: String,
+    /// The direction in which it is written.
     pub direction: Direction,
     /// For people: who wrote the texts.
     origin: String,
+    /// The texts of the public page, by their names.
     pub public: Map<String, Value>,
+    /// The texts of the till, by their names.
     pub till: Map<String, Value>,
     /// What is wrong with the operator's file, for each page; `None`: the language has no such file.
     #[serde(skip)]

@@ -12,7 +12,9 @@ use crate::answer::Answer;
 
 /// A file at its path.
 pub struct File {
+    /// Where it is served.
     pub path: &'static str,
+    /// Its content.
     pub text: &'static str,
 }
 
@@ -29,6 +31,7 @@ macro_rules! web_file {
 }
 
 impl File {
+    /// The file with the content type of its path.
     pub fn answer(&self) -> Answer {
         Answer::ok(content_type(self.path), self.text.into())
     }

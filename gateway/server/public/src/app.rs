@@ -37,6 +37,7 @@ pub struct App {
 }
 
 impl App {
+    /// The public API over this view and these sites.
     pub fn new(
         config: PublicConfig,
         languages: &Languages,

@@ -2,9 +2,7 @@
 
 use std::time::Duration;
 
-pub(crate) use quorate_gateway_view::limits::{
-    DELTA_BATCH_MAX, PUBLIC_TIME_STEP_MS, SITES_AT_ONCE_MAX, SITES_SILENCE_MAX,
-};
+pub(crate) use quorate_gateway_view::limits::PUBLIC_TIME_STEP_MS;
 
 // The public API.
 

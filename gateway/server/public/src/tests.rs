@@ -9,7 +9,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use quorate_gateway_http::{answer::Answer, headers};
 use quorate_gateway_view::{
-    directory::{self, ClusterUpdate, Directory},
+    directory::{ClusterUpdate, Directory},
     sites::Snapshot,
 };
 use quorate_link::Env;

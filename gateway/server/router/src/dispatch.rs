@@ -44,7 +44,9 @@ use crate::{
 /// An answer, and where it was decided.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Answered<T> {
+    /// The outcome of a command, or the answer to a query.
     pub answer: T,
+    /// Where in the shard's log it was decided or read.
     pub position: LogPosition,
 }
 
@@ -91,8 +93,11 @@ impl ShardAnswer for Answer {
 /// Sends to shards, wherever they are.
 #[derive(Clone)]
 pub struct Dispatcher {
+    /// Knows the leader of each shard.
     pub directory: Arc<Directory>,
+    /// The connections to the nodes.
     pub nodes: Arc<Nodes>,
+    /// The clock, the random numbers and the spawner.
     pub env: Env,
 }
 

@@ -49,17 +49,22 @@ use probe::Prober;
 
 /// What every connection needs.
 pub struct Context {
-    pub(crate) cluster_id: String,
-    pub(crate) directory: Arc<Directory>,
+    /// Nodes of other clusters are refused.
+    pub cluster_id: String,
+    /// Filled from the nodes' events.
+    pub directory: Arc<Directory>,
     /// Filled from the site feeds.
-    pub(crate) snapshot: Arc<Snapshot>,
-    pub(crate) dial: Arc<dyn Dial>,
+    pub snapshot: Arc<Snapshot>,
+    /// Opens connections: with gRPC, or in the simulation.
+    pub dial: Arc<dyn Dial>,
     /// False in a public gateway: nodes accept no commands from it.
-    pub(crate) sends_commands: bool,
+    pub sends_commands: bool,
     /// What is reported to every node. `None` in a public gateway.
-    pub(crate) activity: Option<Arc<dyn Reporter>>,
-    pub(crate) reach: Reach,
-    pub(crate) env: Env,
+    pub activity: Option<Arc<dyn Reporter>>,
+    /// Which nodes answer this gateway.
+    pub reach: Reach,
+    /// The clock, the random numbers and the spawner.
+    pub env: Env,
 }
 
 impl Context {
@@ -103,6 +108,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
+    /// Connects to no node before [`Self::run`].
     pub fn new(context: Context) -> Arc<Nodes> {
         Arc::new(Nodes {
             context: Arc::new(context),

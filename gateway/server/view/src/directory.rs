@@ -53,23 +53,30 @@ impl From<ShardId> for Target {
 /// Who leads a shard. Ordered by election: in openraft, a replica with a higher id can replace the leader within a term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Leader {
+    /// The term in which it was elected.
     pub term: u64,
+    /// The replica that leads.
     pub replica: ReplicaId,
+    /// The node of that replica.
     pub node: NodeId,
 }
 
 /// What one node reports about the cluster.
 #[derive(Debug, Default)]
 pub struct ClusterUpdate {
+    /// A cluster view, if the event has one.
     pub view: Option<ShardMap>,
-    pub(crate) leaders: Vec<(ShardId, Leader)>,
+    /// The leaders that the node knows.
+    pub leaders: Vec<(ShardId, Leader)>,
 }
 
 /// Why a view from a node cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ViewError {
+    /// The event cannot be decoded.
     #[error(transparent)]
     Encoding(#[from] DecodeError),
+    /// Its view is not valid.
     #[error(transparent)]
     Invalid(#[from] ShardMapError),
 }
@@ -114,8 +121,11 @@ impl ClusterUpdate {
 /// Where to send a command or query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
+    /// The shard that has the key.
     pub shard: ShardId,
+    /// The epoch of that shard's range, as this gateway knows it.
     pub epoch: Epoch,
+    /// The node to try.
     pub node: NodeId,
     /// The newest leader known when the route was chosen, whether or not it is `node`.
     pub(crate) leader: Option<Leader>,
@@ -146,6 +156,7 @@ pub struct Directory {
 }
 
 impl Directory {
+    /// It has no view yet, and accepts only those of this cluster.
     pub fn new(cluster_id: &str) -> Directory {
         Directory {
             cluster_id: cluster_id.to_owned(),
@@ -154,6 +165,7 @@ impl Directory {
         }
     }
 
+    /// The cluster that it belongs to.
     pub fn cluster_id(&self) -> &str {
         &self.cluster_id
     }
@@ -365,14 +377,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use futures_util::FutureExt as _;
-    use quorate_proto::{
-        admin,
-        cluster::{ClusterView, NodeInfo},
-        command::Split,
-        program::Program,
-        ring::even_split,
-        version::SupportedVersions,
-    };
+    use quorate_proto::{cluster::ClusterView, command::Split};
 
     use super::*;
     use crate::fixtures::view;

@@ -5,6 +5,7 @@ use quorate_proto::ids::{NodeId, ReplicaId};
 /// The last node that said it does not lead the shard.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refused {
+    /// The node that has answered.
     pub by: NodeId,
     /// The leader that it named.
     pub hint: Option<NodeId>,

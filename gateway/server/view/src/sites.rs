@@ -64,17 +64,17 @@ pub struct FeedStatus {
     /// Whether all of the shard's sites are known.
     pub is_complete: bool,
     /// How many edits the index needs in order to have them all, once they are known.
-    pub(crate) edits_needed: u64,
+    pub edits_needed: u64,
     /// When the last frame arrived, by the monotonic clock.
     pub received_at: Duration,
     /// The same instant in Unix milliseconds.
     pub received_unix_ms: i64,
     /// When all of the shard's sites were last known, by the monotonic clock; `None`: never.
-    pub(crate) complete_at: Option<Duration>,
+    pub complete_at: Option<Duration>,
     /// Where the shard's range ends.
-    pub(crate) range_end: RangeEnd,
+    pub range_end: RangeEnd,
     /// The time at its sender, Unix milliseconds: real time, or that of a trial's clock.
-    pub(crate) sent_at_ms: i64,
+    pub sent_at_ms: i64,
     /// Age of the oldest sale that the shard had not yet delivered to its site, milliseconds.
     pub outbox_lag_ms: u64,
 }
@@ -93,6 +93,7 @@ pub struct Snapshot {
     revoked_keys: RwLock<BTreeMap<KeyId, SiteCode>>,
     feeds: RwLock<BTreeMap<ShardId, FeedStatus>>,
     showing: RwLock<Arc<Showing>>,
+    /// The sites in the order and with the indexes that the public API needs.
     pub listing: Listing,
 }
 
@@ -112,6 +113,7 @@ pub enum Audience {
 }
 
 impl Snapshot {
+    /// It has no sites yet.
     pub fn new(env: Env, audience: Audience) -> Snapshot {
         let shown = Shown {
             program: None,
@@ -310,6 +312,7 @@ impl Snapshot {
         page.last().map(|last| Unrendered(last.profile.code))
     }
 
+    /// The program and the product that the public sees by default.
     pub fn shown(&self) -> Shown {
         self.showing.read().shown.clone()
     }

@@ -15,19 +15,19 @@ use quorate_proto::{
 };
 
 use super::{
-    account::Account,
-    balance, books,
-    check_counter::CheckCounter,
-    decide::{self, Decision},
-    desk, earlier,
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
     facts::ShardFacts,
-    feed, fleet, history, imports, outside, pepper,
-    record::RevokedKey,
-    register::{self, Register},
-    reports,
+    holder::{
+        account::Account, balance, earlier, history, outside, pepper, record::RevokedKey, set_aside,
+    },
+    register::{self, Register, imports},
+    reports::{self, desk, feed},
     rows::{self, KnownProgram},
-    set_aside, sites, unsettled,
+    sales::{
+        check_counter::CheckCounter,
+        decide::{self, Decision},
+    },
+    sites::{books, fleet, published, unsettled},
 };
 use crate::{codec, error::CoreError, keys, state::StateReader};
 
@@ -85,7 +85,7 @@ impl<'v> Answerer<'v> {
         let now_ms = now_ms.max(self.facts.clock_ms);
         match answered(self.try_answer(query, now_ms), Answer::Error) {
             // The next command or sweep that reads the record sets it aside.
-            Err(CoreError::BadRecord { .. }) if self.facts.is_sixth() => {
+            Err(CoreError::BadRecord { .. }) if self.facts.sets_bad_records_aside() => {
                 Ok(Answer::Error(is_set_aside()))
             }
             answer => answer,
@@ -205,7 +205,7 @@ impl<'v> Answerer<'v> {
             }
             Query::Stock { site_code } => {
                 let site = check_site(&self.facts, site_code)?;
-                let site = sites::site_state(state, &site, now_ms)?;
+                let site = published::site_state(state, &site, now_ms)?;
                 Answer::Stock(StockAnswer { site, now_ms })
             }
             Query::SiteSales {
@@ -227,7 +227,7 @@ impl<'v> Answerer<'v> {
                 shard,
                 *after,
                 *events_max as usize,
-                self.facts.is_seventh().then_some(now_ms),
+                self.facts.dates_feed_pages().then_some(now_ms),
             )?),
             Query::Unsettled { site, page } => {
                 Answer::Unsettled(unsettled::list(state, &self.facts, *site, page)?)

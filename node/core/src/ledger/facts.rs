@@ -11,7 +11,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{erasure::Erasure, repair::RepairFacts};
+use super::upkeep::{erasure::Erasure, repair::RepairFacts};
 use crate::codec::{Stored, check};
 
 /// Rows of a source shard's outbox up to and including `seq` have been applied here.
@@ -113,24 +113,6 @@ impl ShardFacts {
     #[must_use]
     pub fn owns(&self, position: RingPosition) -> bool {
         self.range.is_some_and(|range| range.contains(position))
-    }
-
-    /// Whether rows are erased by sweeps and the trusted time, as from the fourth cluster version on.
-    #[must_use]
-    pub fn sweeps(&self) -> bool {
-        self.version >= ClusterVersion::FOURTH
-    }
-
-    /// Whether entries are applied by cluster version 6 or a later one.
-    #[must_use]
-    pub fn is_sixth(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
-
-    /// Whether entries are applied by cluster version 7 or a later one.
-    #[must_use]
-    pub fn is_seventh(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
     }
 
     /// Whether a sweep is under way.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::limits;
 
+/// The header in which a gRPC client says how long it waits.
 pub const HEADER: &str = "grpc-timeout";
 
 /// How long calls of a service may take.

@@ -39,6 +39,7 @@ pub struct Rejectable {
 }
 
 impl ErrorBodies {
+    /// One for each listener.
     pub fn new(env: Env) -> ErrorBodies {
         let open = OpenCalls::new(env.clone());
         ErrorBodies { open, env }

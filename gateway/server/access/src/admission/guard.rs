@@ -42,15 +42,24 @@ use crate::{
 /// What the guard needs to know a caller.
 #[derive(Clone)]
 pub struct Gate {
-    pub(crate) auth: Arc<Auth>,
+    /// Verifies session tokens.
+    pub auth: Arc<Auth>,
+    /// Hands out the permits.
     pub admission: Arc<Admission>,
-    pub(crate) open_calls: Arc<OpenCalls>,
-    pub(crate) lockout: Arc<Lockout>,
-    pub(crate) tills: Arc<Tills>,
-    pub(crate) tracer: Tracer,
+    /// The calls of this listener that are not answered yet.
+    pub open_calls: Arc<OpenCalls>,
+    /// Knows revoked devices and suspended sites.
+    pub lockout: Arc<Lockout>,
+    /// Gets the time of each till's last call.
+    pub tills: Arc<Tills>,
+    /// Samples the calls of terminals.
+    pub tracer: Tracer,
+    /// Whether the gateway can sell.
     pub readiness: Arc<Readiness>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) env: Env,
+    /// Counts and times the calls.
+    pub metrics: Arc<Metrics>,
+    /// The clock and the spawner.
+    pub env: Env,
 }
 
 /// Where a call comes from whose connection may carry those of other clients: a till's, or one that a proxy has forwarded. It is an

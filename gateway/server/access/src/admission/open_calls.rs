@@ -97,6 +97,7 @@ pub(crate) struct OpenCall {
 }
 
 impl OpenCalls {
+    /// One for each listener. Spawn [`Self::close_stalled`] with it.
     pub fn new(env: Env) -> Arc<OpenCalls> {
         Arc::new(OpenCalls {
             state: Mutex::default(),

@@ -17,7 +17,8 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 use super::mac::{self, KeyedMac};
-pub use card::{CardError, Cards, Printed};
+pub(crate) use card::CardError;
+pub use card::{Cards, Printed};
 pub use national_id::korean_check_digit;
 pub use voucher::Vouchers;
 

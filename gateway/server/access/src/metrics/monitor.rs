@@ -17,19 +17,24 @@ type DataAge = Box<dyn Fn() -> Option<Duration> + Send + Sync>;
 
 /// The parts of a gateway that are monitored.
 pub struct Monitor {
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) certificates: Arc<Certificates>,
-    pub(crate) readiness: Arc<Readiness>,
-    pub(crate) shards: Dispatcher,
+    /// The counters of calls.
+    pub metrics: Arc<Metrics>,
+    /// For the time at which the gateway's certificate ends.
+    pub certificates: Arc<Certificates>,
+    /// The answer of `/ready`.
+    pub readiness: Arc<Readiness>,
+    /// For the cluster view and the connections to nodes.
+    pub shards: Dispatcher,
     /// `None` in a gateway for the public.
-    pub(crate) admission: Option<Arc<Admission>>,
-    pub(crate) last_backup: Arc<LastBackup>,
+    pub admission: Option<Arc<Admission>>,
+    /// When the last backup was completed.
+    pub last_backup: Arc<LastBackup>,
     /// `None` in a gateway for the public.
-    pub(crate) activity: Option<Arc<Activity>>,
+    pub activity: Option<Arc<Activity>>,
     /// `None` if the gateway does not serve the public.
-    pub(crate) public_data_age: Option<DataAge>,
+    pub public_data_age: Option<DataAge>,
     /// By the monotonic clock.
-    pub(crate) started_at: Duration,
+    pub started_at: Duration,
 }
 
 impl Monitored for Monitor {

@@ -31,6 +31,7 @@ pub struct DeviceDay {
 }
 
 impl DeviceDay {
+    /// The day on which a slip was written, given in Unix milliseconds.
     pub fn new(site: SiteCode, device: DeviceId, sold_at_ms: i64) -> DeviceDay {
         DeviceDay {
             site,
@@ -49,12 +50,14 @@ struct Count {
 /// The device has recorded as many sales of that day as it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooMany {
+    /// Paper sales that a device may record for one day.
     pub per_day_max: u32,
     /// Set once for a device and day.
     pub is_first: bool,
 }
 
 impl PaperSales {
+    /// No sale is counted yet.
     pub fn new(per_day_max: u32) -> PaperSales {
         PaperSales {
             per_day_max,

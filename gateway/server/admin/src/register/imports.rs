@@ -12,7 +12,7 @@ use quorate_proto::{
     },
     audit::POSITION,
     command::GatewayCommand,
-    ids::{ClusterVersion, ProgramId},
+    ids::ProgramId,
     limits::{IMPORT_BATCHES_MAX, IMPORT_NAME_BYTES_MAX, PAGE_ROWS_MAX},
     program::Program,
     query::Query,
@@ -102,7 +102,6 @@ pub(crate) async fn set_guards(
     request: &SetImportGuardsRequest,
     admitted: &Admitted,
 ) -> Result<ImportGuards, Status> {
-    let map = shared.shard_map(admitted.deadline).await?;
     if request.mass_change_percent > Some(100) {
         return Err(errors::invalid("mass_change_percent", "must be 0 to 100"));
     }

@@ -12,7 +12,7 @@ use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{self, ImportRegisterRequest, ImportRegisterResponse},
-    ids::{ClusterVersion, ProgramId},
+    ids::ProgramId,
     register::{Entitlement, RowChange, statement::Statement},
     time::parse_date,
 };

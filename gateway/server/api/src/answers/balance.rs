@@ -92,6 +92,7 @@ pub fn add_settlement(
     }
 }
 
+/// The answer to a settlement.
 pub fn settled(
     answered: Answered<SettleOutcome>,
     program: &Program,
@@ -109,6 +110,7 @@ pub fn settled(
     }
 }
 
+/// The balance of each line of a sale, in the units of its program.
 pub fn lines(lines: &[LineBalance], program: &Program) -> Vec<v1::LineBalance> {
     let line = |line: &LineBalance| {
         let decimals = program.measure(Some(line.product)).decimals;

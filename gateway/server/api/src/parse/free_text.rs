@@ -31,6 +31,7 @@ const TEXT_BYTES_MAX: usize = 2000;
 
 /// A request with a text that a person has written, and that is stored.
 pub trait FreeText {
+    /// The field that a person has typed.
     fn text(&mut self) -> &mut String;
 }
 

@@ -62,7 +62,7 @@ fn profile(index: usize, site: admin::Site) -> Result<SiteProfile, Status> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use quorate_proto::status::{METADATA_FIELD, metadata_of};
@@ -82,7 +82,7 @@ pub(crate) mod tests {
     }
 
     /// A valid profile with this code.
-    pub(crate) fn valid(code: &str) -> SiteProfile {
+    fn valid(code: &str) -> SiteProfile {
         profile(0, site(code)).unwrap()
     }
 

@@ -4,7 +4,7 @@ use jiff::tz::TimeZone;
 use quorate_gateway_access::errors;
 use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
-    ids::{ClusterVersion, RequestId},
+    ids::RequestId,
     limits::{STOCK_QUANTITY_MAX, STOCK_TEXT_BYTES_MAX},
     quantity::Decimals,
     query::TimeRange,

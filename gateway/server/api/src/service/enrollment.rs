@@ -135,6 +135,7 @@ impl Shared {
     }
 }
 
+/// The error for a device whose key cannot be registered.
 pub fn key_conflict(message: &'static str) -> Status {
     errors::wrong_field(ErrorReason::DeviceKeyConflict, "public_key", message)
 }

@@ -9,7 +9,7 @@ use quorate_gateway_access::{admission, errors};
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     feed::{FeedCursor, FeedPage},
-    ids::{ClusterVersion, ShardId},
+    ids::ShardId,
     limits::PAGE_ROWS_MAX,
     query::Query,
     shard_map::{ShardInfo, ShardMap},
@@ -18,7 +18,7 @@ use quorate_proto::{
 use tonic::{Request, Response, Status};
 
 use super::{Services, Shared};
-use crate::{limits, parse};
+use crate::limits;
 
 #[tonic::async_trait]
 impl Feed for Services {

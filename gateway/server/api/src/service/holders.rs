@@ -11,7 +11,6 @@ use quorate_gateway_view::versions::Feature;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     balance::BalanceAnswer,
-    ids::ClusterVersion,
     query::{Page, Query},
     sale::Sale,
     status::ErrorReason,
@@ -84,7 +83,7 @@ pub async fn balance(
 }
 
 /// The first page of the holder's sales, whatever card was shown.
-pub(super) async fn sales(
+pub async fn sales(
     shared: &Shared,
     person: &Person,
     deadline: Duration,

@@ -22,6 +22,7 @@ pub struct Ids {
 }
 
 impl Ids {
+    /// Reads the request id of the settlement, and that of its sale.
     pub fn read(own: &str, sale: &str) -> Result<Self, Status> {
         Ok(Self {
             own: parse::request_id("request_id", own)?,
@@ -30,6 +31,7 @@ impl Ids {
     }
 }
 
+/// Settles a sale, for its terminal or for an operator.
 pub async fn settle(
     shared: &Shared,
     person: &Person,

@@ -8,7 +8,7 @@ use quorate_gateway_access::errors;
 use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     books::{StatementQuery, StatementScope, StockStatement},
-    ids::{ClusterVersion, SiteCode},
+    ids::SiteCode,
     limits::{PAGE_ROWS_MAX, STATEMENT_DAYS_KEPT},
     program::Program,
     query::{Page, PageRequest, Query},
@@ -27,6 +27,7 @@ use crate::{
 /// Which statements a caller wants.
 #[derive(Clone)]
 pub struct Wanted {
+    /// The days and the program that the shards are asked for.
     pub scope: StatementScope,
     /// `None`: the products of all programs.
     program: Option<Program>,
@@ -110,6 +111,7 @@ impl Wanted {
     }
 }
 
+/// The query for one page of a shard's statements.
 pub const fn query(scope: StatementScope, page: PageRequest) -> Query {
     Query::Statements(StatementQuery { scope, page })
 }

@@ -17,6 +17,7 @@ pub struct TimeShare {
 }
 
 impl TimeShare {
+    /// One for each listener.
     pub fn new(env: Env) -> TimeShare {
         TimeShare {
             due: FairLock::default(),

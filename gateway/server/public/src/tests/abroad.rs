@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use quorate_gateway_http::{answer::Answer, headers};
-use quorate_gateway_view::{
-    directory::{self, ClusterUpdate},
-    sites::Scale,
-};
+use quorate_gateway_view::{directory::ClusterUpdate, sites::Scale};
 use quorate_proto::{
     ids::{ClassId, GroundId, ProgramId},
     internal::SiteFrame,

@@ -4,11 +4,10 @@ use std::{net::SocketAddr, time::Duration};
 
 use futures_util::StreamExt as _;
 use quorate_gateway_view::sites::{Scales, Shown};
-use quorate_gateway_view::start::Start;
+use quorate_gateway_view::{limits, start::Start};
 use serde_json::Value;
 
 use super::*;
-use crate::limits;
 
 fn many(count: usize) -> Vec<SiteState> {
     let shop = |number| {

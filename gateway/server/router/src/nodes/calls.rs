@@ -27,7 +27,9 @@ use crate::limits;
 /// What a replica holds at a log index.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReplicaSummary {
+    /// The replica that has computed it.
     pub replica: ReplicaId,
+    /// The digest and the counts of its state.
     pub summary: ShardSummary,
 }
 
@@ -192,6 +194,7 @@ impl Nodes {
     }
 }
 
+/// Decodes a node's answer with the digest of a replica.
 pub fn read_summary(response: &DigestResponse) -> Result<ReplicaSummary, NodeCallError> {
     let summary = encoding::decode_lenient("summary of a shard", &response.summary);
     Ok(ReplicaSummary {
@@ -200,6 +203,7 @@ pub fn read_summary(response: &DigestResponse) -> Result<ReplicaSummary, NodeCal
     })
 }
 
+/// Decodes one part of a node's stock audit.
 pub fn read_audit_part(response: &AuditStockResponse) -> Result<StockAudit, NodeCallError> {
     encoding::decode_lenient("stock audit", &response.part)
         .map_err(|error| NodeCallError::Refused(error.to_string()))

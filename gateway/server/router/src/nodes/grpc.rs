@@ -35,7 +35,8 @@ use crate::limits;
 
 /// Dials nodes with the gateway's certificate.
 pub struct GrpcDial {
-    pub(crate) tls: TlsClient,
+    /// The gateway's certificate and the cluster's authorities.
+    pub tls: TlsClient,
 }
 
 impl Dial for GrpcDial {

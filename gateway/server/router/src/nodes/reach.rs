@@ -17,6 +17,7 @@ use crate::limits;
 /// The nodes that answer this gateway.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Reached {
+    /// How many nodes answer.
     pub nodes: usize,
     /// See [`is_quorum`].
     pub is_quorum: bool,
@@ -98,7 +99,6 @@ fn millis(time: Duration) -> u64 {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use quorate_gateway_view::directory;
     use quorate_proto::cluster::NodeInfo;
 
     use super::*;

@@ -15,7 +15,7 @@ use quorate_proto::{
     audit::OperatorAction,
     cluster::SettingChange,
     encoding,
-    ids::{ClusterVersion, NodeId, ShardId},
+    ids::{NodeId, ShardId},
     internal::RepairSystemRequest,
     limits::REPAIR_STEP,
     repair::{DataRepair, Inventory, SystemRepair},

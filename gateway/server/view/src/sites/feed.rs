@@ -35,7 +35,7 @@ struct Report {
 
 /// Where the range of a feed ends; see [`SiteFrame::range_end`].
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct RangeEnd(pub(super) Option<u64>);
+pub struct RangeEnd(pub(super) Option<u64>);
 
 impl RangeEnd {
     /// Whether a site that the shard once had is still in its range.

@@ -21,9 +21,11 @@ pub struct Gazetteer {
     districts: Vec<District>,
     /// By site: its position in `districts`.
     district_of: Vec<u32>,
+    /// The streets that the addresses name.
     pub streets: Vec<Street>,
     /// Those with the most sites first.
     pub quarters: Vec<Quarter>,
+    /// The towns that they name.
     pub towns: Towns,
 }
 

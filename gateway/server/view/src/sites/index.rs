@@ -20,10 +20,15 @@ use super::{
 pub struct SiteIndex {
     /// By code. The other indexes refer to sites by their position in this list.
     pub sites: Vec<Arc<Site>>,
+    /// Finds sites by their coordinates.
     pub places: Arc<SpatialIndex>,
+    /// Finds sites by their addresses.
     pub addresses: Arc<AddressIndex>,
+    /// The streets and towns of those addresses.
     pub gazetteer: Arc<Gazetteer>,
+    /// The regions of the sites.
     pub areas: Arc<Areas>,
+    /// Finds sites by their names.
     pub signs: Arc<Signs>,
 }
 

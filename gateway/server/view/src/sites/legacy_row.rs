@@ -19,6 +19,7 @@ pub struct StockReport {
 }
 
 impl StockReport {
+    /// What the API of 2020 reports about the product that is shown.
     pub fn of(state: &State, shown: &Shown) -> StockReport {
         let stock = state.stock(shown.product);
         let remain_stat = state.level(stock);

@@ -68,7 +68,7 @@ impl Listing {
     }
 
     /// Whether the index lacks an edit.
-    pub(crate) fn is_outdated(&self) -> bool {
+    pub fn is_outdated(&self) -> bool {
         !self.has_edits(self.edits_made())
     }
 

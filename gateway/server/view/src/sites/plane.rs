@@ -16,6 +16,7 @@ pub struct Plane {
 const NORTH_M: f64 = EARTH_RADIUS_M * std::f64::consts::PI / 180.0;
 
 impl Plane {
+    /// The plane that touches the earth at this point.
     pub fn new(origin: Coordinates) -> Plane {
         Plane {
             origin,

@@ -13,6 +13,7 @@ use quorate_proto::{
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scale {
     pub(crate) decimals: Decimals,
+    /// From which stock on each level applies.
     pub levels: StockLevels,
     /// `None`: pieces.
     pub unit: Option<Arc<str>>,
@@ -29,6 +30,7 @@ pub struct Scales {
 }
 
 impl Scale {
+    /// The scale of a product of this program.
     pub fn of(program: &Program, product: ProductId) -> Scale {
         let measure = program.measure(Some(product));
         Scale {

@@ -51,6 +51,7 @@ impl Showing {
 /// A site's profile, and its current state.
 #[derive(Debug)]
 pub struct Site {
+    /// Its name, address and type, as they were imported.
     pub profile: SiteProfile,
     state: RwLock<State>,
 }
@@ -119,6 +120,7 @@ impl Site {
         }
     }
 
+    /// Locks its current state for reading.
     pub fn state(&self) -> RwLockReadGuard<'_, State> {
         self.state.read()
     }

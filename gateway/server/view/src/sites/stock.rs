@@ -83,9 +83,11 @@ pub struct Stock {
     pub decimal_held: Option<String>,
     /// `None`: pieces.
     pub unit: Option<Arc<str>>,
+    /// Whether the site has stopped selling the product.
     pub sales_stopped: bool,
     /// Rounded down, because the change may be a sale; never before `last_received_ms`.
     pub updated_at_ms: i64,
+    /// The time of its last delivery, Unix milliseconds.
     pub last_received_ms: Option<i64>,
     /// Rounded down.
     pub last_sold_ms: Option<i64>,

@@ -52,8 +52,11 @@ struct CardKey {
 /// What a card shows of the holder's row of the register.
 #[derive(Clone, Copy, Debug)]
 pub struct Printed {
+    /// The holder's class when the card was issued.
     pub class: ClassId,
+    /// The size of the household then.
     pub members: u16,
+    /// Counts the holder's cards, so that earlier ones can be blocked.
     pub serial: u32,
 }
 

@@ -49,6 +49,7 @@ pub struct Vouchers {
 }
 
 impl Vouchers {
+    /// The first key makes new numbers, and all are accepted.
     pub fn new(keys: &[Zeroizing<[u8; 32]>]) -> Vouchers {
         let keys = keys
             .iter()

@@ -15,7 +15,7 @@ use quorate_gateway_view::versions::Feature;
 use quorate_link::ClearId;
 use quorate_proto::{
     command::{GatewayCommand, RecordSlip},
-    ids::{ClusterVersion, DeviceId},
+    ids::DeviceId,
     limits::LATE_SLIPS_ACCEPTED_MS,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
     sale::{Proxy, SlipRejection},

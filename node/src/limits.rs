@@ -235,10 +235,16 @@ pub(crate) const PEER_QUEUE: usize = 1024;
 /// Envelopes in one frame.
 pub(crate) const PEER_FRAME_ENVELOPES_MAX: usize = 256;
 
-/// A frame between nodes is closed once its envelopes reach this size, bytes.
+/// A frame between nodes is closed once its envelopes reach this size, bytes. None of them is answered before the last has arrived.
+pub(crate) const LINK_FRAME_BYTES: usize = 16 << 10;
+
+/// The same for a frame of replies to a gateway.
 pub(crate) const PEER_FRAME_BYTES: usize = 1 << 20;
 
-/// Largest message between nodes, bytes. A frame may exceed [`PEER_FRAME_BYTES`] by one append.
+/// The narrowest line between two nodes for which a link waits, bytes a second: 256 kbit/s.
+pub(crate) const LINE_BYTES_PER_SECOND_MIN: usize = 32_000;
+
+/// Largest message between nodes, bytes. A frame may exceed its limit by one append.
 pub(crate) const PEER_MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// How often a leader reports to a follower which entries are committed, and how long it waits for the next entries before it
@@ -252,7 +258,7 @@ pub(crate) const PROBE_INTERVAL: Duration = Duration::from_millis(900);
 /// A link is down when a probe has had no answer for this long, and nothing else has. Longer than a busy machine stalls.
 pub(crate) const LINK_SILENCE_MAX: Duration = Duration::from_secs(4);
 
-/// Its connection is then replaced. Each time that happens again, the silence may be twice as long, up to so many doublings.
+/// Its connection is then replaced, after the time that the frame in transit may need. Each time that happens again, the silence may be twice as long, up to so many doublings.
 pub(crate) const LINK_SILENCE_DOUBLINGS_MAX: u32 = 3;
 
 /// A connection that has lasted this long ends the doubling.

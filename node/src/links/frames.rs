@@ -53,7 +53,7 @@ pub(crate) fn peer_frames(
     let batches = coalesce(
         queue,
         limits::PEER_FRAME_ENVELOPES_MAX,
-        limits::PEER_FRAME_BYTES,
+        limits::LINK_FRAME_BYTES,
         Envelope::encoded_len,
         |envelopes| envelopes,
     );

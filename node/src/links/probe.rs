@@ -92,6 +92,12 @@ impl Prober<'_> {
         self.silent_for(limits::LINK_SILENCE_MAX, sent_at).await;
         record(self.system, self.node, None);
         self.silent_for(self.silence_max, sent_at).await;
+        // The other node answers a frame only when all of it has arrived. A new connection would begin that frame again.
+        let bytes = self.window.unconfirmed_bytes();
+        let bytes = bytes.min(limits::LINK_FRAME_BYTES + limits::BATCH_BYTES_MAX);
+        let transfer =
+            Duration::from_millis((1000 * bytes / limits::LINE_BYTES_PER_SECOND_MIN) as u64);
+        self.silent_for(self.silence_max + transfer, sent_at).await;
     }
 
     /// A connection on which replies arrive is moving, however long the probe waits behind other messages.

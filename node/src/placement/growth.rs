@@ -8,6 +8,7 @@ use quorate_core::{CoreError, ledger};
 use quorate_proto::cluster::SystemCommand;
 use quorate_proto::ids::{Epoch, ShardId};
 
+use super::leaders::is_soon_elected;
 use crate::config::ShardLimits;
 use crate::raft::Group;
 use crate::shard::ReplicaSet;
@@ -38,6 +39,11 @@ pub(crate) async fn run_growth_watch(
         let outgrown = samples
             .iter()
             .filter(|(shard, sample)| sample.exceeds(limits, earlier.get(shard)));
+        // The new shard sells nothing until it has elected a leader.
+        let outgrown = outgrown.filter(|(shard, _)| {
+            let group = replicas.group(**shard);
+            group.is_some_and(|group| is_soon_elected(system.this, &group, system))
+        });
         if let Some((&shard, sample)) = outgrown.max_by_key(|(_, sample)| sample.bytes) {
             let report = SystemCommand::ShardOutgrown {
                 shard,

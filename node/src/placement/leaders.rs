@@ -58,7 +58,7 @@ pub(crate) async fn run_leader_balance(replicas: Arc<ReplicaSet>, patience: Dura
 }
 
 /// Whether a node and a majority with it have fast disks. An election takes several syncs, during which the shard sells nothing.
-fn is_soon_elected(node: NodeId, group: &Group, system: &System) -> bool {
+pub(super) fn is_soon_elected(node: NodeId, group: &Group, system: &System) -> bool {
     let is_fast = |node: &NodeId| {
         let sync = match system.contacts.condition(*node) {
             Some(condition) => Duration::from_millis(condition.sync_ms.into()),

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, VoteRequest, VoteResponse};
+use openraft::raft::{
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, VoteRequest, VoteResponse,
+};
 use quorate_core::codec;
 use quorate_proto::encoding::DecodeError;
 use quorate_proto::ids::ClusterVersion;
@@ -212,18 +214,24 @@ pub(crate) fn append_from_proto(
     })
 }
 
-/// A conflict is sent without openraft's hint at the follower's log. The leader finds the common part by a binary search.
+/// A conflict says where the follower's log ends. Without that, the leader would search for the common part, and send entries again that
+/// the follower has.
 pub(crate) fn append_result_to_proto(result: &AppendResult<TypeConfig>) -> internal::AppendReply {
     use internal::append_reply::Result as Reply;
+    let mut last_log_id = None;
     let reply = match result {
         Ok(matched) => Reply::Matched(internal::AppendMatched {
             log_id: matched.as_ref().map(log_id_to_proto),
         }),
-        Err(AppendError::Conflict { log_id, hint: _ }) => Reply::Conflict(log_id_to_proto(log_id)),
+        Err(AppendError::Conflict { log_id, hint }) => {
+            last_log_id = hint.as_ref().and_then(|it| it.log_ids.last());
+            Reply::Conflict(log_id_to_proto(log_id))
+        }
         Err(AppendError::HigherVote(vote)) => Reply::HigherVote(vote_to_proto(vote)),
     };
     internal::AppendReply {
         result: Some(reply),
+        last_log_id: last_log_id.map(log_id_to_proto),
     }
 }
 
@@ -235,7 +243,9 @@ pub(crate) fn append_result_from_proto(
         Some(Reply::Matched(matched)) => Ok(Ok(matched.log_id.as_ref().map(log_id_from_proto))),
         Some(Reply::Conflict(log_id)) => Ok(Err(AppendError::Conflict {
             log_id: log_id_from_proto(log_id),
-            hint: None,
+            hint: message
+                .last_log_id
+                .map(|last| ConflictHint::new(vec![log_id_from_proto(&last)])),
         })),
         Some(Reply::HigherVote(vote)) => Ok(Err(AppendError::HigherVote(vote_from_proto(vote)))),
         None => Err(DecodeError::invalid("append result", "is missing")),
@@ -294,6 +304,31 @@ mod tests {
 
     /// Replica 2 asks for votes in term 8 because its leader hands over, as release 0.3.0 encodes it.
     const HANDOVER: [u8; 8] = [0x0a, 4, 0x08, 8, 0x10, 2, 0x18, 1];
+
+    #[test]
+    fn a_conflict_names_the_end_of_the_followers_log() {
+        let id = |index| {
+            log_id_from_proto(&storage::LogId {
+                term: 3,
+                leader_replica: 1,
+                index,
+            })
+        };
+        let conflict = |hinted: Option<Vec<_>>| {
+            let hint = hinted.map(ConflictHint::new);
+            Err(AppendError::Conflict {
+                log_id: id(9),
+                hint,
+            })
+        };
+        let received =
+            |sent| append_result_from_proto(&append_result_to_proto(&sent)).expect("a result");
+        assert_eq!(
+            received(conflict(Some(vec![id(5), id(7)]))),
+            conflict(Some(vec![id(7)]))
+        );
+        assert_eq!(received(conflict(None)), conflict(None));
+    }
 
     #[test]
     fn a_handover_is_sent_as_the_releases_expect_it() {

@@ -262,6 +262,7 @@ fn matched(index: u64) -> envelope::Body {
     let log_id = log_id(index);
     envelope::Body::AppendReply(AppendReply {
         result: Some(append_reply::Result::Matched(AppendMatched { log_id })),
+        last_log_id: None,
     })
 }
 

@@ -128,10 +128,21 @@ impl Driver {
         shards
     }
 
-    /// The replicas that consider themselves the leaders of those shards, with their terms.
+    /// The replicas that consider themselves the leaders of those shards, or of shards that are split off them, with their terms.
     fn leaders_for(&self, shard: &ShardInfo) -> Vec<(ShardId, ProcessId, u64)> {
-        let (needed, replicas) = (self.shards_of_a_sale(shard), self.cluster.replicas());
-        let is_needed = |shard: ShardId| needed.iter().any(|it| it.shard == shard);
+        let (mut needed, replicas) = (self.shards_of_a_sale(shard), self.cluster.replicas());
+        let is_part = |it: &ShardInfo| {
+            let ranges = shard.range.zip(it.range);
+            ranges.is_some_and(|(whole, part)| whole.contains(part.first()))
+        };
+        needed.extend(self.cluster.shards().into_iter().filter(is_part));
+        let is_needed = |shard: ShardId| {
+            let is_split_off =
+                |it: &ShardInfo| it.splitting.is_some_and(|it| it.new_shard == shard);
+            needed
+                .iter()
+                .any(|it| it.shard == shard || is_split_off(it))
+        };
         let leaders = replicas
             .iter()
             .filter(|(_, it)| it.leads && is_needed(it.shard));

@@ -110,6 +110,7 @@ fn peer_frame() -> internal::PeerFrame {
     let reply = |result| {
         Body::AppendReply(internal::AppendReply {
             result: Some(result),
+            last_log_id: Some(log_id()),
         })
     };
     let matched = internal::AppendMatched {

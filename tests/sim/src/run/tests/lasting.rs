@@ -73,6 +73,22 @@ fn a_follower_catches_up_over_the_narrowest_line() {
     assert!(caught_up.sum::<u64>() >= 2, "only a leader is not behind");
 }
 
+/// The large entry of the catch-up takes longer than a link may be silent, and no new leader may send it again.
+#[test]
+fn a_majority_that_needs_the_narrowest_line_sells() {
+    for (node, stopped) in [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] {
+        endure(Conditions {
+            poor_node: Some(PoorNode {
+                node,
+                bytes_per_second: Some(32_000),
+                loss_per_mille: 0,
+            }),
+            stop: Some((stopped, StopKind::PowerCut)),
+            ..Conditions::default()
+        });
+    }
+}
+
 #[test]
 fn a_gateway_that_is_cut_off_with_its_zone_advises_no_repair() {
     let counts = endure(Conditions {

@@ -105,7 +105,7 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
     use Kind::*;
     use Selling::{No, Partly, Unknown, Yes};
     type Row = (fn(&mut Case), Selling, &'static [Kind]);
-    let rows: [Row; 32] = [
+    let rows: [Row; 33] = [
         (|_| {}, Yes, &[]),
         (
             |it| (1..=2).for_each(|node| it.cut_off(node)),

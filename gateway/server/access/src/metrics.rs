@@ -75,6 +75,12 @@ struct Reading {
     public_data_age: Option<Duration>,
 }
 
+impl Default for Metrics {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Metrics {
     /// All counters begin at zero.
     pub fn new() -> Metrics {

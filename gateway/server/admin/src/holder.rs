@@ -1,5 +1,7 @@
 //! One holder: their row of the register and their hold, their limits and denials, and their cards.
 
+pub(super) mod legacy;
+
 use std::time::Duration;
 
 use prost_types::Timestamp;
@@ -15,7 +17,6 @@ use quorate_proto::{
     admin::{
         BlockCardsRequest, BlockCardsResponse, CorrectRegisterRowRequest,
         CorrectRegisterRowResponse, DeniedSale, GetHolderResponse, SetHoldRequest, SetHoldResponse,
-        SetRegisterRowRequest, SetRegisterRowResponse,
     },
     command::GatewayCommand,
     desk::DeskAction,
@@ -23,7 +24,7 @@ use quorate_proto::{
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     query::Query,
     register::{
-        self, BlockCards, Entitlement, Hold, HolderAnswer, RowChange, RowOutcome, SetRegisterRow,
+        self, BlockCards, Hold, HolderAnswer, RowChange, RowOutcome,
         statement::{CorrectRow, SetHold, Statement},
     },
     time::{timestamp, unix_ms},
@@ -77,21 +78,6 @@ pub(super) async fn get(
     })
 }
 
-/// The values that a request would set.
-pub(super) async fn entitlement(
-    shared: &Shared,
-    request: &SetRegisterRowRequest,
-    deadline: Duration,
-) -> Result<Entitlement, Status> {
-    parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
-    let map = shared.shard_map(deadline).await?;
-    let program = super::register::program(&map, &request.program)?;
-    let read = Entitlement::read(&request.entitlement.clone().unwrap_or_default(), program);
-    read.map_err(|error| {
-        errors::invalid(&format!("entitlement.{}", error.field), error.to_string())
-    })
-}
-
 /// For the audit log.
 pub(super) fn describe(statement: &Statement) -> String {
     let row = &statement.values;
@@ -107,29 +93,6 @@ pub(super) fn describe(statement: &Statement) -> String {
     format!("class {}{parts}", row.class)
 }
 
-pub(super) async fn set(
-    shared: &Shared,
-    person: &Person,
-    entitlement: Entitlement,
-    admitted: &Admitted,
-) -> Result<SetRegisterRowResponse, Status> {
-    count_row(shared, person, admitted).await?;
-    let command = |citizen| {
-        GatewayCommand::SetRegisterRow(SetRegisterRow {
-            citizen,
-            program: person.record.program,
-            entitlement,
-            dated_ms: None,
-        })
-    };
-    let row = change(shared, person, command, admitted.deadline)
-        .await?
-        .row;
-    Ok(SetRegisterRowResponse {
-        row: Some((&row).into()),
-    })
-}
-
 pub(super) async fn correct(
     shared: &Shared,
     id: Option<ClearId>,
@@ -141,7 +104,7 @@ pub(super) async fn correct(
     parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let decided_ms = decided_ms(request.decided_at)?;
     let map = shared.shard_map(deadline).await?;
-    let program = super::register::program_of_sixth(&map, &request.program)?;
+    let program = super::register::numbered_program(&map, &request.program)?;
     let statement = Statement::read(&request.values.clone().unwrap_or_default(), program);
     let statement = statement
         .map_err(|error| errors::invalid(&format!("values.{}", error.field), error.to_string()))?;
@@ -175,7 +138,7 @@ pub(super) async fn set_hold(
     let reason = parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let hold = Hold::new(request.is_held, decided_ms(request.decided_at)?);
     let map = shared.shard_map(deadline).await?;
-    super::register::program_of_sixth(&map, &request.program)?;
+    super::register::numbered_program(&map, &request.program)?;
     let what = if hold.is_held { "on hold" } else { "released" };
     let about = format!("{}, {what}: {reason}", subject(&person));
     let admitted = call.record(shared, &about).await?;

@@ -4,6 +4,8 @@
 //! module of its subject. A call is in the audit log before it does anything. Exempt are calls that show no sales, or only totals of the
 //! whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
 //! system shard keeps the entries (`deferred`).
+//!
+//! A call that a later one has superseded is in a `legacy.rs` below its module.
 
 #![forbid(unsafe_code)]
 

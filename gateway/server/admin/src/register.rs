@@ -5,14 +5,14 @@
 //! | [`imports`] | begins and lists imports, and sets their guards |
 //! | [`numbered`] | plans or writes the rows of an import |
 //! | [`scan`] | counts a register, ends the holders that a file lacks, and undoes an import |
-//! | [`unnumbered`] | writes rows without a number |
+//! | [`legacy`] | the superseded call that writes rows without a number |
 
 mod batch;
 pub(super) mod imports;
+pub(super) mod legacy;
 pub(super) mod numbered;
 pub(super) mod scan;
 mod sender;
-pub(super) mod unnumbered;
 
 use futures_util::{
     StreamExt as _,
@@ -40,8 +40,8 @@ pub(super) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, St
     Ok(program)
 }
 
-/// The same, for a call that needs cluster version 6.
-pub(super) fn program_of_sixth<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
+/// The same, for a call that needs numbered imports.
+pub(super) fn numbered_program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
     parse::require_version(map, Feature::NumberedImports.since(), "program")?;
     program(map, id)
 }

@@ -55,7 +55,7 @@ impl Admin for AdminService {
     ) -> Reply<Self::ImportRegisterStream> {
         let call = self.admit(&request).await?;
         let requests = request.into_inner();
-        let responses = register::unnumbered::import(self.shared.clone(), requests, call).await?;
+        let responses = register::legacy::import(self.shared.clone(), requests, call).await?;
         Ok(Response::new(responses))
     }
 
@@ -165,7 +165,7 @@ impl Admin for AdminService {
     ) -> Reply<admin::IssueEnrollmentCodeResponse> {
         let subject = |it: &admin::IssueEnrollmentCodeRequest| format!("site {}", it.site_code);
         let (request, admitted) = self.audited(request, subject).await?;
-        let issued = fleet::issue_one(&self.shared, &request, admitted.deadline).await?;
+        let issued = fleet::legacy::issue_one(&self.shared, &request, admitted.deadline).await?;
         Ok(Response::new(issued))
     }
 
@@ -585,7 +585,8 @@ impl Admin for AdminService {
         let person = shared
             .person(id, &request.program, call.admitted.deadline)
             .await?;
-        let entitlement = holder::entitlement(shared, &request, call.admitted.deadline).await?;
+        let entitlement =
+            holder::legacy::entitlement(shared, &request, call.admitted.deadline).await?;
         let subject = format!(
             "{}, {}: {}",
             subject(&person),
@@ -593,7 +594,7 @@ impl Admin for AdminService {
             request.reason
         );
         let admitted = call.record(shared, &subject).await?;
-        let response = holder::set(shared, &person, entitlement, &admitted).await?;
+        let response = holder::legacy::set(shared, &person, entitlement, &admitted).await?;
         Ok(Response::new(response))
     }
 

@@ -36,7 +36,7 @@ pub(crate) async fn begin(
     call: Unrecorded,
 ) -> Result<RegisterImport, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::program_of_sixth(&map, &request.program)?;
+    let program = super::numbered_program(&map, &request.program)?;
     let file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
     let complete = if file.is_complete { " complete" } else { "" };
     let approving =

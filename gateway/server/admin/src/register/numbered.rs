@@ -63,7 +63,7 @@ pub(crate) async fn import(
     let mut first = first.unwrap_or_default();
     let batch = take_rows(&mut first);
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::program_of_sixth(&map, &first.program)?;
+    let program = super::numbered_program(&map, &first.program)?;
     let env = shared.env().clone();
     let (purpose, admitted) = if first.number == 0 {
         let latest_ms = imports::latest_ms(&shared, &call.admitted).await?;

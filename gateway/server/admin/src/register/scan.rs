@@ -43,7 +43,7 @@ pub(crate) async fn count(
     admitted: &Admitted,
 ) -> Result<CountRegisterResponse, Status> {
     let map = shared.shard_map(admitted.deadline).await?;
-    let program = super::program_of_sixth(&map, &request.program)?;
+    let program = super::numbered_program(&map, &request.program)?;
     let find = |number| imports::find(shared, program.id(), number, admitted);
     let job = match &request.only {
         None => Job::Count,
@@ -127,7 +127,7 @@ async fn work(
     call: Unrecorded,
 ) -> Result<RegisterImport, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::program_of_sixth(&map, program)?;
+    let program = super::numbered_program(&map, program)?;
     let id = program.id();
     let mut import = imports::find(shared, id, number, &call.admitted).await?;
     let is_under_way = matches!(

@@ -1,4 +1,4 @@
-//! Writes the rows of a file without giving the import a number.
+//! `ImportRegister`, which `BeginImport` and `ImportRows` have superseded. It writes the rows of a file without numbering the import.
 //!
 //! Invariant: one request is in memory at a time, and is complete before the next begins, so the later of two rows of a holder
 //! counts.

@@ -31,27 +31,59 @@ SCREENSHOTS := $(CURDIR)/docs/screenshots
 
 .PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning morning-curves chaos chaos-mutants chaos-clean build deps clean-demo
 
-help: ## list the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 14
+# Lists each target that has a comment after "##", under the headings that begin with "##@".
+help:
+	@awk -F ':[^#]*## ' '/^##@ / { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } \
+		/^[a-z-]+:.*## / { printf "  %-22s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Build and try
 
 demo: build ## build, and start a cluster on this machine
 	@exec $(QUORATE) demo --dir $(DEMO_DIR) $(DEMO_FLAGS)
 
-screenshots: build ## take the pictures of the README from a demo of its own, with Node 20 and Chromium
-	@deploy/install-build-deps.sh --browser
-	@mkdir -p $(SCREENSHOTS)
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/console-screenshots.mjs $(SCREENSHOTS)
+clean-demo: ## delete the data of the demo
+	@rm -rf -- $(DEMO_DIR)
+	@echo "removed $(DEMO_DIR)"
 
-reference: deps ## write docs/reference again, after a change of protos, commands, keys, reasons, limits or metrics
-	@WRITE_REFERENCE=1 RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace --bin quorate reference::
+build: deps ## build the program `quorate`
+	@cargo build --release --locked --workspace --bin quorate
+
+.PHONY: optimised
+optimised: deps ## build it with profile-guided optimisation, as `make package` does; needs llvm-profdata
+	@deploy/package/optimise.sh $(OPTIMISED_DIR)
+
+deps: ## install missing build dependencies and compile RocksDB
+	@deploy/install-build-deps.sh
+	@deploy/build-rocksdb.sh
+	@$(MAKE) --no-print-directory own-target
+
+.PHONY: own-target
+# Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
+own-target:
+	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
+		&& rm -rf $(OPTIMISED_DIR) && mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
 
 .PHONY: docs audit
 docs: ## build the manual as a site with search, into dist/manual or into DOCS_DIR
 	@mdbook=$$(.ci/need mdbook) && python3 -B deploy/manual/build.py "$$mdbook" $(or $(DOCS_DIR),dist/manual)
 
-audit: ## look up security advisories for crates and bundled npm packages; needs the network
-	@.ci/audit
+##@ Check a change
+
+.PHONY: quick sweeps
+quick: own-target ## test the ledger and the program files, without C++ or a browser; TEST=name runs some
+	@cargo test --locked --quiet --tests $(TEST)
+
+test: deps ## run all tests; TEST=name runs those whose names contain it
+	@.ci/test $(TEST)
+
+lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead
+	@.ci/lint-all $(if $(FIX),--fix)
+
+sweeps: deps ## run only the long searches, at their full size: many seeds, scenarios and programs, and planted bugs
+	@.ci/test --sweeps
+
+reference: deps ## write docs/reference again, after a change of protos, commands, keys, reasons, limits or metrics
+	@WRITE_REFERENCE=1 RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace --bin quorate reference::
 
 libraries: ## bundle the browser libraries of the till and the console again, after a change in gateway/web/libraries
 	@rm -rf $(CARGO_TARGET_DIR)/libraries/source && mkdir -p $(CARGO_TARGET_DIR)/libraries/vendor
@@ -61,84 +93,16 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 	@cp $(CARGO_TARGET_DIR)/libraries/vendor/{libraries,qr}.js gateway/web/vendor/
 	@sha256sum gateway/web/vendor/{libraries,qr}.js
 
-.PHONY: quick sweeps
-quick: own-target ## test the ledger and the program files, without C++ or a browser; TEST=name runs some
-	@cargo test --locked --quiet --tests $(TEST)
+screenshots: build ## take the pictures of the README from a demo of its own, with Node 20 and Chromium
+	@deploy/install-build-deps.sh --browser
+	@mkdir -p $(SCREENSHOTS)
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/console-screenshots.mjs $(SCREENSHOTS)
 
-test: deps ## run all tests; TEST=name runs those whose names contain it
-	@.ci/test $(TEST)
+audit: ## look up security advisories for crates and bundled npm packages; needs the network
+	@.ci/audit
 
-sweeps: deps ## run only the long searches, at their full size: many seeds, scenarios and programs, and planted bugs
-	@.ci/test --sweeps
-
-lint: $(if $(FIX),,deps) ## check formatting, clippy, scripts and licences; FIX=1 formats instead
-	@.ci/lint-all $(if $(FIX),--fix)
-
-# In a directory that it has used before, Cargo builds a crate against the earlier packages of the same version.
-.PHONY: crates
-crates: ## package the crates for terminals into dist, or into PACKAGE_DIR, and build each from its package
-	@mkdir -p $(CARGO_TARGET_DIR) $(or $(PACKAGE_DIR),dist)
-	@build=$$(mktemp -d $(CARGO_TARGET_DIR)/crates.XXXXXX) && trap 'rm -rf "$$build"' EXIT \
-		&& CARGO_PROFILE_DEV_DEBUG=0 cargo package --locked --target-dir "$$build" $(CRATES_FLAGS) \
-			$(addprefix --package quorate-,proto link client terminal) \
-		&& cp "$$build"/package/*.crate $(or $(PACKAGE_DIR),dist)
-
-.PHONY: test-upgrade test-released-clients fixture
-test-upgrade: deps $(if $(OLD),,test-released-clients) ## upgrade clusters of the releases under load, and return to them; OLD=PATH names one binary
-	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade
-	@for release in $(or $(OLD),$(RELEASES)); do echo "== from $$release" \
-		&& old=$(or $(OLD),$$(tests/released/build.sh $${release#*:})) \
-		&& $(CARGO_TARGET_DIR)/release/quorate-upgrade --old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS) || exit; done
-
-test-released-clients: deps ## run the binaries of the releases as clients of today's cluster, through the tours of the gates
-	@for release in $(RELEASES); do echo "== the client $$release" && client=$$(tests/released/build.sh $${release#*:}) \
-		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
-			-- commands_keep listeners_keep || exit; done
-
-fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=i
-	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=i))
-	@cargo build --release --locked --workspace --bin quorate-record
-	@program=$$(tests/released/build.sh $(COMMIT)) && sources=$$(mktemp -d) && trap 'rm -rf "$$sources"' EXIT \
-		&& git archive $(COMMIT) gateway/python proto/quorate | tar -xf - -C "$$sources" \
-		&& $(CARGO_TARGET_DIR)/release/quorate-record --program "$$program" --sources "$$sources" tests/released/$(FIXTURE)
-
-# With PROGRAM=path, these targets use that program and build none.
-.PHONY: package image test-deploy test-package test-container test-helm test-install
-package: $(BUILD_BINARY) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR; PGO=no builds faster, and a slower binary
-	@deploy/package/build.sh $(BINARY) $(or $(PACKAGE_DIR),dist)
-
-image: $(BUILD_BINARY) ## build the container image; IMAGE names it, and BASE its base (scratch)
-	@deploy/container/build.sh $(BINARY)
-
-# `cargo install` compiles the program again, so PROGRAM leaves it out, unless CARGO_INSTALL=yes is given.
-export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
-
-test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install and upgrade pages, the alerts and the proxies
-	@tests/deploy/all.sh $(or $(PROGRAM),$(QUORATE))
-
-test-package test-container test-helm test-install test-mounts: test-%: $(if $(PROGRAM),,build)
-	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
-
-.PHONY: test-recovery
-test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
-	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
-
-.PHONY: test-shared-machine
-test-shared-machine: $(if $(PROGRAM),,build)
-	@python3 -B tests/deploy/packaging/shared_machine.py $(or $(PROGRAM),$(QUORATE))
-
-.PHONY: test-rotation
-test-rotation: $(if $(PROGRAM),,build) ## as root: three years on a shifted clock, in which every secret is replaced during sales; needs faketime
-	@python3 -B tests/deploy/packaging/rotation.py $(or $(PROGRAM),$(QUORATE))
-
-.PHONY: test-kubernetes
-test-kubernetes: $(if $(PROGRAM),,build) ## as root: install, upgrade, break and recover the chart on a real Kubernetes; OLD=PATH names the last release's binary; slow
-	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && PYTHONPATH=tests/deploy/packaging \
-		exec python3 -B tests/deploy/kubernetes/main.py --new $(or $(PROGRAM),$(QUORATE)) --old "$$old" --released $(RELEASED)
-
-.PHONY: test-upgrade-page
-test-upgrade-page: $(if $(PROGRAM),,build)
-	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))
+##@ Search for faults
 
 sim: deps ## simulate a cluster: SEEDS=0..10000 runs many seeds, SEED=7 replays one (VERBOSE=1 prints its log)
 	@cargo build --release --locked --workspace --bin quorate-sim
@@ -153,6 +117,25 @@ mutants: deps ## show that the simulation finds deliberate bugs; BUG=stale-read 
 	@program=$$(tests/faults/mutants/build.sh quorate-sim) && exec $$program \
 		$(or $(SEED),$(SEEDS)) --bugs $(or $(BUG),all) $(if $(VERBOSE),--verbose) $(SIM_FLAGS)
 
+fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each (20)
+	@tests/faults/fuzz/run.sh
+
+chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m', or '--profile zones'
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos
+	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos $(CHAOS_FLAGS)
+
+chaos-mutants: deps ## show that chaos runs find deliberate bugs; BUG=double-apply runs one
+	@cargo build --release --locked --workspace --bin quorate-chaos
+	@program=$$(tests/faults/mutants/build.sh quorate) && exec $(CARGO_TARGET_DIR)/release/quorate-chaos \
+		--program $$program --mutants $(or $(BUG),all) $(CHAOS_FLAGS)
+
+chaos-clean: ## remove the mounts and files of chaos runs that were killed
+	@cargo build --release --locked --workspace --bin quorate-chaos
+	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos --clean
+
+storm-mutant: deps ## show that the short storm of `make test` fails without admission control
+	@tests/faults/mutants/storm.sh
+
 .PHONY: test-month
 test-month: deps ## play a month of fuel with faults, and compare statements, the feed and the stations' books; 13 minutes
 	@QUORATE_MONTH_DAYS=30 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster month::
@@ -165,30 +148,13 @@ test-terminals: deps ## play hundreds of random scenarios at the three terminals
 test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
 	@python3 -B tests/deploy/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
 
-.PHONY: test-proxies
-test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProxy and nginx, which must be installed
-	@haproxy=$$(.ci/need haproxy) && nginx=$$(.ci/need nginx) && openssl=$$(.ci/need openssl) && web=$$(.ci/need browser) \
-		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
-		exec node --test-reporter=spec tests/deploy/proxies.test.mjs
-
 .PHONY: test-browsers
 test-browsers: $(if $(PROGRAM),,build) ## run the till's main path in Debian's Firefox and WebKit, which must be installed; slow
 	@gecko=$$(.ci/need geckodriver) && firefox=$$(.ci/need firefox) && webkit=$$(.ci/need webkit) && web=$$(.ci/need browser) \
 		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) GECKODRIVER=$$gecko FIREFOX=$$firefox WEBKIT_DRIVER=$$webkit \
 		exec xvfb-run --auto-servernum node --test-reporter=spec $$web/engines.mjs
 
-.PHONY: planted-breaks record-release
-planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
-	@tests/released/gates/plant.sh
-
-record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=e
-	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=e)) \
-		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
-		&& rm -rf $$facts && mkdir -p $$facts \
-		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release
-
-fuzz: deps ## fuzz every decoder with coverage guidance, FUZZ_TIME seconds each (20)
-	@tests/faults/fuzz/run.sh
+##@ Measure
 
 bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
@@ -240,9 +206,6 @@ storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also r
 	@control=$(if $(CONTROL),$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
 		$${control:+--control $$control} $(STORM_FLAGS)
 
-storm-mutant: deps ## show that the short storm of `make test` fails without admission control
-	@tests/faults/mutants/storm.sh
-
 morning: deps ## play 11 March 2020 with 60,000 terminals; MORNING_FLAGS='--scale 0.1' is smaller, CONTROL=0 omits the control
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
 	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning \
@@ -253,42 +216,91 @@ morning-curves: deps ## as root: draw sales against load for each limit; CURVES_
 	@control=$(if $(filter 0,$(CONTROL)),,$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning curves \
 		$${control:+--control $$control} $(CURVES_FLAGS)
 
-chaos: deps ## inject faults into a cluster of real processes: make chaos CHAOS_FLAGS='--duration 20m', or '--profile zones'
-	@cargo build --release --locked --workspace --bin quorate --bin quorate-chaos
-	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos $(CHAOS_FLAGS)
+##@ Package and release
+
+# With PROGRAM=path, these targets use that program and build none.
+.PHONY: package image test-deploy test-package test-container test-helm test-install
+package: $(BUILD_BINARY) ## write a .deb and a .tar.gz into dist, or into PACKAGE_DIR; PGO=no builds faster, and a slower binary
+	@deploy/package/build.sh $(BINARY) $(or $(PACKAGE_DIR),dist)
+
+image: $(BUILD_BINARY) ## build the container image; IMAGE names it, and BASE its base (scratch)
+	@deploy/container/build.sh $(BINARY)
+
+# In a directory that it has used before, Cargo builds a crate against the earlier packages of the same version.
+.PHONY: crates
+crates: ## package the crates for terminals into dist, or into PACKAGE_DIR, and build each from its package
+	@mkdir -p $(CARGO_TARGET_DIR) $(or $(PACKAGE_DIR),dist)
+	@build=$$(mktemp -d $(CARGO_TARGET_DIR)/crates.XXXXXX) && trap 'rm -rf "$$build"' EXIT \
+		&& CARGO_PROFILE_DEV_DEBUG=0 cargo package --locked --target-dir "$$build" $(CRATES_FLAGS) \
+			$(addprefix --package quorate-,proto link client terminal) \
+		&& cp "$$build"/package/*.crate $(or $(PACKAGE_DIR),dist)
+
+# `cargo install` compiles the program again, so PROGRAM leaves it out, unless CARGO_INSTALL=yes is given.
+export CARGO_INSTALL ?= $(if $(PROGRAM),no,yes)
+
+test-deploy: $(if $(PROGRAM),,build) ## as root: test the packages, the image, the chart, the install and upgrade pages, the alerts and the proxies
+	@tests/deploy/all.sh $(or $(PROGRAM),$(QUORATE))
+
+test-package test-container test-helm test-install test-mounts: test-%: $(if $(PROGRAM),,build)
+	@python3 -B tests/deploy/packaging/$*.py $(or $(PROGRAM),$(QUORATE))
+
+.PHONY: test-recovery
+test-recovery: $(if $(PROGRAM),,build) ## as root: rehearse, damage the archive, destroy all machines and recover; ARCHIVE=directory or bucket runs one
+	@python3 -B tests/deploy/packaging/recovery.py $(or $(PROGRAM),$(QUORATE)) $(ARCHIVE)
+
+.PHONY: test-shared-machine
+test-shared-machine: $(if $(PROGRAM),,build)
+	@python3 -B tests/deploy/packaging/shared_machine.py $(or $(PROGRAM),$(QUORATE))
+
+.PHONY: test-rotation
+test-rotation: $(if $(PROGRAM),,build) ## as root: three years on a shifted clock, in which every secret is replaced during sales; needs faketime
+	@python3 -B tests/deploy/packaging/rotation.py $(or $(PROGRAM),$(QUORATE))
+
+.PHONY: test-kubernetes
+test-kubernetes: $(if $(PROGRAM),,build) ## as root: install, upgrade, break and recover the chart on a real Kubernetes; OLD=PATH names the last release's binary; slow
+	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) && PYTHONPATH=tests/deploy/packaging \
+		exec python3 -B tests/deploy/kubernetes/main.py --new $(or $(PROGRAM),$(QUORATE)) --old "$$old" --released $(RELEASED)
+
+.PHONY: test-proxies
+test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProxy and nginx, which must be installed
+	@haproxy=$$(.ci/need haproxy) && nginx=$$(.ci/need nginx) && openssl=$$(.ci/need openssl) && web=$$(.ci/need browser) \
+		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
+		exec node --test-reporter=spec tests/deploy/proxies.test.mjs
 
 .PHONY: test-alerts
 test-alerts: $(if $(PROGRAM),,build) ## inject faults under a real Prometheus and check the alerts; needs root; FAULTS=hung-disk,clone runs some
 	@cargo build --release --locked --workspace --bin quorate-alerts
 	@exec $(CARGO_TARGET_DIR)/release/quorate-alerts --program $(abspath $(or $(PROGRAM),$(QUORATE))) $(if $(FAULTS),--faults $(FAULTS))
 
-chaos-mutants: deps ## show that chaos runs find deliberate bugs; BUG=double-apply runs one
-	@cargo build --release --locked --workspace --bin quorate-chaos
-	@program=$$(tests/faults/mutants/build.sh quorate) && exec $(CARGO_TARGET_DIR)/release/quorate-chaos \
-		--program $$program --mutants $(or $(BUG),all) $(CHAOS_FLAGS)
+.PHONY: test-upgrade-page
+test-upgrade-page: $(if $(PROGRAM),,build)
+	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))
 
-chaos-clean: ## remove the mounts and files of chaos runs that were killed
-	@cargo build --release --locked --workspace --bin quorate-chaos
-	@exec $(CARGO_TARGET_DIR)/release/quorate-chaos --clean
+.PHONY: test-upgrade test-released-clients fixture
+test-upgrade: deps $(if $(OLD),,test-released-clients) ## upgrade clusters of the releases under load, and return to them; OLD=PATH names one binary
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade
+	@for release in $(or $(OLD),$(RELEASES)); do echo "== from $$release" \
+		&& old=$(or $(OLD),$$(tests/released/build.sh $${release#*:})) \
+		&& $(CARGO_TARGET_DIR)/release/quorate-upgrade --old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS) || exit; done
 
-build: deps ## build the program `quorate`
-	@cargo build --release --locked --workspace --bin quorate
+test-released-clients: deps ## run the binaries of the releases as clients of today's cluster, through the tours of the gates
+	@for release in $(RELEASES); do echo "== the client $$release" && client=$$(tests/released/build.sh $${release#*:}) \
+		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
+			-- commands_keep listeners_keep || exit; done
 
-.PHONY: optimised
-optimised: deps ## build it with profile-guided optimisation, as `make package` does; needs llvm-profdata
-	@deploy/package/optimise.sh $(OPTIMISED_DIR)
+fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=i
+	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=i))
+	@cargo build --release --locked --workspace --bin quorate-record
+	@program=$$(tests/released/build.sh $(COMMIT)) && sources=$$(mktemp -d) && trap 'rm -rf "$$sources"' EXIT \
+		&& git archive $(COMMIT) gateway/python proto/quorate | tar -xf - -C "$$sources" \
+		&& $(CARGO_TARGET_DIR)/release/quorate-record --program "$$program" --sources "$$sources" tests/released/$(FIXTURE)
 
-deps: ## install missing build dependencies and compile RocksDB
-	@deploy/install-build-deps.sh
-	@deploy/build-rocksdb.sh
-	@$(MAKE) --no-print-directory own-target
+.PHONY: planted-breaks record-release
+planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
+	@tests/released/gates/plant.sh
 
-.PHONY: own-target
-# Removes what another clone has built. Cargo compares only file times, and would consider it up to date.
-own-target:
-	@grep -qsxF '$(CURDIR)' $(LAST_CLONE) || { cargo clean --quiet --locked --release --workspace && cargo clean --quiet --locked --workspace \
-		&& rm -rf $(OPTIMISED_DIR) && mkdir -p $(CARGO_TARGET_DIR) && echo '$(CURDIR)' > $(LAST_CLONE); }
-
-clean-demo: ## delete the data of the demo
-	@rm -rf -- $(DEMO_DIR)
-	@echo "removed $(DEMO_DIR)"
+record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=e
+	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=e)) \
+		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
+		&& rm -rf $$facts && mkdir -p $$facts \
+		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release

@@ -48,4 +48,9 @@ impl ReportFiles {
             markdown,
         )?)
     }
+
+    /// Writes a further plot into the directory of the report.
+    pub(crate) fn write_plot(&self, file_name: &str, svg: &str) -> io::Result<()> {
+        fs::write(self.stem.with_file_name(file_name), svg)
+    }
 }

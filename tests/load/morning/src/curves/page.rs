@@ -1,4 +1,4 @@
-//! The page of the curves, and its plot. Pure.
+//! The page of the curves, and its plots. Pure.
 
 use std::fmt::Write as _;
 
@@ -13,7 +13,7 @@ use super::{
     results::{Binary, Curve, Results, median_of},
     step::Step,
 };
-use crate::usage::Kind;
+use crate::{limit::Limit, usage::Kind};
 
 /// The heading of a row, its decimals, and its figure.
 type Row = (&'static str, usize, fn(&Step) -> f64);
@@ -175,6 +175,28 @@ pub(super) fn to_svg(results: &Results) -> String {
         marks,
     });
     chart::to_svg(&Vec::from_iter(panels))
+}
+
+/// The plot of the README: today's binary under two of the limits. A limit that was not measured has no line.
+pub(super) fn to_summary_svg(results: &Results) -> String {
+    let names = [
+        (Limit::Nodes, "nodes are the bottleneck"),
+        (Limit::Gateways, "gateways are the bottleneck"),
+    ];
+    let lines = names.into_iter().filter_map(|(limit, name)| {
+        let curve = results.curves.get(&limit)?;
+        Some(Line {
+            name: name.to_owned(),
+            points: line(curve, Binary::Today).points,
+        })
+    });
+    chart::to_svg(&[Panel {
+        title: "Sales a second, on servers that are slowed down on purpose",
+        x_title: "customers who arrive each second",
+        scale: Scale::Linear,
+        lines: lines.collect(),
+        marks: &[],
+    }])
 }
 
 fn line(curve: &Curve, binary: Binary) -> Line {

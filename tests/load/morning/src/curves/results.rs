@@ -111,6 +111,8 @@ impl Results {
         series.audit = measured.audit.clone().or(series.audit.take());
         series.first_fault = measured.first_fault.clone().or(series.first_fault.take());
         self.files
+            .write_plot("curves-summary.svg", &page::to_summary_svg(self))?;
+        self.files
             .write(&self.curves, &page::to_markdown(self), &page::to_svg(self))
     }
 }

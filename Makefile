@@ -69,7 +69,10 @@ docs: ## build the manual as a site with search, into dist/manual or into DOCS_D
 
 ##@ Check a change
 
-.PHONY: quick sweeps
+.PHONY: check quick sweeps
+check: $(if $(PLAN),,deps) ## before a commit: lint, and test what has changed since main, or since BASE; PLAN=1 only prints the choice
+	@.ci/check $(if $(PLAN),--plan)
+
 quick: own-target ## test the ledger and the program files, without C++ or a browser; TEST=name runs some
 	@cargo test --locked --quiet --tests $(TEST)
 

@@ -101,12 +101,12 @@ impl Driver {
         let targets = shards
             .iter()
             .filter_map(|shard| Some((shard, shard.range?, gateway_for(shard)?)));
-        let refills = self.plan.lasting.step(&self.plan) * SNAPSHOT_STEPS * self.snapshots_due();
         let serve = async |(client, (shard, range, via)): (
             u32,
             (&ShardInfo, RingRange, ProcessId),
         )| {
             let (caller, leaders) = ((client, via - FIRST_GATEWAY), self.leaders_for(shard));
+            let refills = self.time_for_snapshots(shard);
             let at_most = self.time_limit(FAILOVER) + refills;
             let took = self.load.serve_once(range, caller, at_most).await?;
             let time_limit = self.time_limit(limit) + refills;
@@ -151,9 +151,28 @@ impl Driver {
             .collect()
     }
 
+    /// How long a sale may wait for snapshots: not at all, unless its majority may need a replica that is due for one. Then all that are due
+    /// count, because snapshots wait for each other.
+    fn time_for_snapshots(&self, shard: &ShardInfo) -> Duration {
+        let due = self.snapshots_due();
+        let needs_one = |shard: &ShardInfo| {
+            let nodes = || shard.replicas.iter().map(|(_, node)| node.get());
+            let is_due = |node: &ProcessId| due.contains(&(shard.shard, *node));
+            let is_impaired = |node: &ProcessId| {
+                !self.cluster.is_up(*node) || nodes().any(|other| !self.connects(*node, other))
+            };
+            let unfit = nodes().filter(|node| is_due(node) || is_impaired(node));
+            nodes().any(|node| is_due(&node)) && 2 * unfit.count() >= shard.replicas.len()
+        };
+        if !self.shards_of_a_sale(shard).iter().any(needs_one) {
+            return Duration::ZERO;
+        }
+        self.plan.lasting.step(&self.plan) * SNAPSHOT_STEPS * due.len() as u32
+    }
+
     /// The replicas that lack entries which another replica of their shard no longer has to keep: they are durable in its state, so
     /// that they expire, or there are too many after them.
-    fn snapshots_due(&self) -> u32 {
+    fn snapshots_due(&self) -> Vec<(ShardId, ProcessId)> {
         let (replicas, kept) = (self.cluster.replicas(), self.plan.upkeep.log_keep_entries);
         let expendable = |seen: &ObservedReplica| {
             let surplus = seen.committed.map(|at| at.index.saturating_sub(kept));
@@ -163,7 +182,8 @@ impl Driver {
             let mut of_shard = replicas.iter().filter(|(_, it)| it.shard == seen.shard);
             of_shard.any(|(_, it)| seen.last_index.unwrap_or(0) < expendable(it))
         };
-        replicas.iter().map(|(_, it)| u32::from(is_due(it))).sum()
+        let due = replicas.iter().filter(|(_, it)| is_due(it));
+        due.map(|(node, it)| (it.shard, *node)).collect()
     }
 
     fn connects(&self, one: ProcessId, other: ProcessId) -> bool {

@@ -1,42 +1,65 @@
 //! The value of `--log`.
 //!
-//! A filter names modules. Up to release 0.3.0, all commands were modules of the crate `quorate`, and filters with those names
-//! still select the same events.
+//! A filter names modules. One that was written for an earlier release still selects the same events, although they have moved.
 
-/// The modules that log: their name in release 0.3.0 below `quorate::`, and their name today.
-const MOVED: [(&str, &str); 18] = [
-    ("archive", "quorate_archive::place"),
-    ("archive::copy", "quorate_archive::copy"),
-    ("commands::archiver", "quorate_archive::archiver"),
-    ("commands::args", "quorate::counter::args"),
-    ("commands::load", "quorate_trial::load"),
-    ("commands::replay", "quorate_trial::replay"),
-    ("commands::restore", "quorate_archive::restore"),
-    ("commands::sale", "quorate::counter::sale"),
-    ("commands::sandbox", "quorate_trial::sandbox"),
-    ("commands::terminal", "quorate::counter::terminal"),
-    ("config", "quorate_setup::config"),
-    ("config::file", "quorate_common::config_file"),
-    ("config::program", "quorate_policy"),
-    ("local_cluster", "quorate_trial::local_cluster"),
-    ("process", "quorate_common::process"),
-    ("sites_file", "quorate_common::sites_file"),
-    ("streams", "quorate_common::streams"),
-    ("threads", "quorate_common::threads"),
+/// The modules that log: their name in a release, and their name today.
+#[rustfmt::skip]
+const MOVED: &[(&str, &str)] = &[
+    // Up to 0.3.0.
+    ("quorate::archive", "quorate_archive::place"),
+    ("quorate::archive::copy", "quorate_archive::copy"),
+    ("quorate::commands::archiver", "quorate_archive::archiver"),
+    ("quorate::commands::args", "quorate::counter::args"),
+    ("quorate::commands::load", "quorate_trial::load"),
+    ("quorate::commands::replay", "quorate_trial::replay"),
+    ("quorate::commands::restore", "quorate_archive::restore"),
+    ("quorate::commands::sale", "quorate::counter::sale"),
+    ("quorate::commands::sandbox", "quorate_trial::sandbox"),
+    ("quorate::commands::terminal", "quorate::counter::terminal"),
+    ("quorate::config", "quorate_setup::config"),
+    ("quorate::config::file", "quorate_common::config_file"),
+    ("quorate::config::program", "quorate_policy"),
+    ("quorate::local_cluster", "quorate_trial::local_cluster"),
+    ("quorate::process", "quorate_common::process"),
+    ("quorate::sites_file", "quorate_common::sites_file"),
+    ("quorate::streams", "quorate_common::streams"),
+    ("quorate::threads", "quorate_common::threads"),
+    // Up to 1.1.0.
+    ("quorate::commands::admin", "quorate::admin"),
+    ("quorate::commands::version", "quorate::version"),
+    ("quorate::commands::gateway", "quorate::serve::gateway"),
+    ("quorate::commands::node", "quorate::serve::node"),
+    ("quorate_shell", "quorate_common"),
+    ("quorate_signin", "quorate_console"),
+    ("quorate_gateway::http", "quorate_gateway_http"),
+    ("quorate_gateway::public", "quorate_gateway_public"),
+    ("quorate_gateway::directory", "quorate_gateway_view::directory"),
+    ("quorate_gateway::sites", "quorate_gateway_view::sites"),
+    ("quorate_gateway::dispatch", "quorate_gateway_router::dispatch"),
+    ("quorate_gateway::nodes", "quorate_gateway_router::nodes"),
+    ("quorate_gateway::admission", "quorate_gateway_access::admission"),
+    ("quorate_gateway::auth", "quorate_gateway_access::auth"),
+    ("quorate_gateway::metrics", "quorate_gateway_access::metrics"),
+    ("quorate_gateway::readiness", "quorate_gateway_access::readiness"),
+    ("quorate_gateway::service", "quorate_gateway_api::service"),
+    ("quorate_gateway::service::admin", "quorate_gateway_admin"),
+    ("quorate_gateway::service::server", "quorate_gateway::listeners::server"),
+    ("quorate_gateway::service::http1_clients", "quorate_gateway::listeners::http1_clients"),
 ];
 
 /// Adds a directive for today's name of each moved module that the filter selects.
 pub(crate) fn with_moved_modules(filter: &str) -> String {
     let mut selecting: Vec<_> = filter
         .split(',')
-        .filter_map(|directive| directive.trim().strip_prefix("quorate::"))
-        .map(|rest| rest.split_at(rest.find(['=', '[']).unwrap_or(rest.len())))
+        .map(str::trim)
+        .map(|it| it.split_at(it.find(['=', '[']).unwrap_or(it.len())))
         .collect();
     // Of two directives for one module the last wins, so the more specific one must come later.
     selecting.sort_by_key(|(target, _)| target.len());
     let mut directives = Vec::new();
     for (target, level) in selecting {
-        for (then, now) in MOVED {
+        // A target that is a prefix of the new name selects the module already.
+        for (then, now) in MOVED.iter().filter(|(_, now)| !now.starts_with(target)) {
             let below = target
                 .strip_prefix(then)
                 .or_else(|| then.starts_with(target).then_some(""));
@@ -55,7 +78,12 @@ mod tests {
     fn a_released_filter_selects_the_same_modules() {
         for (filter, added) in [
             ("warn,quorate=info,quorate_node::run=debug", ""),
-            ("quorate::commands::admin=off", ""),
+            ("quorate::commands::admin=off", "quorate::admin=off,"),
+            (
+                "quorate_gateway::nodes::sites=debug",
+                "quorate_gateway_router::nodes::sites=debug,",
+            ),
+            ("quorate_gateway=debug", ""),
             (
                 "warn,quorate::commands::archiver::follow=debug",
                 "quorate_archive::archiver::follow=debug,",

@@ -11,7 +11,7 @@ use quorate_scenarios::{
 
 use crate::PROGRAM;
 
-const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests");
+const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/clients");
 
 /// Set for the copy of this test program that acts as the adapter.
 const IS_ADAPTER: &str = "QUORATE_TEST_IS_ADAPTER";

@@ -74,7 +74,7 @@ struct Report {
 fn list_path() -> PathBuf {
     let default = concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../../shared/data/sites_kr_2020-03-15.csv"
+        "/../../../shared/data/sites_kr_2020-03-15.csv"
     );
     let mut arguments = std::env::args().skip(1);
     let path = arguments.find(|argument| !argument.starts_with("--"));
@@ -95,7 +95,7 @@ fn main() {
     println!("{text}");
     let directory = Path::new(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../docs/internals/results"
+        "/../../docs/internals/results"
     ));
     let json = serde_json::to_string_pretty(&report).expect("numbers can be written as JSON");
     results::write_page(&directory.join("public.md"), &text).expect("write the report");

@@ -38,7 +38,11 @@ const FILES: [File; 7] = [
     File {
         name: "gateway",
         root: "GatewayFile",
-        constants: &["gateway/server/src/limits.rs"],
+        constants: &[
+            "gateway/server/src/limits.rs",
+            "gateway/server/access/src/limits.rs",
+            "gateway/server/public/src/limits.rs",
+        ],
         purpose: "One gateway: `quorate gateway --config gateway.toml`.",
     },
     File {

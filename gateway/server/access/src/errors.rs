@@ -154,7 +154,7 @@ pub(crate) fn busy_with_terminals(env: &Env) -> Status {
     to_status(ErrorReason::Overloaded, message, &[], Some(wait))
 }
 
-/// No shard has answered in time, and nothing was recorded.
+/// The call cannot be served now, for example because its shard has no leader. Nothing was done.
 pub fn unavailable(env: &Env) -> Status {
     let message = "the shard has no reachable leader; nothing was done";
     let wait = spread(limits::RETRY_AFTER_UNAVAILABLE, env);
@@ -247,7 +247,7 @@ pub fn not_copied(shard: ShardId, why: &str, env: &Env) -> Status {
     to_status(ErrorReason::ShardUnavailable, message, &[], Some(wait))
 }
 
-/// The write may have been recorded. The caller must repeat it with the same request id.
+/// The write may have been recorded. The caller must repeat it, with the same request id if it has one.
 pub fn outcome_unknown(request_id: Option<RequestId>) -> Status {
     let message = match request_id {
         Some(_) => {

@@ -44,7 +44,7 @@ pub enum NotReady {
     /// No node answers.
     #[error("it reaches no node")]
     NoNodes,
-    /// No quorum of nodes answers.
+    /// Some nodes answer, but they are no quorum, or the view is not current.
     #[error("it reaches too few nodes to know the rules in force")]
     FewNodes,
     /// No shard has a leader that answers.

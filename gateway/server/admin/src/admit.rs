@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use quorate_gateway_access::{
     admission::{self, Call, OperatorPlace},
     errors,
-    methods::{Callers, actions::REFUSED},
+    methods::{Callers, Method, actions::REFUSED},
 };
 use quorate_gateway_api::{
     parse::{
@@ -41,6 +41,22 @@ pub(crate) struct Admitted {
 }
 
 impl Admitted {
+    /// Adds an entry under the name of another method, whose work this call does.
+    pub(crate) async fn record_as(
+        &self,
+        shared: &Shared,
+        action: &str,
+        subject: &str,
+    ) -> Result<(), Status> {
+        let written = deferred::write::<()>(shared, self.entry(action, subject), self.deadline);
+        written.await.map(drop)
+    }
+
+    fn entry(&self, action: &str, subject: &str) -> DeferredWrite {
+        let subject = parse::without_ids(subject);
+        DeferredWrite::Action(OperatorAction::new(&self.operator, action, &subject))
+    }
+
     /// Adds an entry for each holder of a small table, so that a search for one of them finds this call.
     pub(crate) async fn record_each(
         &self,
@@ -75,13 +91,17 @@ impl Admitted {
 /// A call that must be recorded before it does anything.
 pub(crate) struct Unrecorded {
     pub(crate) admitted: Admitted,
-    pub(crate) action: &'static str,
+    action: &'static str,
+    method: &'static Method,
 }
 
 impl Unrecorded {
     /// Adds the call to the audit log. `subject` is the site, person or program, and the operator's reason.
     pub(crate) async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
-        deferred::write::<()>(shared, self.entry(subject), self.admitted.deadline).await?;
+        self.admitted
+            .record_as(shared, self.action, subject)
+            .await?;
+        self.check_version(shared).await?;
         Ok(self.admitted)
     }
 
@@ -93,7 +113,8 @@ impl Unrecorded {
         subject: &str,
     ) -> Result<Admitted, Status> {
         let deadline = deferred::step_deadline(shared, Duration::MAX, self.admitted.deadline);
-        match deferred::write::<()>(shared, self.entry(subject), deadline).await {
+        let entry = self.admitted.entry(self.action, subject);
+        match deferred::write::<()>(shared, entry, deadline).await {
             Ok(_) => {}
             Err(status) if deferred::is_outage(&status) => tracing::warn!(
                 operator = self.admitted.operator,
@@ -103,12 +124,16 @@ impl Unrecorded {
             ),
             Err(status) => return Err(status),
         }
+        self.check_version(shared).await?;
         Ok(self.admitted)
     }
 
-    fn entry(&self, subject: &str) -> DeferredWrite {
-        let (operator, subject) = (&self.admitted.operator, parse::without_ids(subject));
-        DeferredWrite::Action(OperatorAction::new(operator, self.action, &subject))
+    /// Refuses the call if its method needs a later cluster version. Recording it does that too, so only a handler that needs the
+    /// version earlier, or records nothing, has to call this.
+    pub(crate) async fn check_version(&self, shared: &Shared) -> Result<(), Status> {
+        shared
+            .check_version(self.method, self.admitted.deadline)
+            .await
     }
 }
 
@@ -137,8 +162,11 @@ impl AdminService {
         if method.is_report {
             shared.admission.ensure_not_busy()?;
         }
-        shared.check_version(method, admitted.deadline).await?;
-        Ok(Unrecorded { admitted, action })
+        Ok(Unrecorded {
+            admitted,
+            action,
+            method,
+        })
     }
 
     /// Admits any operator to a call that shows no sales and changes nothing.

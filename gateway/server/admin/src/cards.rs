@@ -119,17 +119,14 @@ pub(super) async fn replace(
         .await?;
 
     // The log has the same entries as for two calls, so a search for either action finds every card.
-    let (holder, mut admitted) = (subject(&person), call.admitted);
-    for (action, subject) in [
-        (
-            actions::BLOCK_CARDS,
-            format!("{holder}: {}", request.reason),
-        ),
-        (actions::ISSUE_CARDS, holder),
-    ] {
-        let call = Unrecorded { admitted, action };
-        admitted = call.record(shared, &subject).await?;
-    }
+    let (holder, admitted) = (subject(&person), call.admitted);
+    let blocked = format!("{holder}: {}", request.reason);
+    admitted
+        .record_as(shared, actions::BLOCK_CARDS, &blocked)
+        .await?;
+    admitted
+        .record_as(shared, actions::ISSUE_CARDS, &holder)
+        .await?;
     let block = BlockCardsRequest {
         citizen: None,
         program: request.program,

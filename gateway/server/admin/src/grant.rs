@@ -29,6 +29,7 @@ pub(super) async fn give(
     let case = parse::required_line("case_number", &request.case_number, CASE_NUMBER_BYTES_MAX)?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, &request.program)?;
+    call.check_version(shared).await?;
     let lines = granted_lines(program, &request.lines).map_err(parse::wrong_lines)?;
 
     let goods = lines.iter().map(|(product, steps)| {

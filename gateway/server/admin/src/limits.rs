@@ -102,6 +102,9 @@ pub(crate) const PROBLEM_DELAY_MIN: Duration = Duration::from_secs(3);
 /// If the last calls have failed and no other has come since, sales count as stopped for this long.
 pub(crate) const LAST_FAILURE_PROBLEM_TIME: Duration = Duration::from_secs(600);
 
+/// After this time without a failed call, the cause of earlier failures may be over. Gateways report every second.
+pub(crate) const FAILURES_END_TIME: Duration = Duration::from_secs(3);
+
 /// Calls are slow if one in a hundred takes longer: a clerk notices it.
 pub(crate) const SLOW_CALL: Duration = Duration::from_secs(1);
 

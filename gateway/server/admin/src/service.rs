@@ -106,6 +106,7 @@ impl Admin for AdminService {
         request: Request<admin::ListImportsRequest>,
     ) -> Reply<admin::ListImportsResponse> {
         let call = self.admit(&request).await?;
+        call.check_version(&self.shared).await?;
         let list = register::imports::list(&self.shared, request.get_ref(), &call.admitted);
         Ok(Response::new(list.await?))
     }
@@ -907,6 +908,7 @@ impl Admin for AdminService {
         request: Request<admin::FollowLogRequest>,
     ) -> Reply<Self::FollowLogStream> {
         let call = self.admit(&request).await?;
+        call.check_version(&self.shared).await?;
         let map = self.shared.shard_map(call.admitted.deadline).await?;
         let positions = log::positions(request.get_ref(), &map)?;
         if map.view().founding.map(|id| id.get()) != Some(request.get_ref().founding) {

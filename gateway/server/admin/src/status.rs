@@ -400,9 +400,14 @@ fn silent_leader(shard: ShardId, reports: &Reports) -> Option<NodeId> {
     leaders.find(|node| network::answers_only_nodes(*node, reports))
 }
 
-/// Whether the shard has a leader that can write, and a majority that can. A node whose disk hangs may still confirm its leader.
+/// Whether the shard has a leader that can write, and a majority that can. A node whose disk hangs may still confirm its leader,
+/// and a leader needs a moment to notice that its followers have stopped.
 fn can_commit(shard: &ShardInfo, reports: &Reports) -> bool {
-    let can_write = |node| !matches!(reports.get(&node), Some(Ok(report)) if report.disk_hangs);
+    let can_write = |node| match reports.get(&node) {
+        Some(Ok(report)) => !report.disk_hangs,
+        Some(Err(NodeCallError::NotListening)) => network::answers_only_nodes(node, reports),
+        Some(Err(_)) | None => true,
+    };
     let leader = leader(shard.shard, reports).map(|(node, _)| node);
     let leader = leader.or_else(|| silent_leader(shard.shard, reports));
     leader.is_some_and(can_write) && shard.has_majority(can_write)

@@ -61,7 +61,7 @@ pub struct Context {
     pub sends_commands: bool,
     /// What is reported to every node. `None` in a public gateway.
     pub activity: Option<Arc<dyn Reporter>>,
-    /// Which nodes answer this gateway.
+    /// Whether a quorum answers, and until when the view counts as current.
     pub reach: Reach,
     /// The clock, the random numbers and the spawner.
     pub env: Env,

@@ -66,14 +66,14 @@ pub struct Leader {
 pub struct ClusterUpdate {
     /// A cluster view, if the event has one.
     pub view: Option<ShardMap>,
-    /// The leaders that the node knows.
+    /// The leaders that have changed since the node's last event; in its first, all that it knows.
     pub leaders: Vec<(ShardId, Leader)>,
 }
 
 /// Why a view from a node cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ViewError {
-    /// The event cannot be decoded.
+    /// The event's view cannot be decoded.
     #[error(transparent)]
     Encoding(#[from] DecodeError),
     /// Its view is not valid.

@@ -120,17 +120,11 @@ fn is_message(text: &str) -> bool {
     text.contains("--") && text.contains(' ')
 }
 
-/// `None`: the file is not part of the binary or of a library in `deploy`.
+/// `None`: the file is not part of the binary or of a library in `deploy/cli`.
 fn module_of(path: &str) -> Option<Path> {
-    let (name, rest) = path
-        .strip_prefix("deploy/")?
-        .strip_suffix(".rs")?
-        .split_once('/')?;
-    let rest = if name == "cli" {
-        rest
-    } else {
-        rest.strip_prefix("src/")?
-    };
+    let path = path.strip_prefix("deploy/")?.strip_suffix(".rs")?;
+    let (folder, rest) = path.split_once("/src/")?;
+    let name = folder.rsplit('/').next()?.replace('-', "_");
     let modules = rest
         .split('/')
         .filter(|it| !matches!(*it, "lib" | "main" | "mod"));

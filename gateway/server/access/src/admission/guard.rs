@@ -46,7 +46,7 @@ pub struct Gate {
     pub auth: Arc<Auth>,
     /// Hands out the permits.
     pub admission: Arc<Admission>,
-    /// The calls of this listener that are not answered yet.
+    /// The calls of this listener, until the client has taken the whole answer.
     pub open_calls: Arc<OpenCalls>,
     /// Knows revoked devices and suspended sites.
     pub lockout: Arc<Lockout>,

@@ -21,7 +21,7 @@ pub struct Monitor {
     pub metrics: Arc<Metrics>,
     /// For the time at which the gateway's certificate ends.
     pub certificates: Arc<Certificates>,
-    /// The answer of `/ready`.
+    /// Decides `/ready`, unless the certificate has expired.
     pub readiness: Arc<Readiness>,
     /// For the cluster view and the connections to nodes.
     pub shards: Dispatcher,

@@ -22,6 +22,8 @@ pub(super) struct Gateways {
     pub(super) recent: CallTally,
     /// Calls that have lately failed, if no gateway has given a verdict since.
     pub(super) failures_in_a_row: u64,
+    /// Whether no call has failed for [`limits::FAILURES_END_TIME`].
+    pub(super) failures_have_ended: bool,
     pub(super) last_sale_age_ms: Option<u64>,
     /// What archivers have reported to them.
     pub(super) archives: Vec<ArchiveStatus>,
@@ -48,6 +50,9 @@ impl Gateways {
             others_unknown: seen.count() == 0,
             recent,
             failures_in_a_row: failures_in_a_row(&summaries, now_ms),
+            failures_have_ended: summaries
+                .iter()
+                .all(|it| since(it.failed_ms, now_ms) >= limits::FAILURES_END_TIME),
             last_sale_age_ms: sold_ms.max().map(|at_ms| now_ms.max(at_ms).abs_diff(at_ms)),
         }
     }

@@ -236,25 +236,25 @@ impl Found {
             } else {
                 Selling::Partly
             };
+        // Failures that have ended say nothing about the present. Only a later call shows whether their cause is over.
+        let by_failures = match (gateways.failures_have_ended, gateways.failures_in_a_row) {
+            (false, _) => Selling::No,
+            (true, 0) => Selling::Yes,
+            (true, _) => Selling::Unknown,
+        };
         let seconds = limits::RECENT_TIME.as_secs();
         let of_all = |count: u64| format!("{count} of {total} calls in the last {seconds} s");
         if are_many(calls.failed) {
             let detail = format!("{} have failed", of_all(calls.failed));
             self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
-                .limits(selling);
+                .limits(selling.min(by_failures));
         } else if gateways.failures_in_a_row >= limits::PROBLEM_CALLS_MIN {
             let detail = format!(
                 "the last {} calls have failed, and none has succeeded since",
                 gateways.failures_in_a_row
             );
-            // Their cause may be over. Only the next call shows that.
-            let selling = if calls.failed == 0 {
-                worst.min(Selling::Unknown)
-            } else {
-                worst
-            };
             self.add(Kind::CallsFailing, "QuorateSalesFailing", detail)
-                .limits(selling)
+                .limits(worst.min(by_failures))
                 .remedy("try a check at a till, or with `quorate check`");
         }
         let overload = if are_many(calls.rejected) {

@@ -27,7 +27,7 @@ use crate::{
 /// Which statements a caller wants.
 #[derive(Clone)]
 pub struct Wanted {
-    /// The days and the program that the shards are asked for.
+    /// The sites, the days and the program that the shards are asked for.
     pub scope: StatementScope,
     /// `None`: the products of all programs.
     program: Option<Program>,

@@ -27,7 +27,7 @@ pub struct Areas {
 /// An area that a word can mean.
 #[derive(Debug)]
 pub struct Area<'a> {
-    /// As the sites' regions spell it.
+    /// As the addresses spell it; for a region, its official name.
     pub name: String,
     /// Positions in the list of sites, ascending.
     pub sites: &'a [u32],

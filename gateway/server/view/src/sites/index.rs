@@ -26,7 +26,7 @@ pub struct SiteIndex {
     pub addresses: Arc<AddressIndex>,
     /// The streets and towns of those addresses.
     pub gazetteer: Arc<Gazetteer>,
-    /// The regions of the sites.
+    /// Finds the regions, districts, quarters and streets that a typed word can mean.
     pub areas: Arc<Areas>,
     /// Finds sites by their names.
     pub signs: Arc<Signs>,

@@ -49,7 +49,7 @@ impl Found {
             let names = listed(running.into_iter().map(name));
             let detail = format!("other nodes reach {names}, but this gateway does not");
             self.add(Kind::LinkDown, "QuorateLinkDown", detail)
-                .remedy("check the network between them, and stop no node");
+                .remedy("ask again in five seconds, in case it has just stopped; then check the network between them, and stop no node");
         }
         // A shard also has no leader during an ordinary election.
         let lacks_majority = status.shards.iter().any(|it| {

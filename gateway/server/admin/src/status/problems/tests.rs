@@ -45,6 +45,12 @@ impl Case {
         });
     }
 
+    fn failed_a_while_ago(&mut self, calls: [u64; 5], in_a_row: u64) {
+        self.calls(calls);
+        self.gateways.failures_have_ended = true;
+        self.gateways.failures_in_a_row = in_a_row;
+    }
+
     fn calls(&mut self, [sales, answered, rejected, failed, invalid]: [u64; 5]) {
         self.gateways.recent = CallTally {
             sales,
@@ -106,7 +112,7 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
     use Kind::*;
     use Selling::{No, Partly, Unknown, Yes};
     type Row = (fn(&mut Case), Selling, &'static [Kind]);
-    let rows: [Row; 33] = [
+    let rows: [Row; 35] = [
         (|_| {}, Yes, &[]),
         (
             |it| (1..=2).for_each(|node| it.cut_off(node)),
@@ -224,17 +230,20 @@ fn each_fault_is_a_problem_and_decides_whether_we_sell() {
         (|it| it.calls([40, 80, 0, 20, 0]), Partly, &[CallsFailing]),
         (|it| it.calls([40, 80, 20, 0, 0]), Partly, &[CallsRejected]),
         (|it| it.calls([0, 0, 0, 0, 20]), Partly, &[CallsInvalid]),
+        (|it| it.gateways.failures_in_a_row = 3, No, &[CallsFailing]),
         (
-            |it| it.gateways.failures_in_a_row = 3,
+            |it| it.failed_a_while_ago([0, 0, 0, 0, 0], 3),
             Selling::Unknown,
             &[CallsFailing],
         ),
         (
-            |it| {
-                it.calls([0, 0, 0, 1, 0]);
-                it.gateways.failures_in_a_row = 3;
-            },
-            No,
+            |it| it.failed_a_while_ago([0, 0, 0, 7, 0], 7),
+            Selling::Unknown,
+            &[CallsFailing],
+        ),
+        (
+            |it| it.failed_a_while_ago([3, 3, 0, 7, 0], 0),
+            Yes,
             &[CallsFailing],
         ),
     ];

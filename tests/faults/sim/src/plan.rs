@@ -249,7 +249,7 @@ impl Plan {
         plan
     }
 
-    /// In two of eight runs, chosen so that the seeds that are kept for their scenario keep it (`tests/faults/sim/seeds.rs`). Those
+    /// In two of eight runs, chosen so that the seeds that are kept for their scenario keep it (`tests/faults/sim/tests/sim/seeds.rs`). Those
     /// without an outage or a repair replace the pepper: the checks of these two find citizens by their first keys.
     fn draw_extended(&self) -> Option<Extended> {
         let mut prng = Prng::new(self.seed).fork("extended");

@@ -334,10 +334,10 @@ fn a_planted_flag_is_found_for_the_command_that_lacks_it() {
     found.retain(|(_, what)| what.contains("planted"));
     found.sort();
     let paths: Vec<_> = found.iter().map(|it| &it.0).collect();
-    assert_eq!(paths, [card, stored, server], "{found:#?}");
-    assert!(found[0].1.ends_with("`admin card issue`"), "{found:#?}");
+    assert_eq!(paths, [stored, card, server], "{found:#?}");
+    assert!(found[1].1.ends_with("`admin card issue`"), "{found:#?}");
     assert!(
-        found[1].1.contains("`admin card issue`") && !found[1].1.contains("card block"),
+        found[0].1.contains("`admin card issue`") && !found[0].1.contains("card block"),
         "{found:#?}"
     );
 }

@@ -258,7 +258,8 @@ pub(crate) const PROBE_INTERVAL: Duration = Duration::from_millis(900);
 /// A link is down when a probe has had no answer for this long, and nothing else has. Longer than a busy machine stalls.
 pub(crate) const LINK_SILENCE_MAX: Duration = Duration::from_secs(4);
 
-/// Its connection is then replaced, after the time that the frame in transit may need. Each time that happens again, the silence may be twice as long, up to so many doublings.
+/// Its connection is then replaced, after the time that the frame in transit may need. Each time that happens again, the silence may be
+/// twice as long, up to so many doublings.
 pub(crate) const LINK_SILENCE_DOUBLINGS_MAX: u32 = 3;
 
 /// A connection that has lasted this long ends the doubling.

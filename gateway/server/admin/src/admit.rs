@@ -41,7 +41,7 @@ pub(crate) struct Admitted {
 }
 
 impl Admitted {
-    /// Adds an entry under the name of another method, whose work this call does.
+    /// Adds an entry with this action to the audit log. IDs are removed from the subject.
     pub(crate) async fn record_as(
         &self,
         shared: &Shared,

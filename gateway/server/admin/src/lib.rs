@@ -5,7 +5,7 @@
 //! whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
 //! system shard keeps the entries (`deferred`).
 //!
-//! A call that a later one has superseded is in a `legacy.rs` below its module.
+//! A call that a later one has superseded is in a `legacy.rs` below its module. `Verify` is not, because retiring a pepper uses it.
 
 #![forbid(unsafe_code)]
 

@@ -1,8 +1,4 @@
 //! What terminals and connected systems call, and the state that the operators' API shares with them.
-//!
-//! Every call goes the same way: it is admitted (`admission`), its caller identified (`auth`), its message parsed
-//! (`parse`) and sent to a shard (`dispatch`); the answer becomes a message again (`answers`). Nothing here decides
-//! about a ration.
 
 pub mod enrollment;
 mod feed;

@@ -197,8 +197,7 @@ bench-statements: build ## read a month's statements of 27,000 sites beside sale
 bench-peers: $(BUILD_BINARY) ## compare with PostgreSQL, Redis and etcd; PGO=yes measures the binary of a package; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/load/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
 ifndef PROGRAM
-	@cargo build --release --locked --workspace --bin quorate --features system-allocator \
-		--config profile.release.package.quorate.opt-level=0 && cp $(QUORATE) $(QUORATE)-counted
+	@cargo build --release --locked --workspace --bin quorate --features system-allocator && cp $(QUORATE) $(QUORATE)-counted
 	@cargo build --release --locked --workspace --bin quorate
 endif
 	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(abspath $(BINARY)) \

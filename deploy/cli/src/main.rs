@@ -27,6 +27,9 @@ mod version;
 
 use clap::CommandFactory as _;
 use futures_util::FutureExt as _;
+// Tests use another allocator, which counts allocations.
+#[cfg(not(any(test, feature = "system-allocator")))]
+use quorate_allocator as _;
 use quorate_archive::restore;
 use quorate_client::with_traceparent;
 use quorate_common::{
@@ -44,11 +47,6 @@ use crate::{
     counter::{sale, settle, stock, terminal},
     serve::{archiver, gateway, node},
 };
-
-/// Faster than the C library's allocator. RocksDB uses it too. Tests use another one, which counts allocations.
-#[cfg(not(any(test, feature = "system-allocator")))]
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
     // First, because parsing the arguments takes milliseconds.

@@ -360,6 +360,11 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
+        name: "quorate-allocator",
+        may_use: &[],
+        never: &[],
+    },
+    Layer {
         name: "quorate-commit",
         may_use: &[],
         never: &[],
@@ -367,6 +372,7 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "quorate",
         may_use: &[
+            "quorate-allocator",
             "quorate-commit",
             "quorate-proto",
             "quorate-link",

@@ -22,6 +22,7 @@ use std::{
     time::Duration,
 };
 
+use futures_util::future::LocalBoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_backup_format::{Archive, BackupError, Collector, LogStart, Tenants};
 use quorate_common::{
@@ -84,7 +85,18 @@ struct Inbox {
 }
 
 /// Archives the cluster of the context until `shutdown` completes.
-pub async fn run(
+///
+/// The futures are boxed so that the archiver is compiled here, and not in the binary's crate, which is not optimised.
+pub fn run(
+    archive: Archive,
+    settings: Settings,
+    context: CliContext,
+    shutdown: LocalBoxFuture<'static, ()>,
+) -> LocalBoxFuture<'static, Result<Exit, Failure>> {
+    Box::pin(archive_until(archive, settings, context, shutdown))
+}
+
+async fn archive_until(
     archive: Archive,
     settings: Settings,
     context: CliContext,

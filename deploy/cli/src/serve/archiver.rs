@@ -52,5 +52,5 @@ pub(crate) async fn run(
         metrics_listen: file.value.metrics_listen,
     };
     version::log();
-    archiver::run(archive, settings, context, shutdown).await
+    archiver::run(archive, settings, context, Box::pin(shutdown)).await
 }

@@ -23,6 +23,7 @@ mod totals;
 
 use std::{collections::BTreeSet, num::NonZeroU64, sync::Arc};
 
+use futures_util::future::LocalBoxFuture;
 use quorate_client::Operator;
 use quorate_common::{
     context::CliContext,
@@ -47,7 +48,14 @@ pub(crate) use customers::not_enrolled;
 const MORNING_CHECK_SHARE: f64 = 0.25;
 
 /// Sends the load to the cluster of the context, and prints the report.
-pub async fn run(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> {
+///
+/// The future is boxed so that it is compiled here. An `async fn` is compiled in the crate that awaits it, and the binary's is not
+/// optimised.
+pub fn run(args: LoadArgs, context: &CliContext) -> LocalBoxFuture<'_, Result<Exit, Failure>> {
+    Box::pin(send_and_report(args, context))
+}
+
+async fn send_and_report(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> {
     ensure_they_exist(args.first_citizen, args.citizens)?;
     let seed = args.seed.unwrap_or_else(|| context.env.random_u64());
     let verifies = args.verify || args.profile == Profile::Morning;

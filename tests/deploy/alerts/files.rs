@@ -20,7 +20,7 @@ const IN_MILLISECONDS: [&str; 2] = [
 
 /// A path from the root of the repository.
 pub(crate) fn path(below: &str) -> PathBuf {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     root.join(below)
 }
 

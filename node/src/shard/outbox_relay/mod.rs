@@ -133,7 +133,7 @@ enum Ended {
     Deposed,
     /// The ranges or epochs of the shards have changed, or the outbox was rewound.
     NewRanges,
-    /// The replica has stopped.
+    /// The replica has stopped, or a repair has given it up.
     Stopped,
 }
 
@@ -184,6 +184,12 @@ impl OutboxRelay {
         let Some(facts) = self.facts()? else {
             return Ok(Ended::Deposed);
         };
+        // Its rows would count as those from after the repair, and a site would count them again when the repair is mended.
+        let owner = || map.shard_at(facts.range?.first());
+        let info = map.shard(self.group.shard()).or_else(owner);
+        if info.is_some_and(|it| it.has_given_up(self.group.replica())) {
+            return Ok(Ended::Stopped);
+        }
         if facts.rewound_for() < map.view().repairs() {
             self.rewind(map.view().repairs()).await;
             return Ok(Ended::NewRanges);

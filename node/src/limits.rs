@@ -548,7 +548,8 @@ pub(crate) const SYSTEM_PROPOSAL_TIMEOUT: Duration = Duration::from_secs(5);
 
 // Elections.
 
-/// After this time without a leader, a node whose clock is wrong may lead, too. The others have held two elections by then.
+/// After this time without a leader, and a few syncs and round trips, a node whose clock is wrong may lead, too. The others have held an
+/// election by then, or two on a fast network.
 pub(crate) const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 
 /// How far the term of a message may be above that of the receiver's last vote: the elections of two years, if there is one

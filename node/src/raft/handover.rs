@@ -10,11 +10,13 @@ use super::types::{LogId, Vote};
 use crate::limits;
 
 impl Group {
-    /// Whether the group seems to have had no leader for some time.
+    /// Whether the group seems to have had no leader for longer than an election takes.
     pub(crate) fn is_leaderless(&self) -> bool {
         let led_at = self.led_at().unwrap_or(self.opened_at);
         let here = self.leadership().borrow().here;
-        !here && self.env.monotonic() >= led_at + limits::LEADERLESS_MAX
+        // On slow disks, a replica that may not lead would otherwise join the first election, and cause a second one by winning.
+        let (_, step) = self.delays();
+        !here && self.env.monotonic() >= led_at + limits::LEADERLESS_MAX + 4 * step
     }
 
     /// Sets whether this replica may become the leader. It votes for others in any case.

@@ -152,6 +152,16 @@ groups:
           summary: 'Replicas that a repair gave up had sales that the ledger lacks. Their holders can buy twice until they are recorded.'
           runbook: docs/operating/runbooks.md#quoratesaleskept
 
+      # Only the leader of the system shard reports it, so it is missing during an election. The wait lets a balance work.
+      - alert: QuorateShardsMisplaced
+        expr: max by (cluster) (max_over_time(quorate_node_shards_misplaced[2m])) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Shards have another number of replicas than the placement goal, or would stop with one zone.'
+          runbook: docs/operating/runbooks.md#quorateshardsmisplaced
+
       # A rolling restart changes the leader of each shard about three times.
       - alert: QuorateFrequentElections
         expr: |

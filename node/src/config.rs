@@ -11,6 +11,7 @@ use quorate_core::limits::{REPLICAS, SHARDS_MAX};
 use quorate_core::system::first_hosts;
 use quorate_link::{CLOCK_SPEED_MAX, Env, Reloadable, SetClock, tls::TlsMaterial, trace::Tracer};
 use quorate_proto::ids::NodeId;
+use quorate_proto::placement::PlacementGoal;
 use quorate_proto::version::SupportedVersions;
 use sha2::{Digest as _, Sha256};
 
@@ -37,6 +38,8 @@ pub struct ClusterConfig {
     pub step_pause: Duration,
     /// When a shard is split without an operator.
     pub shard_limits: ShardLimits,
+    /// The placement goal of a cluster that has none yet. Later, only an operator changes it.
+    pub first_goal: PlacementGoal,
 }
 
 /// A shard that exceeds one of these limits is split; `None`: no limit.
@@ -90,6 +93,9 @@ pub enum ClusterConfigError {
     /// The speed of the clock is out of range.
     #[error("clock.speed is {0}, but must be from 1 to {CLOCK_SPEED_MAX}")]
     ClockSpeed(u32),
+    /// The placement goal is invalid.
+    #[error("`replicas` or `leader_zones`: {0}")]
+    Goal(String),
     /// The cluster id is not valid in a certificate.
     #[error("cluster_id {0:?} must be 1 to 32 lower-case letters, digits or '-'")]
     ClusterId(String),
@@ -110,6 +116,7 @@ impl ClusterConfig {
         if self.initial_nodes.len() < REPLICAS {
             return Err(ClusterConfigError::TooFewNodes(self.initial_nodes.len()));
         }
+        self.first_goal.check().map_err(ClusterConfigError::Goal)?;
         let founders = self.sorted_nodes();
         for pair in founders.windows(2) {
             if pair[0].node_id == pair[1].node_id {
@@ -131,7 +138,7 @@ impl ClusterConfig {
     }
 
     /// Hexadecimal SHA-256 of everything that must be the same on all nodes. Addresses, [`Self::shard_limits`],
-    /// [`Self::step_pause`] and [`Self::node_silence_max`] may change and are not included.
+    /// [`Self::step_pause`], [`Self::node_silence_max`] and [`Self::first_goal`] may change and are not included.
     #[must_use]
     pub fn fingerprint(&self) -> String {
         let mut text = format!("quorate cluster 1\n{}\n{}\n", self.cluster_id, self.shards);
@@ -234,6 +241,7 @@ mod tests {
             clock: None,
             node_silence_max: None,
             step_pause: Duration::ZERO,
+            first_goal: PlacementGoal::default(),
             shard_limits: ShardLimits::default(),
         }
     }

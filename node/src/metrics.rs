@@ -78,6 +78,8 @@ pub(crate) struct ClusterReading {
     pub(crate) shards: usize,
     /// Every node, and whether it is unresponsive. Empty unless this node leads the system shard.
     pub(crate) members: Vec<(NodeId, bool)>,
+    /// Shards that do not meet the placement goal. `None` unless this node leads the system shard.
+    pub(crate) shards_misplaced: Option<usize>,
     pub(crate) operations_running: usize,
     pub(crate) operation_steps_left: u64,
 }
@@ -297,6 +299,11 @@ fn add_cluster(page: &mut Page, cluster: Option<&ClusterReading>) {
         "member_unresponsive",
         "For each `node` of the cluster: 1 if it does not answer or its disk hangs. Only at the leader of the system shard",
         members.map(|(node, is_unresponsive)| (label("node", node), *is_unresponsive)),
+    );
+    page.gauge(
+        "shards_misplaced",
+        "Shards with another number of replicas than the placement goal, or that would stop with one of several zones. Only at the leader of the system shard",
+        cluster.and_then(|it| it.shards_misplaced),
     );
     page.gauge(
         "operations_running",

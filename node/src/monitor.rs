@@ -9,6 +9,7 @@ use quorate_link::env::Env;
 use quorate_link::monitoring::{Monitored, Page};
 use quorate_link::rotation::Certificates;
 use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::placement::Shortfall;
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
 
@@ -151,6 +152,7 @@ fn cluster(map: &ShardMap, replicas: &[ShardHealth]) -> ClusterReading {
         members: members
             .map(|it| (it.id, view.unresponsive.contains(&it.id)))
             .collect(),
+        shards_misplaced: is_current.then(|| Shortfall::of(view).shards()),
         operations_running: running().count(),
         operation_steps_left: running().map(|it| u64::from(it.left)).sum(),
     }

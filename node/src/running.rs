@@ -132,6 +132,7 @@ impl RunningNode {
             started_at: env.monotonic(),
             founders: parts.cluster.founders(),
             step_pause: parts.cluster.step_pause,
+            loads: watch::Sender::default(),
             replica: watch::Sender::new(None),
             views: watch::Sender::new(None),
             addresses: Arc::clone(&parts.addresses),
@@ -213,7 +214,8 @@ impl RunningNode {
         env.spawn("remote view", system().run_remote_view());
         let record = run_view_record(self.system.views.subscribe(), self.queue.clone());
         env.spawn("view record", record);
-        env.spawn("view completion", run_view_completion(system()));
+        let completion = run_view_completion(system(), parts.cluster.first_goal.clone());
+        env.spawn("view completion", completion);
         let watch = run_silence_watch(parts.cluster.node_silence_max, links(), system());
         env.spawn("silence watch", watch);
         let (watched, log, engine) = (system(), self.queue.clone(), Arc::downgrade(&self.engine));

@@ -67,3 +67,8 @@ pub(crate) fn has_sweeps(cluster: ClusterVersion) -> bool {
 pub(crate) fn sets_bad_records_aside(cluster: ClusterVersion) -> bool {
     cluster >= ClusterVersion::SIXTH
 }
+
+/// Whether the view can have a placement goal. Before version 8, every shard has three replicas.
+pub(crate) fn has_placement_goal(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::EIGHTH
+}

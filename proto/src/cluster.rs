@@ -20,6 +20,7 @@ use crate::{
     },
     operation::Operation,
     pepper::Peppers,
+    placement::{PlacementGoal, REPLICA_COUNTS},
     program::Program,
     repair::{RepairSource, ShardRepair},
     ring::RingRange,
@@ -117,6 +118,9 @@ pub struct ClusterView {
     /// `None` until a gateway has had a change of keys, certificates or revocations in [`ClusterVersion::SEVENTH`].
     #[n(27)]
     pub trust: Option<TrustMark>,
+    /// `None` until an operator or the configuration has stated one in [`ClusterVersion::EIGHTH`]; the default then applies.
+    #[n(28)]
+    pub goal: Option<PlacementGoal>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -178,6 +182,14 @@ impl ClusterView {
             .chain_update(&self.cluster_id)
             .finalize();
         HistoryId::parse(&HEXLOWER.encode(&hash[..16])).expect("32 hexadecimal digits are an id")
+    }
+
+    /// The number of replicas that each shard should have.
+    #[must_use]
+    pub fn replicas_wanted(&self) -> usize {
+        self.goal
+            .as_ref()
+            .map_or(REPLICA_COUNTS[0], |goal| goal.replicas) as usize
     }
 
     /// Whether it is a problem that no archiver reports.
@@ -369,6 +381,13 @@ pub struct ShardInfo {
     /// `None`: it has never lost its majority for good.
     #[n(10)]
     pub repair: Option<ShardRepair>,
+    /// A replica that was taken out of [`Self::replicas`] without a successor, and may still vote. Until its group has confirmed that it
+    /// does not, it keeps its data, and the shard begins no other move and no split.
+    #[n(11)]
+    pub leaving: Option<ReplicaId>,
+    /// The node that an operator has made the leader. It stays the preferred one while it has a replica and is not drained.
+    #[n(12)]
+    pub pinned_leader: Option<NodeId>,
 }
 
 /// A replica that receives a shard's data on another node. It never has a vote before it is one of
@@ -381,10 +400,10 @@ pub struct JoiningReplica {
     /// Its node.
     #[n(1)]
     pub node: NodeId,
-    /// The node whose replica it replaces once it has the data; 0: none, because the shard grows after a repair.
+    /// The node whose replica it replaces once it has the data; 0: none, because the shard grows.
     #[n(2)]
     pub replaces: NodeId,
-    /// The [`Operation`] that moves it; 0 if it replaces no replica.
+    /// The [`Operation`] that moves it; 0 if the shard grows back after a repair.
     #[n(3)]
     pub operation: u64,
 }
@@ -431,6 +450,12 @@ impl ShardInfo {
     pub fn has_majority(&self, on: impl Fn(NodeId) -> bool) -> bool {
         let replicas = self.replicas.iter();
         2 * replicas.filter(|(_, node)| on(*node)).count() > self.replicas.len()
+    }
+
+    /// Whether its group may have other voters than [`Self::replicas`].
+    #[must_use]
+    pub fn is_changing_voters(&self) -> bool {
+        !self.refilling.is_empty() || self.leaving.is_some()
     }
 
     /// Another node whose replica may lack data. Until it has them, the replica on `node` must not be given up.

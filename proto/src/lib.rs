@@ -52,6 +52,8 @@ pub mod national_id;
 pub mod operation;
 pub mod outcome;
 pub mod pepper;
+#[doc(hidden)]
+pub mod placement;
 pub mod program;
 pub mod quantity;
 pub mod query;

@@ -79,7 +79,7 @@ pub enum OperationKind {
         #[n(1)]
         to: NodeId,
     },
-    /// Gives every node its share of the replicas and leaders.
+    /// Brings every shard to the placement goal, and gives every node its share of the replicas and leaders.
     #[n(5)]
     Balance,
     /// Splits one shard.
@@ -116,16 +116,16 @@ pub struct ShardSplit {
     pub at: RingPosition,
 }
 
-/// A replica that moves from one node to another.
+/// A replica that moves from one node to another. In a plan, it may also be added or removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct ReplicaMove {
     /// The shard.
     #[n(0)]
     pub shard: ShardId,
-    /// The node that has a replica of it.
+    /// The node that has a replica of it; 0: none, because the shard gets one more.
     #[n(1)]
     pub from: NodeId,
-    /// The node that gets one instead.
+    /// The node that gets one instead; 0: none, because the shard has one too many.
     #[n(2)]
     pub to: NodeId,
 }

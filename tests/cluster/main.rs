@@ -39,6 +39,7 @@ mod other_languages;
 mod page;
 mod paper;
 mod pepper;
+mod placement;
 mod programs;
 mod public;
 mod register;

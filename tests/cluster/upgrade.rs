@@ -126,6 +126,7 @@ fn config_of(cluster: &Cluster, node: u64) -> anyhow::Result<NodeConfig> {
             clock: None,
             node_silence_max: None,
             step_pause: Duration::ZERO,
+            first_goal: Default::default(),
             shard_limits: ShardLimits::default(),
         },
         node_id: NodeId::new(node),

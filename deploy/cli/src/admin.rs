@@ -16,6 +16,7 @@ mod join;
 mod majority;
 mod operations;
 mod pepper;
+mod placement;
 mod program;
 mod record;
 pub(super) mod register;
@@ -58,7 +59,9 @@ pub(crate) enum AdminCommand {
     /// Split or repair a shard, or move one of its replicas or its leadership
     #[command(subcommand)]
     Shard(operations::ShardCommand),
-    /// Rebalance the replicas among the nodes, which starts by itself when a node joins. For a holder's balance, see `history`
+    /// Show or change the placement goal: three or five replicas, and the zones that lead
+    Placement(placement::PlacementArgs),
+    /// Rebalance the replicas and leaders among the nodes, which starts by itself when a node joins. For a holder's balance, see `history`
     Balance(operations::StartArgs),
     /// Changes of the cluster that take a while
     #[command(subcommand, visible_aliases = ["ops", "operation"])]
@@ -165,6 +168,7 @@ async fn dispatch(
         AdminCommand::Gateways => gateways::run(&context()?).await,
         AdminCommand::Node(command) => operations::node(command, &context()?).await,
         AdminCommand::Shard(command) => operations::shard(command, &context()?).await,
+        AdminCommand::Placement(args) => placement::run(args, &context()?).await,
         AdminCommand::Balance(args) => operations::balance(args, &context()?).await,
         AdminCommand::Operations(command) => operations::operations(command, &context()?).await,
         AdminCommand::Upgrade(command) => upgrade::run(command, &context()?).await,

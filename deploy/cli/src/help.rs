@@ -53,7 +53,7 @@ const ADMIN: Groups = &[
     ),
     (
         "Commands for changing the cluster",
-        "node shard balance operations upgrade sessions feed",
+        "node shard placement balance operations upgrade sessions feed",
     ),
     (
         "Commands for backups and repairs",

@@ -30,6 +30,9 @@ podSecurityContext:
 node:
   # Required: at least three, each as {name: quorate-node-1, zone: zone-a}.
   machines: []
+  # The replicas that every shard has now, 3 or 5. With 5, evictions may take two nodes at a time. It changes no shard: `replicas` in the
+  # inventory, or `quorate admin placement`, does.
+  shardReplicas: 3
   # Kubernetes refuses to change these after the installation. To grow a volume, edit its claim.
   storage:
     size: 50Gi

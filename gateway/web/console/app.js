@@ -8,6 +8,7 @@ import { Archives, Disks, Gateways, Tills } from "./fleet.js";
 import { clock, gibibytes, number, perSecond, time, Wide } from "./format.js";
 import { Headline, Problems } from "./headline.js";
 import { PendingChanges } from "./pending.js";
+import { Placement } from "./placement.js";
 import { Person, SignIn } from "./session.js";
 import { OtherView, Tabs, view } from "./views.js";
 import { language, words } from "./words.js";
@@ -133,6 +134,7 @@ function Shards() {
     <ul class="legend">${Object.entries(symbols).map(
       ([state, symbol]) => html`<li><i class=${state} aria-hidden="true">${symbol}</i> ${words.replica[state]}</li>`,
     )}</ul>
+    <${Placement} status=${status} />
     <ul>${faults.map((one) => html`<li>${named(one)}: <span lang="en">${one.detail}</span></li>`)}</ul>
   </section>`;
 }

@@ -111,7 +111,7 @@ pub const REPLICAS_PER_NODE_AUTOMATIC_MAX: usize = 100;
 /// Rows in one sample of a shard's size. The error is about 1 / √256, or 6%.
 pub const SIZE_SAMPLE_ROWS: usize = 256;
 
-/// Replicas of a shard: any one of them may fail.
+/// Replicas of a new shard, and the fewest that a placement goal may have: any one of them may fail.
 pub const REPLICAS: usize = 3;
 
 /// Replica ids of each shard that a repair of the system shard leaves unused: more than its old majority can assign, if it still runs.

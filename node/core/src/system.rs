@@ -8,6 +8,8 @@ mod approval;
 mod bootstrap;
 mod deferred;
 mod disks;
+mod goal;
+mod leaders;
 mod legacy;
 mod nodes;
 mod operations;
@@ -29,7 +31,8 @@ use quorate_proto::{
 use crate::{
     codec,
     error::CoreError,
-    keys, ledger,
+    keys,
+    ledger::{self, versions},
     state::{Overlay, StateReader},
 };
 
@@ -79,6 +82,7 @@ pub fn apply(
         });
     }
     let plan = current.as_ref().map(|view| operations::plan(view, command));
+    let has_kept_goal = current.as_ref().is_some_and(versions::keeps_placement_goal);
     let (refused, view_version) = match decide(current, version, command) {
         Ok(None) => (None, view_version),
         Ok(Some(mut changed)) => {
@@ -86,6 +90,12 @@ pub fn apply(
             repair::advance(&mut changed);
             operations::advance(&mut changed);
             upgrade::advance(&mut changed);
+            if versions::keeps_placement_goal(&changed) {
+                if !has_kept_goal {
+                    legacy::pin_uneven_leaders(&mut changed);
+                }
+                goal::advance(&mut changed);
+            }
             changed.version = view_version + 1;
             overlay.put(keys::cluster_view(), codec::encode(&changed));
             (None, changed.version)
@@ -117,7 +127,10 @@ fn decide(
         };
     };
     match command {
-        SystemCommand::Bootstrap { .. } | SystemCommand::AdoptView(_) => Ok(None),
+        SystemCommand::Bootstrap { .. }
+        | SystemCommand::AdoptView(_)
+        | SystemCommand::ConfirmView => Ok(None),
+        SystemCommand::AdoptGoal(goal) => goal::adopt(view, goal),
         SystemCommand::RegisterNode {
             node,
             fingerprint,
@@ -125,6 +138,7 @@ fn decide(
         } => nodes::register(view, node, fingerprint, *has_system_replica),
         SystemCommand::ShardFormed { shard, replica } => shard_formed(view, *shard, *replica),
         SystemCommand::ReplicaFilled { shard, replica } => replica_filled(view, *shard, *replica),
+        SystemCommand::ReplicaLeft { shard, replica } => replica_left(view, *shard, *replica),
         SystemCommand::ReplicaReady { shard, replica } => {
             operations::replica_ready(view, *shard, *replica)
         }
@@ -180,6 +194,11 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
             operator,
             dry_run,
         } => operations::start(view, *kind, operator, *dry_run),
+        SettingChange::ChangeGoal {
+            change,
+            operator,
+            dry_run,
+        } => goal::change(view, change, operator, *dry_run),
         SettingChange::CancelOperation { number } => operations::cancel(view, *number),
         SettingChange::HoldVersion { held } => upgrade::hold(view, *held),
         SettingChange::FinishUpgrade => upgrade::finish(view),
@@ -285,6 +304,20 @@ fn replica_filled(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> 
         repair.pending = None;
     }
     disks::forget_replaced(&mut view, shard);
+    Ok(Some(view))
+}
+
+/// Notes that a replica which was removed has lost its vote, so that its node may delete it. A late or repeated report changes nothing.
+fn replica_left(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
+    let info = view.shards.iter_mut().find(|info| info.shard == shard);
+    let info = info.ok_or_else(|| format!("there is no shard {shard}"))?;
+    if info.leaving.take_if(|it| *it == replica).is_none() {
+        return Ok(None);
+    }
+    // While another replica is being refilled, the group may still count on the absent one that it replaces.
+    if info.refilling.is_empty() {
+        disks::forget_replaced(&mut view, shard);
+    }
     Ok(Some(view))
 }
 

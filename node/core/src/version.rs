@@ -34,7 +34,7 @@ use crate::{
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::SEVENTH,
+    last: ClusterVersion::EIGHTH,
 };
 
 /// What a log entry contains.
@@ -204,6 +204,9 @@ impl Logged for SystemCommand {
             | Self::NodesUnresponsive { .. }
             | Self::DeferredWritten { .. } => ClusterVersion::SECOND,
             Self::AdoptView(_) => ClusterVersion::FOURTH,
+            Self::AdoptGoal(_) | Self::ReplicaLeft { .. } | Self::ConfirmView => {
+                ClusterVersion::EIGHTH
+            }
             Self::ChangeSetting(change) => setting_since(change),
         }
     }
@@ -241,6 +244,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
         SettingChange::GuardDesk(_) | SettingChange::AdvanceTrust { .. } => ClusterVersion::SEVENTH,
+        SettingChange::ChangeGoal { .. } => ClusterVersion::EIGHTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

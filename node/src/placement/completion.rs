@@ -1,6 +1,7 @@
-//! Adds to the cluster view what no operator asks for: the id of the founding, and the rules of each program's time zone.
+//! Adds to the cluster view what no operator asks for: the id of the founding, the placement goal of the configuration, and the rules of
+//! each program's time zone.
 //!
-//! Both need the second cluster version, so a new cluster and an upgraded one get them in the same way. When a later build knows
+//! All need a later cluster version than the first, so a new cluster and an upgraded one get them in the same way. When a later build knows
 //! other rules for a time zone, they reach the replicas through the log, too.
 
 use std::sync::Arc;
@@ -8,18 +9,19 @@ use std::sync::Arc;
 use quorate_link::env::Env;
 use quorate_proto::cluster::{ClusterView, SystemCommand};
 use quorate_proto::ids::FoundingId;
+use quorate_proto::placement::PlacementGoal;
 use quorate_proto::program::ZoneRules;
 
 use crate::limits;
 use crate::system::System;
-use crate::version::completes_view;
+use crate::version::{completes_view, has_placement_goal};
 
-/// Proposes what is missing whenever this node leads the system shard. Runs until the node stops.
-pub(crate) async fn run_view_completion(system: Arc<System>) {
+/// Proposes what is missing whenever this node leads the system shard. `goal`: that of the configuration. Runs until the node stops.
+pub(crate) async fn run_view_completion(system: Arc<System>, goal: PlacementGoal) {
     let mut views = system.views.subscribe();
     loop {
         let map = views.borrow_and_update().clone().filter(|_| system.leads());
-        if let Some(command) = map.and_then(|map| missing(map.view(), &system.env))
+        if let Some(command) = map.and_then(|map| missing(map.view(), &goal, &system.env))
             && let Err(error) = system.propose_locally(&command).await
         {
             tracing::debug!(?command, %error, "the cluster view is not complete yet");
@@ -33,13 +35,19 @@ pub(crate) async fn run_view_completion(system: Arc<System>) {
     }
 }
 
-fn missing(view: &ClusterView, env: &Env) -> Option<SystemCommand> {
+fn missing(view: &ClusterView, goal: &PlacementGoal, env: &Env) -> Option<SystemCommand> {
     if !completes_view(view.cluster_version) {
         return None;
     }
     if view.founding.is_none() {
         let founding = FoundingId::new(env.random_u64().max(1));
         return Some(SystemCommand::NameFounding { founding });
+    }
+    if view.goal.is_none()
+        && *goal != PlacementGoal::default()
+        && has_placement_goal(view.cluster_version)
+    {
+        return Some(SystemCommand::AdoptGoal(goal.clone()));
     }
     view.programs.iter().find_map(|program| {
         let rules = ZoneRules::bundled(program.time_zone())?;

@@ -1,15 +1,17 @@
-//! Reports shards that have too much data or too many sales. The system shard decides whether they are split.
+//! Measures the size and the sales of shards, for the status, and reports those that have too much. The system shard decides whether they are split.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_core::{CoreError, ledger};
+use quorate_proto::admin::ShardLoad;
 use quorate_proto::cluster::SystemCommand;
 use quorate_proto::ids::{Epoch, ShardId};
 
 use super::leaders::is_soon_elected;
 use crate::config::ShardLimits;
+use crate::metrics::millis;
 use crate::raft::Group;
 use crate::shard::ReplicaSet;
 
@@ -36,6 +38,10 @@ pub(crate) async fn run_growth_watch(
             }
             tokio::task::yield_now().await;
         }
+        let loads = samples
+            .iter()
+            .map(|(shard, it)| (*shard, it.load(earlier.get(shard))));
+        system.loads.send_replace(loads.collect());
         let outgrown = samples
             .iter()
             .filter(|(shard, sample)| sample.exceeds(limits, earlier.get(shard)));
@@ -82,6 +88,20 @@ impl Sample {
         })
     }
 
+    fn load(&self, earlier: Option<&Self>) -> ShardLoad {
+        let earlier = earlier.filter(|earlier| earlier.epoch == self.epoch);
+        let per_minute = |earlier: &Self| {
+            let sales = self.sales.saturating_sub(earlier.sales);
+            sales
+                .saturating_mul(60_000)
+                .checked_div(millis(self.at - earlier.at))
+        };
+        ShardLoad {
+            record_bytes: self.bytes,
+            sales_per_minute: earlier.and_then(per_minute),
+        }
+    }
+
     fn exceeds(&self, limits: ShardLimits, earlier: Option<&Self>) -> bool {
         let earlier = earlier.filter(|earlier| earlier.epoch == self.epoch);
         let is_busy = earlier
@@ -100,17 +120,28 @@ mod tests {
 
     use super::*;
 
+    fn sample(seconds: u64, epoch: u64, bytes: u64, sales: u64) -> Sample {
+        Sample {
+            at: Duration::from_secs(seconds),
+            epoch: Epoch(epoch),
+            bytes,
+            sales,
+        }
+    }
+
+    #[test]
+    fn a_rate_needs_two_samples_of_the_same_range() {
+        let earlier = sample(30, 1, 0, 5000);
+        let rate = |epoch, earlier| sample(60, epoch, 0, 5300).load(earlier).sales_per_minute;
+        assert_eq!(rate(1, Some(&earlier)), Some(600));
+        assert_eq!((rate(2, Some(&earlier)), rate(1, None)), (None, None));
+    }
+
     #[test]
     fn a_shard_is_outgrown_by_size_or_by_the_sales_in_its_current_range() {
         let limits = ShardLimits {
             bytes: NonZeroU64::new(1000),
             sales_per_second: NonZeroU64::new(10),
-        };
-        let sample = |seconds, epoch, bytes, sales| Sample {
-            at: Duration::from_secs(seconds),
-            epoch: Epoch(epoch),
-            bytes,
-            sales,
         };
         let earlier = sample(30, 1, 0, 5000);
         assert!(!sample(60, 1, 1000, 5300).exceeds(limits, Some(&earlier)));

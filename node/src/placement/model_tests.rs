@@ -1,11 +1,11 @@
-//! Operations, failures and restarts in random order, on a model of one shard.
+//! Operations, changes of the number of replicas, failures and restarts in random order, on a model of one shard.
 //!
 //! The decisions are those of the product: `plan` for nodes and leaders, and `quorate_core::system` for the system shard.
 //! The model elects leaders, replicates logs and changes members as Raft does. Nodes fail, are cut off and lose their
 //! disks or start without them, reports arrive late or not at all, and a restarted node may follow an outdated view.
 //!
 //! Checked: no committed entry is lost; the committed voters are three or more, on different nodes, and none of them was
-//! ever deleted; once all nodes run again, every operation ends and only the placed replicas are left.
+//! ever deleted; once all nodes run again, every operation ends, and only the replicas of the goal are left.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,7 @@ use quorate_core::{Overlay, system};
 use quorate_proto::cluster::{ClusterView, NodeInfo, SettingChange, SystemCommand};
 use quorate_proto::ids::{ClusterVersion, NodeId, ReplicaId, ShardId};
 use quorate_proto::operation::{OperationKind, ReplicaMove};
+use quorate_proto::placement::GoalChange;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
 use super::plan::{self, LocalNode};
@@ -190,7 +191,7 @@ impl Model {
             unmounted: None,
             returns: 0,
         };
-        let count = 4 + model.below(2);
+        let count = 4 + model.below(3);
         model.propose(SystemCommand::Bootstrap {
             cluster_id: "model".to_owned(),
             fingerprint: "f".to_owned(),
@@ -507,7 +508,14 @@ impl Model {
             let config = leader
                 .config()
                 .map(|(_, config)| self.configs[config].clone());
-            let next = plan::next_member_change(info, &members, ReplicaId::new(leader.id));
+            let next_by =
+                |info| plan::next_member_change(info, &members, ReplicaId::new(leader.id));
+            let mut next = next_by(info);
+            if matches!(next, Ok(Some(MemberChange::SetVoters(_))))
+                && plan::needs_current_view(info, &members)
+            {
+                next = next_by(self.shard());
+            }
             if let (Ok(Some(change)), Some(config)) = (next, config) {
                 return self.append(node, Some(config.after(change)));
             }
@@ -592,7 +600,7 @@ impl Model {
         let replicas = self.nodes.values().filter_map(|node| node.replica.as_ref());
         let complete = replicas.filter(|replica| has_all(replica)).count();
         let nodes = self.view().nodes.iter();
-        info.refilling.is_empty()
+        !info.is_changing_voters()
             && last.is_some_and(|last| self.configs[last].voters == [wanted.clone()])
             && complete == wanted.len()
             && nodes
@@ -651,12 +659,15 @@ impl Model {
         for replica in info.refilling {
             self.propose(SystemCommand::ReplicaFilled { shard, replica });
         }
+        if let Some(replica) = info.leaving {
+            self.propose(SystemCommand::ReplicaLeft { shard, replica });
+        }
     }
 
     fn operate(&mut self) {
         let (from, to) = (NodeId::new(self.any_node()), NodeId::new(self.any_node()));
         let shard = SHARD;
-        match self.below(8) {
+        match self.below(11) {
             0 => self.start(OperationKind::DrainNode { node: from }),
             1 => self.start(OperationKind::ReturnNode { node: from }),
             2 => self.start(OperationKind::Balance),
@@ -672,6 +683,21 @@ impl Model {
                     let cancel = SettingChange::CancelOperation { number };
                     self.propose(SystemCommand::ChangeSetting(cancel));
                 }
+            }
+            7..=9 => {
+                let change = GoalChange {
+                    replicas: Some(if self.view().replicas_wanted() == 3 {
+                        5
+                    } else {
+                        3
+                    }),
+                    leader_zones: None,
+                };
+                self.propose(SystemCommand::ChangeSetting(SettingChange::ChangeGoal {
+                    change,
+                    operator: "operator".to_owned(),
+                    dry_run: false,
+                }));
             }
             _ => {
                 if let Some(joining) = self.shard().joining {
@@ -798,7 +824,8 @@ impl Model {
                 .iter()
                 .all(|(id, node)| node.replica.is_some() == hosts.contains(id));
             let ended = self.view().operations.iter().all(|it| it.result.is_some());
-            if placed && ended && self.is_whole() {
+            let is_at_goal = hosts.len() == self.view().replicas_wanted();
+            if placed && ended && is_at_goal && self.is_whole() {
                 return true;
             }
         }
@@ -818,7 +845,7 @@ fn info(node: u64, incarnation: u64) -> NodeInfo {
 
 #[test]
 fn no_order_of_operations_and_failures_endangers_a_shard() {
-    let (mut replaced, mut returns) = (0, 0);
+    let (mut replaced, mut returns, mut shrunk) = (0, 0, 0);
     for seed in 0..SEEDS {
         let mut model = Model::new(seed);
         for _ in 0..STEPS {
@@ -833,7 +860,9 @@ fn no_order_of_operations_and_failures_endangers_a_shard() {
         );
         replaced += model.deleted.len() as u64;
         returns += model.returns;
+        shrunk += u64::from(model.views.iter().any(|it| it.shards[1].leaving.is_some()));
     }
     assert!(replaced > SEEDS, "only {replaced} replicas were replaced");
+    assert!(shrunk > SEEDS / 10, "only {shrunk} shards have shrunk");
     assert!(returns > SEEDS / 10, "only {returns} disks have returned");
 }

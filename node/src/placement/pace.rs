@@ -33,7 +33,9 @@ impl Pace {
             .replicas
             .iter()
             .all(|(_, node)| !view.silent.contains(node));
-        let step = Step::of(info).filter(|_| is_whole)?;
+        // A new cluster grows to five replicas before it has a program, and so delays no sale.
+        let is_founding = view.programs.is_empty() && info.replicas.len() < view.replicas_wanted();
+        let step = Step::of(info).filter(|_| is_whole && !is_founding)?;
         let now = env.monotonic();
         self.0.take_if(|(known, _)| *known != step);
         let (_, due) = self

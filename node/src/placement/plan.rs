@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_core::limits::REPLICAS;
 use quorate_proto::cluster::{ClusterView, SystemCommand};
 use quorate_proto::command::{Command, CommandBody};
 use quorate_proto::deferred::Deferred;
@@ -73,7 +74,7 @@ pub(super) fn missing_replicas<'v>(
 
 /// The replicas on this node that were replaced or given up, and can be deleted.
 ///
-/// While a replica of the shard does not vote yet, its group may still have a former one. An older view may not know a
+/// While the voters of the shard are changing, its group may still have a former replica. An older view may not know a
 /// replica that is here; it knows every replica with an id below the next one.
 pub(super) fn surplus_replicas<'v>(
     shards: impl IntoIterator<Item = &'v ShardInfo>,
@@ -82,7 +83,7 @@ pub(super) fn surplus_replicas<'v>(
     let surplus = shards.into_iter().filter_map(|info| {
         let here = *local.replicas.get(&info.shard)?;
         let is_placed = info.placed().any(|(replica, _)| replica == here);
-        let is_surplus = !is_placed && here < info.next_replica_id && info.refilling.is_empty();
+        let is_surplus = !is_placed && here < info.next_replica_id && !info.is_changing_voters();
         is_surplus.then_some((info.shard, here))
     });
     surplus.collect()
@@ -154,7 +155,7 @@ pub(super) fn next_member_change(
     leader: ReplicaId,
 ) -> Result<Option<MemberChange>, ViewOutdated> {
     let voters = current.voters();
-    // Every later change of the view's replicas brings in an unknown one, or the one that is joining.
+    // Every later move brings in an unknown replica, or the one that is joining. For removals, see `needs_current_view`.
     let is_newer = |id: &u64| *id >= info.next_replica_id.get();
     let joining = info.joining.map(|joining| joining.replica.get());
     if current.nodes.keys().any(is_newer) || joining.is_some_and(|id| voters.contains(&id)) {
@@ -198,6 +199,14 @@ pub(super) fn next_member_change(
     let next = next_voters.unwrap_or(wanted);
     let is_safe = has_majority(&next) && (current.is_joint() || has_majority(&voters));
     Ok(is_safe.then_some(MemberChange::SetVoters(next)))
+}
+
+/// Whether the leader may change the voters only by a view that the system shard has confirmed after `current` was read.
+///
+/// A group that has shrunk looks like one that has yet to grow. By an older view, its leader would give a vote back to a replica that
+/// is about to be deleted. No group shrinks below [`REPLICAS`], so one that grows back after a repair needs no confirmation.
+pub(super) fn needs_current_view(info: &ShardInfo, current: &Members) -> bool {
+    !current.is_joint() && info.replicas.len() > current.voters().len().max(REPLICAS)
 }
 
 /// To which nodes the replica `leader` on node `here` hands its shard over, the preferred ones first. None if it stays.
@@ -286,6 +295,8 @@ pub(super) fn reports(
         shard,
         replica: *replica,
     });
+    let left = info.leaving.filter(|_| is_complete);
+    let left = left.map(|replica| SystemCommand::ReplicaLeft { shard, replica });
     let ready = info.joining.filter(|joining| {
         current.learners.contains(&joining.replica.get())
             && current.has_caught_up(joining.replica.get())
@@ -298,7 +309,7 @@ pub(super) fn reports(
     });
     let transferred = wanted_leader(view, shard).filter(|wanted| *wanted == here);
     let transferred = transferred.map(|node| SystemCommand::LeaderTransferred { shard, node });
-    let reports = formed.into_iter().chain(filled).chain(ready);
+    let reports = formed.into_iter().chain(filled).chain(left).chain(ready);
     reports.chain(transferred).collect()
 }
 
@@ -309,7 +320,7 @@ pub(super) fn is_settled(
     current: &Members,
     here: NodeId,
 ) -> bool {
-    let is_moving = info.forming.is_some() || info.joining.is_some() || !info.refilling.is_empty();
+    let is_moving = info.forming.is_some() || info.joining.is_some() || info.is_changing_voters();
     let has_members = current.is_committed
         && !current.is_joint()
         && current.learners.is_empty()
@@ -438,6 +449,8 @@ mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            pinned_leader: None,
+            leaving: None,
             repair: None,
         }
     }
@@ -658,6 +671,8 @@ mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            pinned_leader: None,
+            leaving: None,
             ..info
         };
         let remove = MemberChange::Remove(BTreeSet::from([4]));
@@ -682,6 +697,48 @@ mod tests {
         assert_eq!(as_leader(4, &during), Some(without));
         let removed = members(&[(1, 1), (2, 2), (4, 4)], &[(3, 3)]);
         assert_eq!(as_leader(3, &removed), None, "it does not remove itself");
+    }
+
+    #[test]
+    fn a_leaving_replica_is_deleted_only_after_it_has_lost_its_vote() {
+        let (four, replica) = ([(2, 2), (3, 3), (4, 4), (1, 1)], ReplicaId::new(1));
+        let (shrunk, before) = (shard(1, &four[..3]), members(&four, &[]));
+        let leaving = ShardInfo {
+            leaving: Some(replica),
+            ..shrunk.clone()
+        };
+        let next = next_member_change(&leaving, &before, ReplicaId::new(2));
+        assert_eq!(next, Ok(Some(MemberChange::SetVoters([2, 3, 4].into()))));
+        let reported =
+            |current| reports(&ClusterView::default(), &leaving, current, NodeId::new(2));
+        let (shard, after) = (leaving.shard, members(&four[..3], &[]));
+        assert_eq!(reported(&before), []);
+        assert_eq!(
+            reported(&after),
+            [SystemCommand::ReplicaLeft { shard, replica }]
+        );
+        let here = local(&[(1, 1)]);
+        assert_eq!(surplus_replicas([&leaving], &here), []);
+        assert_eq!(surplus_replicas([&shrunk], &here), [(shard, replica)]);
+    }
+
+    #[test]
+    fn only_a_fourth_or_fifth_voter_needs_a_confirmed_view() {
+        let all = [(1, 1), (2, 2), (3, 3), (4, 4), (5, 5)];
+        for (placed, voters, expected) in [
+            (3, 2, false),
+            (4, 3, true),
+            (5, 3, true),
+            (5, 5, false),
+            (4, 5, false),
+        ] {
+            let (info, current) = (shard(1, &all[..placed]), members(&all[..voters], &[]));
+            assert_eq!(
+                needs_current_view(&info, &current),
+                expected,
+                "{placed} {voters}"
+            );
+        }
     }
 
     #[test]

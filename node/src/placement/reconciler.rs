@@ -200,7 +200,11 @@ impl Reconciler {
         if let Ok(Some(MemberChange::SetVoters(_))) = next {
             // An answer from a few seconds ago may be that of a disk which has gone since.
             members = self.group.roll_call().await;
-            next = plan::next_member_change(info, &members, self.group.replica());
+            let mut info = info.clone();
+            if plan::needs_current_view(&info, &members) {
+                info = self.confirmed_info().await?;
+            }
+            next = plan::next_member_change(&info, &members, self.group.replica());
         }
         let Some(change) = next.map_err(|outdated| outdated.to_string())? else {
             return Ok(());
@@ -211,6 +215,25 @@ impl Reconciler {
         }
         tracing::info!(shard = %info.shard, ?change, "changing the members");
         self.group.change_members(change, &members).await
+    }
+
+    /// This shard in a view that has every change which the system shard had recorded when this was called.
+    async fn confirmed_info(&self) -> Result<ShardInfo, String> {
+        let system = &self.system;
+        let outcome = system.propose(SystemCommand::ConfirmView).await;
+        let version = outcome.map_err(|error| error.to_string())?.view_version;
+        let mut views = system.views.subscribe();
+        let arrived = async {
+            let is_current = |map: &Option<Arc<ShardMap>>| {
+                map.as_ref().is_some_and(|it| it.version() >= version)
+            };
+            let map = views.wait_for(is_current).await.ok()?.clone()?;
+            map.shard(self.group.shard()).cloned()
+        };
+        let time_limit = system.delays().for_call(limits::SYSTEM_PROPOSAL_TIMEOUT);
+        let info = system.env.timeout(time_limit, arrived).await.ok().flatten();
+        let info = info.filter(|it| !it.has_given_up(self.group.replica()));
+        info.ok_or_else(|| format!("view {version} has not arrived, or has given up this replica"))
     }
 
     /// The members, of which those whose disks hang, and learners whose disks are full, do not count as answering.

@@ -114,7 +114,9 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
             Err("only the leader of the system shard writes the first cluster view".to_owned())
         }
         SystemCommand::ChangeSetting(_) => Err("only a gateway changes settings".to_owned()),
-        SystemCommand::NameFounding { .. } | SystemCommand::UpdateZoneRules { .. } => {
+        SystemCommand::NameFounding { .. }
+        | SystemCommand::UpdateZoneRules { .. }
+        | SystemCommand::AdoptGoal(_) => {
             Err("only the leader of the system shard completes the cluster view".to_owned())
         }
         SystemCommand::NodeSilent { .. }
@@ -128,12 +130,13 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
         SystemCommand::LeaderTransferred { node, .. } if *node != from => {
             Err(format!("node {from} cannot report that node {node} leads"))
         }
-        SystemCommand::RegisterNode { .. } => Ok(()),
+        SystemCommand::RegisterNode { .. } | SystemCommand::ConfirmView => Ok(()),
         SystemCommand::ShardFormed { shard, .. }
         | SystemCommand::SplitFinished { new_shard: shard }
         | SystemCommand::ShardOutgrown { shard, .. }
         | SystemCommand::DeferredWritten { shard, .. }
         | SystemCommand::ReplicaFilled { shard, .. }
+        | SystemCommand::ReplicaLeft { shard, .. }
         | SystemCommand::ReplicaReady { shard, .. }
         | SystemCommand::ReplicaSilent { shard, .. }
         | SystemCommand::LeaderTransferred { shard, .. } => match hosts(view, from, *shard) {

@@ -20,7 +20,11 @@ impl RunningNode {
         let mut replicas = Vec::new();
         let visit = |group: &Group| {
             let now_ms = system.clock.unix_ms().ok();
-            replicas.push(report(group, self.env.monotonic(), now_ms));
+            let mut report = report(group, self.env.monotonic(), now_ms);
+            if report.is_leader {
+                report.load = system.loads.borrow().get(&group.shard()).copied();
+            }
+            replicas.push(report);
         };
         self.replicas.visit_in_turns(visit).await;
         StatusResponse {
@@ -108,6 +112,7 @@ fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {
         outbox_lag_ms: millis(lag),
         clock_fault: clock_fault(group, now_ms).unwrap_or_default(),
         records_set_aside: crate::shard::records_set_aside(group).unwrap_or(0),
+        load: None,
         is_led: !leadership.here && group.is_asleep(),
         nodes_behind: group.vitals().behind.iter().map(|it| it.get()).collect(),
     }

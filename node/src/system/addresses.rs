@@ -99,6 +99,8 @@ mod tests {
             joining: None,
             splitting: None,
             chosen_leader: None,
+            pinned_leader: None,
+            leaving: None,
             repair: None,
         };
         let view = ClusterView {

@@ -6,13 +6,14 @@ mod propose;
 mod remote_view;
 mod view;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_link::env::Env;
 use quorate_proto::admin::LinkStatus;
-use quorate_proto::ids::NodeId;
+use quorate_proto::admin::ShardLoad;
+use quorate_proto::ids::{NodeId, ShardId};
 use quorate_proto::internal::NodeProcess;
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
@@ -56,6 +57,8 @@ pub(crate) struct System {
     pub(crate) contacts: Contacts,
     pub(crate) failure: Failure,
     pub(crate) metrics: Arc<Metrics>,
+    /// The last measurement of the data shards that this node led then.
+    pub(crate) loads: watch::Sender<BTreeMap<ShardId, ShardLoad>>,
 }
 
 impl System {

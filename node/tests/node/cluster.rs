@@ -84,6 +84,7 @@ impl Cluster {
             clock: None,
             node_silence_max: None,
             step_pause: Duration::ZERO,
+            first_goal: Default::default(),
             shard_limits: ShardLimits::default(),
         };
         let gateway = TlsClient::new(&material(&Role::Gateway("test".to_owned())), &env).unwrap();

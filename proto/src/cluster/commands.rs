@@ -12,6 +12,7 @@ use crate::{
     ids::{Epoch, FoundingId, NodeId, ProgramId, ReplicaId, ShardId, SiteType},
     operation::{OperationKind, Plan},
     pepper::PepperName,
+    placement::{GoalChange, PlacementGoal},
     program::{Program, ZoneRules},
     repair::DataRepair,
     trust::TrustMark,
@@ -170,6 +171,22 @@ pub enum SystemCommand {
     /// Creates the view of a system shard that was repaired. Ignored if there is one.
     #[n(16)]
     AdoptView(#[n(0)] Box<ClusterView>),
+    /// Gives the cluster the [`goal`](super::ClusterView::goal) of the nodes' configuration. Ignored if it has one.
+    #[n(17)]
+    AdoptGoal(#[n(0)] PlacementGoal),
+    /// Notes that a group no longer has its [`leaving`](super::ShardInfo::leaving) replica.
+    #[n(18)]
+    ReplicaLeft {
+        /// The shard.
+        #[n(0)]
+        shard: ShardId,
+        /// The replica.
+        #[n(1)]
+        replica: ReplicaId,
+    },
+    /// Changes nothing. Its outcome has the version of the current view.
+    #[n(19)]
+    ConfirmView,
 }
 
 /// A change for which a cluster can require a second operator.
@@ -399,6 +416,19 @@ pub enum SettingChange {
         #[n(1)]
         to: TrustMark,
     },
+    /// Changes the placement goal, and starts the balance that reaches it.
+    #[n(20)]
+    ChangeGoal {
+        /// What changes.
+        #[n(0)]
+        change: GoalChange,
+        /// Name of the operator.
+        #[n(1)]
+        operator: String,
+        /// Change nothing: the outcome has the plan.
+        #[n(2)]
+        dry_run: bool,
+    },
 }
 
 impl SettingChange {
@@ -435,6 +465,7 @@ impl SettingChange {
             | Self::ExpectArchive { .. }
             | Self::GuardDesk(_)
             | Self::AdvanceTrust { .. }
+            | Self::ChangeGoal { .. }
             | Self::NamePepper { .. }
             | Self::BeginRestore { .. }
             | Self::FinishRestore { .. }

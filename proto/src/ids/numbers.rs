@@ -104,6 +104,9 @@ impl ClusterVersion {
     /// Keeps the books of each program, with unsettled sales and corrections. A corrected clock takes no ration away, and operators
     /// can have daily budgets.
     pub const SEVENTH: Self = Self(7);
+
+    /// Keeps a placement goal: three or five replicas, spread over the zones, and the zones that lead.
+    pub const EIGHTH: Self = Self(8);
 }
 
 impl PepperEpoch {

@@ -20,6 +20,8 @@ fn info(shard: u32, range: Option<RingRange>) -> ShardInfo {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     }
 }

@@ -142,6 +142,7 @@ impl SetCluster {
                 clock: None,
                 node_silence_max: None,
                 step_pause: Duration::ZERO,
+                first_goal: Default::default(),
                 shard_limits: Default::default(),
             },
             seeds: Vec::new(),

@@ -207,6 +207,18 @@ tests:
         eval_time: 9m
         exp_samples: []
 
+  - name: misplaced shards fire across a change of the leader, and a short balance does not
+    interval: 1m
+    input_series:
+      - {series: 'quorate_node_shards_misplaced{cluster="a", instance="1"}', values: 4x15 stale}
+      - {series: 'quorate_node_shards_misplaced{cluster="a", instance="2"}', values: _x16 4x24}
+      - {series: 'quorate_node_shards_misplaced{cluster="b", instance="3"}', values: 9x20 0x20}
+    promql_expr_test:
+      - expr: count by (cluster) (ALERTS{alertname="QuorateShardsMisplaced", alertstate="firing"})
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
   - name: lasting elections fire, and a rolling restart does not
     interval: 1m
     input_series:

@@ -129,6 +129,8 @@ def check_budgets() -> None:
 
     assert budgets("nodes") == ["minAvailable: 2"]
     assert budgets("nodes", "--set-json", machines(*"abcab", names=range(1, 6))) == ["minAvailable: 4"]
+    five = ["--set", "node.shardReplicas=5", "--set-json", machines(*"abcabc", names=range(1, 7))]
+    assert budgets("nodes", *five) == ["minAvailable: 4"]
     assert budgets("gateways") == ["maxUnavailable: 1"] * 2
     passed("the budget of the nodes names how many must stay, so it also counts a node without a pod")
 

@@ -150,7 +150,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Cluster id", LINK, "CLUSTER_ID_BYTES_MAX"),
         ("Nodes", CORE, "NODES_MAX"),
         ("Shards at the founding", CORE, "SHARDS_MAX"),
-        ("Replicas of a shard", CORE, "REPLICAS"),
+        ("Replicas of a shard, at least", CORE, "REPLICAS"),
         ("Replicas for each node, on average", CORE, "REPLICAS_PER_NODE_MAX"),
         ("Operations in progress", CORE, "OPERATIONS_AT_ONCE"),
         ("Error of a node's clock at which it is not used", NODE, "CLOCK_WRONG_MS"),

@@ -68,6 +68,7 @@ const FILES: &[File] = &[
     file!("/fields.js", "console/fields.js"),
     file!("/holder.js", "console/holder.js"),
     file!("/pending.js", "console/pending.js"),
+    file!("/placement.js", "console/placement.js"),
     file!("/effect.js", "console/effect.js"),
     file!("/programs.js", "console/programs.js"),
     file!("/quantity.js", "console/quantity.js"),

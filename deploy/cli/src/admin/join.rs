@@ -111,7 +111,7 @@ pub(super) async fn replace(args: ReplaceArgs, context: &CliContext) -> Result<E
     // Only a node that answers names its release.
     if !failed.release.is_empty() {
         let next = format!(
-            "add another node and drain node {id}, so that every shard keeps three replicas"
+            "add another node and drain node {id}, so that every shard keeps all its replicas"
         );
         return Err(Failure::usage(format!("node {id} is running")).next(next));
     }

@@ -32,11 +32,11 @@ const WATCH_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct StartArgs {
     /// Change nothing, and print the plan
     #[arg(long)]
-    dry_run: bool,
+    pub(super) dry_run: bool,
 
     /// Wait until the operation has ended, and show its progress; it goes on without this command
     #[arg(long, conflicts_with = "dry_run")]
-    watch: bool,
+    pub(super) watch: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -102,7 +102,7 @@ pub(crate) enum ShardCommand {
         #[command(flatten)]
         start: StartArgs,
     },
-    /// Make another node that has a replica the leader of a shard
+    /// Make another node that has a replica the leader of a shard, until `admin balance` or new leading zones
     TransferLeader {
         /// The shard's number, as `quorate admin status` shows it
         #[arg(long, value_name = "N")]
@@ -300,7 +300,7 @@ fn unhealthy_targets<'a>(
 }
 
 /// Waits until an operation has ended, and prints it.
-async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
+pub(super) async fn watch(number: u64, context: &CliContext) -> Result<Exit, Failure> {
     let bar = progress::counter("steps", 0, context.output);
     let mut shown = String::new();
     loop {
@@ -369,15 +369,23 @@ fn started(answer: &StartOperationResponse, dry_run: bool) -> String {
             false => headline,
         };
     }
-    let rows = answer.moves.iter().map(|wanted| {
+    format!("{headline}\n\n{}", moves_table(&answer.moves))
+}
+
+/// A replica that is added has no source, and one that is removed no target.
+pub(super) fn moves_table(moves: &[admin::ReplicaMove]) -> String {
+    let node = |id: u64, none: &str| match id {
+        0 => none.to_owned(),
+        id => id.to_string(),
+    };
+    let rows = moves.iter().map(|wanted| {
         [
             wanted.shard.to_string(),
-            wanted.from_node.to_string(),
-            wanted.to_node.to_string(),
+            node(wanted.from_node, "new"),
+            node(wanted.to_node, "removed"),
         ]
     });
-    let moves = table(["shard", "from node", "to node"], &[0, 1, 2], rows);
-    format!("{headline}\n\n{moves}")
+    table(["shard", "from node", "to node"], &[0, 1, 2], rows)
 }
 
 fn list(answer: &ListOperationsResponse, painter: Painter) -> String {
@@ -427,7 +435,7 @@ fn operations_table(operations: &[Operation]) -> String {
 }
 
 /// One line about an operation.
-fn describe(operation: &Operation) -> String {
+pub(super) fn describe(operation: &Operation) -> String {
     let Operation { number, .. } = operation;
     let line = format!(
         "operation {number}, {}: {}",

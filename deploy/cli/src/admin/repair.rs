@@ -157,7 +157,7 @@ async fn repair(
     context.output.print_message(&repaired, |painter| {
         let headline = painter.paint(Style::Good, "REPAIRED: these shards work again");
         format!(
-            "{headline}\n{}\n\nEach has one replica, and gets the others now: watch `quorate admin status`. If fewer than three nodes run, add nodes.\n\
+            "{headline}\n{}\n\nEach has one replica, and gets the others now: watch `quorate admin status`. If too few nodes run for all replicas, add nodes.\n\
              Then `quorate admin verify` names the sites whose stock differs from the sales that are left.{}",
             render_shards(&repaired.shards, context),
             later.unwrap_or_default()

@@ -16,11 +16,14 @@ use quorate_proto::admin::{
     ReplicaStatus, Selling, ShardStatus,
 };
 
-use super::majority;
+use super::{majority, placement};
+
+/// All pairs of three zones. The JSON output has every pair.
+const ZONE_LINES_SHOWN: usize = 3;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 only if all is well, so that any one node may be stopped; with 6 if every shard sells, but a node, a link, a shard or the archive is not well, a certificate ends
+    /// Exit with 0 only if all is well, so that any one node, or one of three or more zones, may be stopped; with 6 if every shard sells, but a node, a link, a shard, its zones or the archive are not well, a certificate ends
     /// within 30 days, or a server has older keys; with 5 if a shard does not sell, or no gateway that reaches most nodes answers
     #[arg(long)]
     check: bool,
@@ -97,8 +100,13 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
         "" => headline,
         founding => format!("{headline}\nfounding {founding}"),
     };
+    let headline = match &status.placement {
+        Some(goal) => format!("{headline}\n{}", placement::describe(goal)),
+        None => headline,
+    };
     let tables = [nodes(status), shards(status), programs(status)];
     let parts = [headline].into_iter().chain(selling(status, painter));
+    let parts = parts.chain(round_trips(status));
     let parts = parts.chain(status.archives.iter().filter_map(archive));
     parts.chain(tables).collect::<Vec<_>>().join("\n\n")
 }
@@ -256,6 +264,8 @@ fn shards(status: &GetStatusResponse) -> String {
         "replicas",
         "lag",
         "to sites",
+        "records",
+        "sales/s",
         "",
     ];
     let rows = status.shards.iter().map(|shard| {
@@ -276,10 +286,14 @@ fn shards(status: &GetStatusResponse) -> String {
             replicas(shard),
             lag(shard),
             to_sites(shard),
+            shard
+                .load
+                .map_or("-".to_owned(), |it| bytes(it.record_bytes)),
+            sales_per_second(shard),
             detail(shard),
         ]
     });
-    table(head, &[0, 3, 5, 7, 8], rows)
+    table(head, &[0, 3, 5, 7, 8, 9, 10], rows)
 }
 
 /// The nodes with a replica, each with a mark if it is not healthy.
@@ -316,6 +330,30 @@ fn to_sites(shard: &ShardStatus) -> String {
         (Some(_), 0) => "0".to_owned(),
         (Some(_), pending) => format!("{pending} · {} ms", shard.outbox_lag_ms),
     }
+}
+
+fn sales_per_second(shard: &ShardStatus) -> String {
+    let per_minute = shard.load.and_then(|load| load.sales_per_minute);
+    per_minute.map_or("-".to_owned(), |sales| {
+        format!("{:.1}", sales as f64 / 60.0)
+    })
+}
+
+/// The slowest lines between zones; `None` if none has been measured.
+fn round_trips(status: &GetStatusResponse) -> Option<String> {
+    let mut lines: Vec<_> = status.zone_lines.iter().collect();
+    lines.sort_by_key(|line| std::cmp::Reverse(line.round_trip_us));
+    let shown = lines.iter().take(ZONE_LINES_SHOWN).map(|line| {
+        let ms = line.round_trip_us as f64 / 1000.0;
+        format!("{} to {} {ms:.1} ms", line.zone, line.other_zone)
+    });
+    let shown: Vec<String> = shown.collect();
+    let which = if lines.len() > shown.len() {
+        "longest round trips"
+    } else {
+        "round trips"
+    };
+    (!shown.is_empty()).then(|| format!("{which}: {}", shown.join(", ")))
 }
 
 fn detail(shard: &ShardStatus) -> String {

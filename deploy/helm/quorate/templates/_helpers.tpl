@@ -129,8 +129,8 @@ until the old one is known to have ended. A toleration in the values that covers
 {{- end }}
 
 {{/*
-Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`, and `pods` if the component has several
-controllers. Kubernetes subtracts `maxUnavailable` from the replicas of only those controllers that have a pod, so it would not count a
+Lets evictions take one pod of a component at a time. Takes `root`, `component` and `name`. If the component has several controllers, it takes
+`pods`, and `spare`: how many of them may be missing. Kubernetes subtracts `maxUnavailable` from the replicas of only those controllers that have a pod, so it would not count a
 node whose pod is missing.
 */}}
 {{- define "quorate.disruptionBudget" -}}
@@ -141,7 +141,7 @@ metadata:
   labels: {{- include "quorate.labels" . | nindent 4 }}
 spec:
   {{- if .pods }}
-  minAvailable: {{ sub .pods 1 }}
+  minAvailable: {{ sub .pods .spare }}
   {{- else }}
   maxUnavailable: 1
   {{- end }}

@@ -3,6 +3,9 @@ Each node is a StatefulSet of its own, because the pods of one StatefulSet canno
 configuration names, and must have no other node's key.
 */}}
 {{- $names := list .Values.gateway.name .Values.publicGateway.name }}
+{{- if gt (int .Values.node.shardReplicas) (len .Values.node.machines) }}
+  {{- fail "node.shardReplicas needs as many machines in node.machines" }}
+{{- end }}
 {{- range .Values.node.machines }}
 {{- if has .name $names }}
   {{- fail (printf "two machines have the name %s" .name) }}
@@ -81,4 +84,6 @@ spec:
             storage: {{ quote $.Values.node.storage.size }}
 {{- end }}
 ---
-{{ include "quorate.disruptionBudget" (dict "root" . "component" "node" "name" (printf "%s-nodes" .Release.Name) "pods" (len .Values.node.machines)) }}
+{{- /* A shard can spare the minority of its replicas. Values that an upgrade has kept from release 1.1.0 lack the number. */}}
+{{- $spare := div (default 3 .Values.node.shardReplicas) 2 }}
+{{ include "quorate.disruptionBudget" (dict "root" . "component" "node" "name" (printf "%s-nodes" .Release.Name) "pods" (len .Values.node.machines) "spare" $spare) }}

@@ -109,6 +109,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn set_placement(
+        &self,
+        _: Request<admin::SetPlacementRequest>,
+    ) -> Result<Response<admin::SetPlacementResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn list_keys(
         &self,
         _: Request<admin::ListKeysRequest>,

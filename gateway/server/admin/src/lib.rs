@@ -34,6 +34,7 @@ pub mod limits;
 mod log;
 mod operations;
 mod pepper;
+mod placement;
 mod program;
 mod records;
 mod register;

@@ -15,8 +15,8 @@ use tonic::{Request, Response, Status, Streaming};
 use crate::{
     AdminService, accept_stock, activity, archive, audit, backup, cards, changes, citizen, clock,
     desk::{self, Work},
-    devices, feed, fleet, founding, grant, holder, log, operations, pepper, program, records,
-    register, repair,
+    devices, feed, fleet, founding, grant, holder, log, operations, pepper, placement, program,
+    records, register, repair,
     report::{self, Report},
     sessions, site_list, sites, status, subject, upgrade, verify, vouchers,
 };
@@ -1006,6 +1006,15 @@ impl Admin for AdminService {
     ) -> Reply<admin::StartOperationResponse> {
         let (request, admitted) = self.audited(request, operations::subject).await?;
         let response = operations::start(&self.shared, &request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn set_placement(
+        &self,
+        request: Request<admin::SetPlacementRequest>,
+    ) -> Reply<admin::SetPlacementResponse> {
+        let (request, admitted) = self.audited(request, placement::subject).await?;
+        let response = placement::set(&self.shared, &request, &admitted).await?;
         Ok(Response::new(response))
     }
 

@@ -22,6 +22,7 @@ use quorate_proto::{
     cluster::{ClusterView, ShardInfo},
     ids::{NodeId, ReplicaId, ShardId},
     internal::{GatewaySighting, ReplicaReport, StatusResponse},
+    placement::Shortfall,
     program::Program,
     repair::RepairSource,
     shard_map::ShardMap,
@@ -171,6 +172,8 @@ fn assemble(map: &ShardMap, reports: &Reports, gateways: &Gateways) -> GetStatus
     let healths = nodes.iter().map(NodeStatus::health);
     let healths = healths.chain(shards.iter().map(ShardStatus::health));
     let healths = healths.chain(view.is_being_restored().then_some(Health::Bad));
+    let is_exposed = Shortfall::of(view).is_needlessly_exposed();
+    let healths = healths.chain(is_exposed.then_some(Health::Bad));
     let stopped: Vec<u32> = stopped.map(|info| info.shard.get()).collect();
     GetStatusResponse {
         cluster_id: map.cluster_id().to_owned(),
@@ -181,7 +184,9 @@ fn assemble(map: &ShardMap, reports: &Reports, gateways: &Gateways) -> GetStatus
             .map_or_else(String::new, |id| format!("{:016x}", id.get())),
         health: worst(healths).into(),
         programs: programs(map, reports),
-        detail: summary(map, &nodes, &stopped, gateway_cut_off),
+        detail: summary(map, &nodes, &stopped, gateway_cut_off, is_exposed),
+        placement: Some(view.goal.clone().unwrap_or_default().into()),
+        zone_lines: network::zone_lines(&nodes),
         gateway_cut_off,
         being_restored: view.is_being_restored(),
         restored_backup_id: view.restored.map_or_else(Bytes::new, |restored| {
@@ -194,8 +199,15 @@ fn assemble(map: &ShardMap, reports: &Reports, gateways: &Gateways) -> GetStatus
     }
 }
 
-/// What is wrong with the cluster, the worst first. `stopped`: the shards without a leader.
-fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32], is_cut_off: bool) -> String {
+/// What is wrong with the cluster, the worst first. `stopped`: the shards without a leader. `is_exposed`: whether the loss of a zone
+/// would stop one.
+fn summary(
+    map: &ShardMap,
+    nodes: &[NodeStatus],
+    stopped: &[u32],
+    is_cut_off: bool,
+    is_exposed: bool,
+) -> String {
     let mut parts = Vec::new();
     if map.view().is_being_restored() {
         parts.push(
@@ -225,6 +237,9 @@ fn summary(map: &ShardMap, nodes: &[NodeStatus], stopped: &[u32], is_cut_off: bo
     if let Some(first) = bad.next() {
         parts.push(format!("node {}: {}", first.node_id, first.detail));
         parts.extend(bad.map(|node| format!("node {} is bad too", node.node_id)));
+    }
+    if is_exposed {
+        parts.push("the loss of one zone would stop a shard".to_owned());
     }
     match map.view().deferred.len() {
         0 => {}
@@ -372,6 +387,7 @@ fn shard_status(
         outbox_pending: leader.map_or(0, |(_, replica)| replica.outbox_pending),
         outbox_lag_ms: leader.map_or(0, |(_, replica)| replica.outbox_lag_ms),
         records_set_aside: leader.map_or(0, |(_, replica)| replica.records_set_aside),
+        load: leader.and_then(|(_, replica)| replica.load),
     }
 }
 

@@ -430,12 +430,13 @@ mod tests {
             chosen_default: "mask".parse().ok(),
             archive_expected: Some(true),
             trust: Some(TrustMark::new(ChangeId::new(1), None)),
+            goal: Some(Default::default()),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 28], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 29], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

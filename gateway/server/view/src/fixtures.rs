@@ -33,6 +33,8 @@ pub fn view_with_programs(
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     };
     let data = (1..).zip(even_split(shards));

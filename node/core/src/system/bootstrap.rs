@@ -68,6 +68,7 @@ pub(super) fn first_view(
         chosen_default: None,
         desk_guards: None,
         trust: None,
+        goal: None,
         last_repair: None,
         sales_abandoned_before_ms: None,
         archive_expected: None,
@@ -134,6 +135,8 @@ fn place(shard: ShardId, range: Option<RingRange>, hosts: &[Host<'_>]) -> ShardI
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     }
 }

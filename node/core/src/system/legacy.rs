@@ -1,8 +1,22 @@
-//! What the system shard did at cluster version 1. The switches are in [`versions`](crate::ledger::versions).
+//! What the system shard did at earlier cluster versions. The switches are in [`versions`](crate::ledger::versions).
 
-use quorate_proto::cluster::{NodeInfo, ShardInfo};
+use quorate_proto::cluster::{ClusterView, NodeInfo, ShardInfo};
 
-/// Why a node with a new disk cannot join yet; `None` if it can. The whole node waits while one of the shards whose replicas it has
+use super::leaders;
+
+/// Keeps the leaders that an operator chose before cluster version 8, which did not record who had chosen them. The cluster itself
+/// left them spread evenly, so uneven ones are taken for an operator's choice.
+pub(super) fn pin_uneven_leaders(view: &mut ClusterView) {
+    let mut even = view.clone();
+    leaders::spread(&mut even);
+    if even.shards != view.shards {
+        for info in &mut view.shards {
+            info.pinned_leader = info.chosen_leader;
+        }
+    }
+}
+
+/// At version 1: why a node with a new disk cannot join yet; `None` if it can. The whole node waits while one of the shards whose replicas it has
 /// `lost` is being split, or is refilling another replica.
 pub(super) fn must_wait<'v>(
     node: &NodeInfo,

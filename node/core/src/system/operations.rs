@@ -4,6 +4,9 @@
 //! shard without a vote. Once it has the data, it takes the place of the old one in the cluster view. The group then
 //! changes its voters, and its leader reports that the new replica votes. Only after that is the old one deleted.
 //!
+//! A shard that grows takes the same steps without an old replica. One that shrinks takes only the last: the replica leaves the view,
+//! the group changes its voters, and its leader reports that.
+//!
 //! A split has two: the view tells the shard to split, and the new shard reports when it works. An operation splits one shard at
 //! a time, and only while its replicas are complete.
 //!
@@ -22,8 +25,8 @@ use quorate_proto::{
     },
 };
 
-use super::{Decided, planner, splits};
-use crate::limits;
+use super::{Decided, goal, leaders, planner, splits};
+use crate::{ledger::versions, limits};
 
 /// The steps that a command would start; none for other commands.
 pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Plan {
@@ -36,6 +39,10 @@ pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Plan {
                 splits: splits::plan(view, kind),
             }
         }
+        SystemCommand::ChangeSetting(SettingChange::ChangeGoal { change, .. }) => Plan {
+            moves: goal::plan(view, change),
+            splits: Vec::new(),
+        },
         _ => Plan::default(),
     }
 }
@@ -47,8 +54,12 @@ pub(super) fn start(
     operator: &str,
     dry_run: bool,
 ) -> Decided {
-    if !is_needed(&view, &kind)? || has_started(&view, &kind) || dry_run {
+    if !is_needed(&view, &kind)? || dry_run {
         return Ok(None);
+    }
+    let has_unpinned = kind == OperationKind::Balance && leaders::unpin(&mut view);
+    if has_started(&view, &kind) {
+        return Ok(has_unpinned.then_some(view));
     }
     let under_way = progressing(&view).count();
     if under_way >= limits::OPERATIONS_AT_ONCE {
@@ -83,8 +94,7 @@ pub(super) fn start(
     Ok(Some(view))
 }
 
-/// Starts to balance the replicas, because a node has joined. An operation that does so already takes the node into
-/// account.
+/// Starts to balance the replicas, unless that is under way: a balance plans each step by the nodes and the goal of that moment.
 pub(super) fn balance(view: &mut ClusterView, started_by: &str) {
     if !has_started(view, &OperationKind::Balance) {
         add(view, OperationKind::Balance, started_by);
@@ -92,7 +102,7 @@ pub(super) fn balance(view: &mut ClusterView, started_by: &str) {
 }
 
 /// Whether such an operation is under way.
-fn has_started(view: &ClusterView, kind: &OperationKind) -> bool {
+pub(super) fn has_started(view: &ClusterView, kind: &OperationKind) -> bool {
     started(view, kind).is_some()
 }
 
@@ -158,6 +168,9 @@ pub(super) fn replica_ready(mut view: ClusterView, shard: ShardId, replica: Repl
     info.joining = None;
     if let Some(operation) = find(&mut view, joining.operation) {
         operation.done += 1;
+    } else if versions::keeps_placement_goal(&view) {
+        // The shard is growing back after a repair, and the node that was left should not lead everything.
+        leaders::spread(&mut view);
     }
     Ok(Some(view))
 }
@@ -264,7 +277,12 @@ pub(super) fn shard_outgrown(view: ClusterView, shard: ShardId, epoch: Epoch) ->
 
 /// Takes every step that is possible now. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
-    for at in 0..view.operations.len() {
+    let mut order: Vec<usize> = (0..view.operations.len()).collect();
+    if versions::keeps_placement_goal(view) {
+        // A balance may try the same shard for ever, so it gets only the shards that the other operations leave.
+        order.sort_by_key(|at| view.operations[*at].kind == OperationKind::Balance);
+    }
+    for at in order {
         if is_under_way(&view.operations[at]) {
             let mut operation = view.operations[at].clone();
             let result = match operation.kind {
@@ -323,7 +341,7 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
     let number = operation.number;
     let is_changing = |shard: &ShardId| {
         shard_info(view, *shard).is_ok_and(|info| {
-            info.joining.is_some_and(|it| it.operation == number) || !info.refilling.is_empty()
+            info.joining.is_some_and(|it| it.operation == number) || info.is_changing_voters()
         })
     };
     operation.changing.retain(is_changing);
@@ -339,15 +357,16 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
         true => Vec::new(),
         false => planner::moves(view, &operation.kind, &operation.silent),
     };
-    let is_answering = |view: &ClusterView, node| !view.unresponsive.contains(&node);
-    while moving(view)
-        .filter(|it| is_answering(view, it.node))
-        .count()
-        < limits::MOVES_AT_ONCE
+    while moves_in_progress(view) < limits::MOVES_AT_ONCE
         && let Some(at) = moves.iter().position(|next| can_start(view, next))
     {
         let next = moves.remove(at);
-        begin_move(view, next, operation.number);
+        if next.to == planner::NO_NODE {
+            remove_replica(view, next);
+            operation.done += 1;
+        } else {
+            begin_move(view, next, operation.number);
+        }
         operation.changing.retain(|shard| *shard != next.shard);
         operation.changing.push(next.shard);
     }
@@ -381,6 +400,16 @@ fn begin_move(view: &mut ClusterView, next: ReplicaMove, operation: u64) {
     }
 }
 
+/// Takes a replica out of its shard. This cannot be taken back.
+fn remove_replica(view: &mut ClusterView, ReplicaMove { shard, from, .. }: ReplicaMove) {
+    for info in view.shards.iter_mut().filter(|info| info.shard == shard) {
+        let leaving = info.replica_on(from);
+        info.replicas.retain(|(_, node)| *node != from);
+        info.refilling.retain(|replica| Some(*replica) != leaving);
+        info.leaving = leaving;
+    }
+}
+
 /// Ends an operation that is under way, and gives up its joining replicas. A node that is not drained completely gets
 /// replicas again. Leaders are spread anew, unless the operator has asked for one particular placement.
 fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
@@ -406,12 +435,14 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     }
     match kind {
         OperationKind::TransferLeader { shard, to } if result == OperationResult::Done => {
+            let pinned = versions::keeps_placement_goal(view).then_some(to);
             for info in view.shards.iter_mut().filter(|info| info.shard == shard) {
                 info.chosen_leader = Some(to);
+                info.pinned_leader = pinned;
             }
         }
         OperationKind::TransferLeader { .. } | OperationKind::MoveReplica(_) => {}
-        _ => planner::spread_leaders(view),
+        _ => leaders::spread(view),
     }
     if let Some(operation) = find(view, number) {
         operation.result = Some(result);
@@ -478,15 +509,7 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
                 (Some(_), None) if view.drained.contains(&to) => {
                     Err(format!("node {to} is drained and gets no replicas"))
                 }
-                (Some(_), None) if planner::loses_zone(view, wanted) => Err(
-                    match info.joining.is_some_and(|joining| joining.node == to) {
-                        true => format!("node {to} is already receiving a copy of shard {shard}"),
-                        false => format!(
-                            "shard {shard} has another replica in the zone of node {to}: choose a node in another zone"
-                        ),
-                    },
-                ),
-                (Some(_), None) => Ok(true),
+                (Some(_), None) => check_suits_goal(view, info, wanted).map(|()| true),
             }
         }
         OperationKind::TransferLeader { shard, to } => {
@@ -510,6 +533,30 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
     }
 }
 
+/// Refuses a move that the placement goal would undo.
+fn check_suits_goal(
+    view: &ClusterView,
+    info: &ShardInfo,
+    wanted: ReplicaMove,
+) -> Result<(), String> {
+    let ReplicaMove { shard, from, to } = wanted;
+    let flaws = planner::flaws_around(view, wanted);
+    let Some((before, after)) = flaws.filter(|(before, after)| after > before) else {
+        return Ok(());
+    };
+    Err(if info.joining.is_some_and(|joining| joining.node == to) {
+        format!("node {to} is already receiving a copy of shard {shard}")
+    } else if after.crowding > before.crowding {
+        format!(
+            "shard {shard} has another replica in the zone of node {to}: choose a node in another zone"
+        )
+    } else {
+        format!(
+            "shard {shard} is to be led from the zone of node {from}: choose a node in that zone"
+        )
+    })
+}
+
 fn check_known(view: &ClusterView, node: NodeId) -> Result<(), String> {
     match view.nodes.iter().any(|info| info.id == node) {
         true => Ok(()),
@@ -520,15 +567,22 @@ fn check_known(view: &ClusterView, node: NodeId) -> Result<(), String> {
 /// Refuses to give up a node if a shard could then not have each replica on a node of its own.
 fn check_enough_without(view: &ClusterView, node: NodeId) -> Result<(), String> {
     let wanted = |info: &ShardInfo| info.replicas.len() + info.replicas_lacking();
-    let needed = view.shards.iter().map(wanted).max();
-    let needed = needed.unwrap_or(0);
+    let needed = match &view.goal {
+        Some(goal) => goal.replicas as usize,
+        None => view.shards.iter().map(wanted).max().unwrap_or(0),
+    };
+    let other_remedy = if needed > limits::REPLICAS {
+        ", or choose fewer replicas"
+    } else {
+        ""
+    };
     let stays = |id: NodeId| id != node && !view.drained.contains(&id);
     let left = view.nodes.iter().filter(|info| stays(info.id)).count();
     match left >= needed {
         true => Ok(()),
         false => Err(format!(
             "a shard has {needed} replicas, each on a node of its own, and without node {node} only {left} nodes could \
-             have one: add a node first"
+             have one: add a node first{other_remedy}"
         )),
     }
 }
@@ -565,6 +619,9 @@ fn state(info: &ShardInfo) -> Option<String> {
     match (info.forming, receiving) {
         (Some(_), _) => Some("its group is being formed".to_owned()),
         (None, Some(node)) => Some(format!("node {node} is receiving its copy")),
+        (None, None) if info.leaving.is_some() => {
+            Some("a replica is giving up its vote".to_owned())
+        }
         (None, None) => info.splitting.map(|split| {
             format!(
                 "a majority of its replicas has yet to start shard {}",
@@ -602,6 +659,12 @@ fn progressing(view: &ClusterView) -> impl Iterator<Item = &Operation> {
 /// Whether a planned move is possible now. It may depend on an earlier one of the same shard.
 fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
     let to_node = moving(view).filter(|joining| joining.node == next.to);
+    // The plan counts replicas that are still to be added or removed.
+    let has_source = |info: &ShardInfo| match (next.from, next.to) {
+        (planner::NO_NODE, _) => info.replicas.len() < view.replicas_wanted(),
+        (_, planner::NO_NODE) if info.replicas.len() <= view.replicas_wanted() => false,
+        (from, _) => info.replica_on(from).is_some(),
+    };
     to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
         && !is_stalled(view, next.shard)
         && view.shards.iter().any(|info| {
@@ -609,7 +672,8 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
                 && info.forming.is_none()
                 && info.joining.is_none()
                 && info.splitting.is_none()
-                && info.replica_on(next.from).is_some()
+                && info.leaving.is_none()
+                && has_source(info)
                 && info.replica_on(next.to).is_none()
                 && info.refilling_elsewhere(next.from).is_none()
         })
@@ -617,6 +681,14 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
 
 fn joining(view: &ClusterView) -> impl Iterator<Item = &JoiningReplica> {
     view.shards.iter().filter_map(|info| info.joining.as_ref())
+}
+
+/// The replicas that are joining on a node that answers, or leaving, in shards that have their majority.
+fn moves_in_progress(view: &ClusterView) -> usize {
+    let joining = moving(view).filter(|it| !view.unresponsive.contains(&it.node));
+    let shards = view.shards.iter();
+    let shrinking = shards.filter(|info| info.leaving.is_some() && !view.lacks_majority(info));
+    joining.count() + shrinking.count()
 }
 
 /// The joining replicas of shards that have their majority.

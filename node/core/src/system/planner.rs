@@ -1,20 +1,20 @@
-//! Plans the moves that an operation still needs, and chooses the leaders. Pure.
+//! Plans the steps that bring the replicas to the placement goal, and those that an operation still needs. Pure.
 //!
-//! A replica goes to a node in a zone where its shard has no other one, if there is such a node, and among these to the
-//! one with the fewest replicas. Drained nodes get none.
+//! One measure, [`Flaws`], judges every choice of nodes. Among equally good nodes, a new replica goes to the one with the fewest
+//! replicas. Drained nodes get none.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{cmp::Reverse, collections::BTreeMap};
 
 use quorate_proto::{
     cluster::ClusterView,
     ids::{NodeId, ShardId},
     operation::{OperationKind, ReplicaMove},
+    placement::PlacementGoal,
 };
 
-/// In place of the node from which a replica moves, if the shard gets one more. No node has this id.
+use crate::ledger::versions;
+
+/// In a move: the source of a replica that is added, or the target of one that is removed. No node has this id.
 pub(super) const NO_NODE: NodeId = NodeId(0);
 
 /// The remaining moves, in order. Those that have begun are not among them. `silent`: nodes that did not answer when they
@@ -28,7 +28,7 @@ pub(super) fn moves(
     match kind {
         OperationKind::DrainNode { node } => {
             // A balance waits for such a node instead: nothing would give it its share later.
-            layout.avoid(&view.unresponsive);
+            layout.avoid_unresponsive();
             layout.vacate(*node)
         }
         OperationKind::MoveReplica(wanted) => {
@@ -37,7 +37,13 @@ pub(super) fn moves(
             let is_left = shards.any(|placed| placed.shard == wanted.shard);
             is_left.then_some(*wanted).into_iter().collect()
         }
-        OperationKind::ReturnNode { .. } | OperationKind::Balance => layout.balance(),
+        OperationKind::ReturnNode { .. } | OperationKind::Balance => {
+            if versions::keeps_placement_goal(view) {
+                layout.balance(Layout::step_to_goal)
+            } else {
+                layout.balance(Layout::legacy_spreading_move)
+            }
+        }
         OperationKind::RemoveNode { .. }
         | OperationKind::TransferLeader { .. }
         | OperationKind::SplitShard(_)
@@ -45,54 +51,51 @@ pub(super) fn moves(
     }
 }
 
+/// Whether a balance could bring a shard closer to the goal. An uneven number of replicas on the nodes does not count, because an
+/// operator may have moved them.
+pub(super) fn can_improve(view: &ClusterView) -> bool {
+    let layout = Layout::new(view, &[]);
+    (0..layout.shards.len()).any(|at| layout.step_to_goal(at).is_some())
+}
+
 /// The node for one more replica of the shard at this index of the view; `None` if no free node answers. `silent`: as for [`moves`].
 pub(super) fn additional_host(view: &ClusterView, at: usize, silent: &[NodeId]) -> Option<NodeId> {
-    let mut layout = Layout::new(view, silent);
-    layout.avoid(&view.unresponsive);
-    let target = layout.target(at, NO_NODE);
-    target.filter(|node| !view.unresponsive.contains(node))
+    Layout::new(view, silent).additional_host(at)
 }
 
-/// Whether a move leaves its shard in fewer zones.
-pub(super) fn loses_zone(view: &ClusterView, ReplicaMove { shard, from, to }: ReplicaMove) -> bool {
+/// The flaws of a shard before and after a move; `None` if there is no such shard.
+pub(super) fn flaws_around(view: &ClusterView, wanted: ReplicaMove) -> Option<(Flaws, Flaws)> {
     let layout = Layout::new(view, &[]);
-    let mut shards = layout.shards.iter().enumerate();
-    shards.any(|(at, placed)| {
-        placed.shard == shard && layout.zones_after(at, from, to) < layout.zones(&placed.nodes)
-    })
+    let at = layout
+        .shards
+        .iter()
+        .position(|it| it.shard == wanted.shard)?;
+    Some((
+        layout.flaws(at),
+        layout.flaws_after(at, wanted.from, wanted.to),
+    ))
 }
 
-/// Chooses other leaders for data shards, until none has a follower whose node leads at least two shards fewer.
-pub(super) fn spread_leaders(view: &mut ClusterView) {
-    let mut led: BTreeMap<NodeId, usize> = view.nodes.iter().map(|node| (node.id, 0)).collect();
-    let mut shards: Vec<_> = view
-        .shards
-        .iter_mut()
-        .filter(|info| !info.shard.is_system())
-        .collect();
-    for leader in shards.iter().filter_map(|info| info.preferred_leader()) {
-        *led.entry(leader).or_default() += 1;
-    }
-    let mut has_changed = true;
-    while std::mem::take(&mut has_changed) {
-        for info in &mut shards {
-            let hosts = info.replicas.iter().map(|(_, node)| *node);
-            let hosts = hosts.filter(|node| !view.drained.contains(node));
-            if let Some(from) = info.preferred_leader()
-                && let Some(to) = hosts.min_by_key(|node| led[node])
-                && led[&to] + 2 <= led[&from]
-            {
-                info.chosen_leader = Some(to);
-                led.extend([(from, led[&from] - 1), (to, led[&to] + 1)]);
-                has_changed = true;
-            }
-        }
-    }
+/// How badly the nodes of a shard suit the goal. Lower is better, and the first field decides.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Flaws {
+    /// Pairs of replicas in the same zone. It is lowest if they are spread evenly, as 2 + 2 + 1 and not 3 + 1 + 1.
+    pub(super) crowding: usize,
+    /// The [rank](PlacementGoal::leader_rank) of the best zone that has a replica, and so could lead.
+    leader_rank: usize,
 }
+
+/// The source and the target of a move.
+type Step = (NodeId, NodeId);
 
 /// Where the replicas are once every planned move is complete.
 struct Layout<'v> {
+    view: &'v ClusterView,
+    goal: PlacementGoal,
     hosts: BTreeMap<NodeId, Host<'v>>,
+    /// One node of each zone. It stands for its zone where only the zone matters.
+    zones: Vec<NodeId>,
+    /// In the order of the view.
     shards: Vec<Placed>,
 }
 
@@ -100,6 +103,7 @@ struct Host<'v> {
     zone: &'v str,
     replicas: usize,
     drained: bool,
+    unresponsive: bool,
     /// 0: it answers, as far as is known. Otherwise higher the later it did not.
     silence: usize,
 }
@@ -120,40 +124,47 @@ impl<'v> Layout<'v> {
             }
         });
         let shards: Vec<Placed> = shards.collect();
+        let mut replicas = BTreeMap::<NodeId, usize>::new();
+        for node in shards.iter().flat_map(|it| &it.nodes) {
+            *replicas.entry(*node).or_default() += 1;
+        }
         let hosts = view.nodes.iter().map(|node| {
             let silent = silent.iter().position(|silent| *silent == node.id);
             let host = Host {
                 zone: &node.zone,
-                replicas: shards
-                    .iter()
-                    .filter(|it| it.nodes.contains(&node.id))
-                    .count(),
+                replicas: replicas.get(&node.id).copied().unwrap_or(0),
                 drained: view.drained.contains(&node.id),
+                unresponsive: view.unresponsive.contains(&node.id),
                 silence: silent.map_or(0, |at| at + 1),
             };
             (node.id, host)
         });
+        let hosts: BTreeMap<NodeId, Host<'v>> = hosts.collect();
         Self {
-            hosts: hosts.collect(),
+            view,
+            goal: view.goal.clone().unwrap_or_default(),
+            zones: one_of_each_zone(&hosts),
+            hosts,
             shards,
         }
     }
 
-    /// Makes these nodes the last choice for a replica.
-    fn avoid(&mut self, nodes: &[NodeId]) {
-        for (id, host) in &mut self.hosts {
-            if nodes.contains(id) {
-                host.silence = usize::MAX;
-            }
+    /// Makes the unresponsive nodes the last choice for a replica.
+    fn avoid_unresponsive(&mut self) {
+        for host in self.hosts.values_mut().filter(|it| it.unresponsive) {
+            host.silence = usize::MAX;
         }
     }
 
-    /// Moves every replica away from a node.
+    /// Takes every replica away from a node. One that its shard has too many is not replaced.
     fn vacate(&mut self, node: NodeId) -> Vec<ReplicaMove> {
         let mut moves = Vec::new();
         for at in 0..self.shards.len() {
             if self.shards[at].nodes.contains(&node)
-                && let Some(to) = self.target(at, node)
+                && let Some(to) = self
+                    .has_surplus(at)
+                    .then_some(NO_NODE)
+                    .or_else(|| self.target(at, node))
             {
                 moves.push(self.relocate(at, node, to));
             }
@@ -161,11 +172,11 @@ impl<'v> Layout<'v> {
         moves
     }
 
-    /// Spreads each shard over as many zones as possible. Then evens out the number of replicas.
-    fn balance(&mut self) -> Vec<ReplicaMove> {
+    /// Takes each shard as far as `next_step` does. Then evens out the number of replicas on the nodes.
+    fn balance(&mut self, next_step: impl Fn(&Self, usize) -> Option<Step>) -> Vec<ReplicaMove> {
         let mut moves = Vec::new();
         for at in 0..self.shards.len() {
-            while let Some((from, to)) = self.spreading_move(at) {
+            while let Some((from, to)) = next_step(self, at) {
                 moves.push(self.relocate(at, from, to));
             }
         }
@@ -175,22 +186,81 @@ impl<'v> Layout<'v> {
         moves
     }
 
-    /// A move that brings a shard to one more zone.
-    fn spreading_move(&self, at: usize) -> Option<(NodeId, NodeId)> {
-        let placed = &self.shards[at];
-        let zones = self.zones(&placed.nodes);
-        if zones == placed.nodes.len() {
+    /// The next step of a shard towards the goal: first the number of its replicas, then their zones. `None` if none is possible.
+    fn step_to_goal(&self, at: usize) -> Option<Step> {
+        let nodes = &self.shards[at].nodes;
+        // A drain and a repair are more urgent, and take their own steps.
+        let is_drained = nodes.iter().any(|node| self.hosts[node].drained);
+        if is_drained || self.view.shards[at].replicas_lacking() > 0 {
             return None;
         }
-        let moves = placed.nodes.iter().filter_map(|from| {
-            let to = self.answering_target(at, *from)?;
-            Some((*from, to))
-        });
-        let mut moves = moves.filter(|(from, to)| self.zones_after(at, *from, *to) > zones);
-        moves.next()
+        if self.has_surplus(at) {
+            return Some((self.most_dispensable(at)?, NO_NODE));
+        }
+        if nodes.len() < self.goal.replicas as usize
+            && let Some(to) = self.additional_host(at)
+        {
+            return Some((NO_NODE, to));
+        }
+        self.improving_move(at)
     }
 
-    /// A move from a node with more replicas to one with fewer that keeps the number of zones.
+    fn has_surplus(&self, at: usize) -> bool {
+        self.shards[at].nodes.len() > self.goal.replicas as usize
+    }
+
+    fn additional_host(&self, at: usize) -> Option<NodeId> {
+        let answering = self.free_hosts(at).filter(|(_, host)| !host.unresponsive);
+        self.best_of(answering, at, NO_NODE)
+    }
+
+    /// The node whose replica a shard misses least. One that does not answer goes first, so that the rest have a majority.
+    fn most_dispensable(&self, at: usize) -> Option<NodeId> {
+        let leader = self.view.shards[at].preferred_leader();
+        self.shards[at].nodes.iter().copied().min_by_key(|node| {
+            let host = &self.hosts[node];
+            let flaws = self.flaws_after(at, *node, NO_NODE);
+            // Removing the leader costs a handover.
+            (
+                !host.unresponsive,
+                flaws,
+                leader == Some(*node),
+                Reverse(host.replicas),
+            )
+        })
+    }
+
+    /// A move after which a shard has fewer flaws. A target that has failed to answer the shard is tried again, after the others.
+    fn improving_move(&self, at: usize) -> Option<Step> {
+        let (nodes, flaws) = (&self.shards[at].nodes, self.flaws(at));
+        let improves = |from: NodeId, to: NodeId| self.flaws_after(at, from, to) < flaws;
+        // This runs for every shard after each change of the view, so it searches the nodes only if a zone would help.
+        let sources = nodes.iter().copied().filter(|from| {
+            flaws != Flaws::default() && self.zones.iter().any(|zone| improves(*from, *zone))
+        });
+        let moves = sources.filter_map(|from| {
+            let targets = self.free_hosts(at);
+            let targets = targets.filter(|(to, host)| !host.unresponsive && improves(from, **to));
+            Some((from, self.best_of(targets, at, from)?))
+        });
+        moves.min_by_key(|(from, to)| {
+            let source = &self.hosts[from];
+            (
+                self.flaws_after(at, *from, *to),
+                !source.unresponsive,
+                Reverse(source.replicas),
+            )
+        })
+    }
+
+    /// Before cluster version 8: the first move that brings a shard to one more zone. It gives up on a node that has not answered.
+    fn legacy_spreading_move(&self, at: usize) -> Option<Step> {
+        let nodes = self.shards[at].nodes.iter().copied();
+        let mut moves = nodes.filter_map(|from| Some((from, self.answering_target(at, from)?)));
+        moves.find(|(from, to)| self.flaws_after(at, *from, *to) < self.flaws(at))
+    }
+
+    /// A move from a node with more replicas to one with fewer that adds no flaw.
     fn evening_move(&self) -> Option<(usize, NodeId, NodeId)> {
         let mut hosts: Vec<_> = self
             .hosts
@@ -203,51 +273,56 @@ impl<'v> Layout<'v> {
             if host.replicas < fewest + 2 {
                 return None;
             }
-            let lighter = hosts.iter().map(|(_, other)| other);
-            let lighter = lighter.filter(|other| other.replicas + 2 <= host.replicas);
-            let lighter_zones: BTreeSet<&str> = lighter.map(|other| other.zone).collect();
-            let evens = |at: &usize| {
-                let placed = &self.shards[*at];
+            let lighter = hosts.iter().copied();
+            let lighter_zones =
+                one_of_each_zone(lighter.filter(|(_, it)| it.replicas + 2 <= host.replicas));
+            let evens = |at: usize| {
+                let placed = &self.shards[at];
                 if placed.shard.is_system() || !placed.nodes.contains(from) {
                     return None;
                 }
+                let is_harmless = |to: &NodeId| self.flaws_after(at, *from, *to) <= self.flaws(at);
                 // Spares the search among all nodes, which mostly fails while only one zone has a new node.
-                if !self.keeps_zones_in(placed, *from, &lighter_zones) {
+                if !lighter_zones.iter().any(is_harmless) {
                     return None;
                 }
-                let to = self.answering_target(*at, *from)?;
-                let is_better = self.hosts[&to].replicas + 2 <= host.replicas
-                    && self.zones_after(*at, *from, to) >= self.zones(&placed.nodes);
-                is_better.then_some((*at, *from, to))
+                let to = self.answering_target(at, *from)?;
+                let is_better = self.hosts[&to].replicas + 2 <= host.replicas && is_harmless(&to);
+                is_better.then_some((at, *from, to))
             };
-            if let Some(found) = (0..self.shards.len()).find_map(|at| evens(&at)) {
+            if let Some(found) = (0..self.shards.len()).find_map(evens) {
                 return Some(found);
             }
         }
         None
     }
 
-    /// Whether a replica can move from this node to one of `zones` without leaving its shard in fewer zones.
-    fn keeps_zones_in(&self, placed: &Placed, from: NodeId, zones: &BTreeSet<&str>) -> bool {
-        let is_shared = |zone: &str| self.is_shared(&placed.nodes, from, zone);
-        is_shared(self.hosts[&from].zone) || !zones.iter().all(|zone| is_shared(zone))
+    /// The nodes that may get a replica of a shard.
+    fn free_hosts(&self, at: usize) -> impl Iterator<Item = (&NodeId, &Host<'v>)> {
+        let (hosts, nodes) = (self.hosts.iter(), &self.shards[at].nodes);
+        hosts.filter(move |(node, host)| !host.drained && !nodes.contains(node))
     }
 
-    /// Whether one of `nodes`, other than `from`, is in this zone.
-    fn is_shared(&self, nodes: &[NodeId], from: NodeId, zone: &str) -> bool {
-        let mut others = nodes.iter().filter(|node| **node != from);
-        others.any(|node| self.hosts[node].zone == zone)
+    /// The best of these nodes for a replica that leaves `from`. Nodes that did not answer come last.
+    fn best_of<'h>(
+        &self,
+        hosts: impl Iterator<Item = (&'h NodeId, &'h Host<'h>)>,
+        at: usize,
+        from: NodeId,
+    ) -> Option<NodeId> {
+        let rank = |(node, host): &(&NodeId, &Host<'_>)| {
+            (
+                host.silence,
+                self.flaws_after(at, from, **node),
+                host.replicas,
+                **node,
+            )
+        };
+        hosts.min_by_key(rank).map(|(node, _)| *node)
     }
 
-    /// The best node for a replica that leaves `from`. Nodes that did not answer come last.
     fn target(&self, at: usize, from: NodeId) -> Option<NodeId> {
-        let nodes = &self.shards[at].nodes;
-        let is_shared = |zone: &str| self.is_shared(nodes, from, zone);
-        let free = self.hosts.iter();
-        let free = free.filter(|(node, host)| !host.drained && !nodes.contains(node));
-        let best = free
-            .min_by_key(|(node, host)| (host.silence, is_shared(host.zone), host.replicas, **node));
-        best.map(|(node, _)| *node)
+        self.best_of(self.free_hosts(at), at, from)
     }
 
     fn answering_target(&self, at: usize, from: NodeId) -> Option<NodeId> {
@@ -255,21 +330,34 @@ impl<'v> Layout<'v> {
         target.filter(|node| self.hosts[node].silence == 0)
     }
 
-    fn zones(&self, nodes: &[NodeId]) -> usize {
-        let zones: BTreeSet<&str> = nodes.iter().map(|node| self.hosts[node].zone).collect();
-        zones.len()
+    fn flaws(&self, at: usize) -> Flaws {
+        self.flaws_after(at, NO_NODE, NO_NODE)
     }
 
-    fn zones_after(&self, at: usize, from: NodeId, to: NodeId) -> usize {
-        let nodes = self.shards[at].nodes.iter();
-        let nodes = nodes.map(|node| if *node == from { to } else { *node });
-        self.zones(&nodes.collect::<Vec<_>>())
+    fn flaws_after(&self, at: usize, from: NodeId, to: NodeId) -> Flaws {
+        let nodes = self.shards[at].nodes.iter().copied().chain([NO_NODE]);
+        let nodes = nodes.map(|node| if node == from { to } else { node });
+        let zones = nodes
+            .filter(|node| *node != NO_NODE)
+            .map(|node| self.hosts[&node].zone);
+        let later_in_same_zone = |(index, zone): (usize, &str)| {
+            zones
+                .clone()
+                .skip(index + 1)
+                .filter(|other| *other == zone)
+                .count()
+        };
+        let ranks = zones.clone().map(|zone| self.goal.leader_rank(zone));
+        Flaws {
+            crowding: zones.clone().enumerate().map(later_in_same_zone).sum(),
+            leader_rank: ranks.min().unwrap_or(0),
+        }
     }
 
     fn relocate(&mut self, at: usize, from: NodeId, to: NodeId) -> ReplicaMove {
         let placed = &mut self.shards[at];
-        placed.nodes.retain(|node| *node != from);
         placed.nodes.push(to);
+        placed.nodes.retain(|node| ![from, NO_NODE].contains(node));
         for (node, host) in &mut self.hosts {
             host.replicas -= usize::from(*node == from);
             host.replicas += usize::from(*node == to);
@@ -280,4 +368,11 @@ impl<'v> Layout<'v> {
             to,
         }
     }
+}
+
+fn one_of_each_zone<'h>(
+    hosts: impl IntoIterator<Item = (&'h NodeId, &'h Host<'h>)>,
+) -> Vec<NodeId> {
+    let by_zone = hosts.into_iter().map(|(node, host)| (host.zone, *node));
+    by_zone.collect::<BTreeMap<_, _>>().into_values().collect()
 }

@@ -85,7 +85,7 @@ pub(super) fn advance(view: &mut ClusterView) {
     for at in 0..view.shards.len() {
         let info = &view.shards[at];
         let is_due = info.replicas_lacking() > 0
-            && info.refilling.is_empty()
+            && !info.is_changing_voters()
             && info.joining.is_none()
             && info.splitting.is_none();
         let avoided = info.repair.and_then(|repair| repair.avoided);
@@ -159,13 +159,14 @@ fn restart(
 ) -> Result<ShardRepair, String> {
     view.last_repair = Some(number);
     view.absent.retain(|absent| absent.shard != shard);
+    let replicas_max = view.replicas_wanted();
     let info = find(view, shard)?;
     let replica: ReplicaId = disks::new_id(info);
     let repair = ShardRepair {
         number,
         replica,
         pending: Some(source),
-        replicas_wanted: (info.replicas.len() + info.replicas_lacking()) as u32,
+        replicas_wanted: (info.replicas.len() + info.replicas_lacking()).min(replicas_max) as u32,
         avoided: None,
     };
     *info = ShardInfo {
@@ -174,6 +175,8 @@ fn restart(
         refilling: vec![replica],
         joining: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: Some(repair),
         ..info.clone()
     };

@@ -119,5 +119,5 @@ fn next_shard(view: &ClusterView) -> ShardId {
 }
 
 fn shards_max(view: &ClusterView, replicas_per_node: usize) -> usize {
-    view.nodes.len().saturating_sub(view.drained.len()) * replicas_per_node / limits::REPLICAS
+    view.nodes.len().saturating_sub(view.drained.len()) * replicas_per_node / view.replicas_wanted()
 }

@@ -2,6 +2,7 @@
 
 mod aging;
 mod default_program;
+mod goal;
 mod lost;
 mod operations;
 mod pepper;

@@ -258,6 +258,7 @@ fn logged_commands_are_decoded_strictly() {
         .into_iter()
         .chain(samples::second_system_commands())
         .chain(samples::fourth_system_commands())
+        .chain(samples::eighth_system_commands())
         .map(|(_, command)| command)
         .collect();
     commands.iter().for_each(check_stored);

@@ -12,7 +12,7 @@ use quorate_core::{codec, keys, ledger::CitizenRecord};
 use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
     desk::DeskGuards,
-    ids::{NodeId, RuleId, ShardId},
+    ids::{NodeId, ReplicaId, RuleId, ShardId},
     ring::RingRange,
     set_aside::{RecordName, SetAsideRecord},
     stock::OutboxKind,
@@ -290,6 +290,18 @@ fn values_of_the_seventh_version_are_unchanged() {
     vectors.push(("system-advance-trust", codec::encode(&advance)));
     check("values-seventh.hex", &vectors);
     check("values-seventh-imports.hex", &Story::of_undos().encoded());
+}
+
+#[test]
+fn values_of_the_eighth_version_are_unchanged() {
+    let mut view = samples::view();
+    view.goal = Some(samples::goal());
+    view.shards[0].leaving = Some(ReplicaId(1));
+    view.shards[0].pinned_leader = Some(NodeId(2));
+    let commands = samples::eighth_system_commands().into_iter();
+    let mut vectors = vec![("view-with-goal", codec::encode(&view))];
+    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    check("values-eighth.hex", &vectors);
 }
 
 #[test]

@@ -41,6 +41,7 @@ use quorate_proto::{
         PutSitesOutcome, RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult,
         StockOutcome, VoidOutcome,
     },
+    placement::{GoalChange, PlacementGoal},
     program::{
         BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
         RotationDigit, Rule, RuleState, WindowKind, ZoneRules,
@@ -916,6 +917,8 @@ pub(crate) fn view() -> ClusterView {
         shards: vec![ShardInfo {
             splitting: Some(SPLIT),
             chosen_leader: Some(NodeId(2)),
+            pinned_leader: None,
+            leaving: None,
             repair: None,
             shard: ShardId(1),
             range: Some(RingRange::FULL),
@@ -1639,4 +1642,33 @@ fn stock_audit() -> StockAudit {
         rows: delivery().rows,
         range: None,
     }
+}
+
+pub(crate) fn goal() -> PlacementGoal {
+    PlacementGoal {
+        replicas: 5,
+        leader_zones: vec!["a".to_owned(), "b".to_owned()],
+    }
+}
+
+/// The commands that the eighth cluster version has added.
+pub(crate) fn eighth_system_commands() -> Vec<(&'static str, SystemCommand)> {
+    let (shard, replica) = (ShardId(1), ReplicaId(1));
+    let change = SettingChange::ChangeGoal {
+        change: GoalChange {
+            replicas: Some(3),
+            leader_zones: Some(Vec::new()),
+        },
+        operator: "kim".to_owned(),
+        dry_run: true,
+    };
+    vec![
+        ("system-adopt-goal", SystemCommand::AdoptGoal(goal())),
+        ("system-change-goal", SystemCommand::ChangeSetting(change)),
+        (
+            "system-replica-left",
+            SystemCommand::ReplicaLeft { shard, replica },
+        ),
+        ("system-confirm-view", SystemCommand::ConfirmView),
+    ]
 }

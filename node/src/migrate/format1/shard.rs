@@ -107,6 +107,8 @@ fn placement(old: stored::ShardRecord) -> Result<ShardInfo, DecodeError> {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     })
 }

@@ -5,6 +5,7 @@
 mod gateways;
 mod nodes;
 mod observe;
+mod placement;
 mod strangers;
 mod volumes;
 
@@ -385,7 +386,8 @@ impl Cluster {
             ));
         }
         let mut shards = view.shards.iter();
-        shards.find_map(|shard| missing_in(shard, &replicas))
+        let incomplete = shards.find_map(|shard| missing_in(shard, &replicas));
+        incomplete.or_else(|| placement::missed_goal(view))
     }
 
     /// Waits until every outbox row has been acknowledged.
@@ -442,7 +444,7 @@ pub fn missing_in(shard: &ShardInfo, replicas: &[(ProcessId, ObservedReplica)]) 
     if leader.voters != [wanted.clone()] || leader.members.len() != wanted.len() {
         return Some(format!("shard {id} has the voters {:?}", leader.voters));
     }
-    if of_shard().count() != wanted.len() || shard.joining.is_some() {
+    if of_shard().count() != wanted.len() || shard.joining.is_some() || shard.leaving.is_some() {
         return Some(format!("a replica of shard {id} is being replaced"));
     }
     for (replica, node) in &shard.replicas {

@@ -72,11 +72,17 @@ pub enum Event {
     StoppedWhileGreen,
     /// An operator asked for the status through a gateway that was cut off with a minority.
     AskedWhileCutOff,
+    /// A shard got its fifth replica.
+    GrewToFive,
+    /// A shard returned to three replicas.
+    ShrankToThree,
+    /// A zone of several nodes was stopped while the status was green.
+    ZoneStoppedWhileGreen,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 30] = [
+    pub const ALL: [Event; 33] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
@@ -107,6 +113,9 @@ impl Event {
         Event::CaughtUp,
         Event::StoppedWhileGreen,
         Event::AskedWhileCutOff,
+        Event::GrewToFive,
+        Event::ShrankToThree,
+        Event::ZoneStoppedWhileGreen,
     ];
 }
 

@@ -75,7 +75,7 @@ pub enum FaultKind {
     SilentNode,
     /// The same for all machines of a zone.
     SilentZone,
-    /// The same for two machines with replicas of one data shard.
+    /// The same for the machines with most replicas of one data shard.
     LostMajority,
     /// One node's disk completes no sync.
     HungDisk,
@@ -99,11 +99,13 @@ pub enum FaultKind {
     TransferLeader,
     /// An operator splits a shard, or several.
     Split,
+    /// An operator changes the number of replicas, the leading zones, or both.
+    ChangeGoal,
 }
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 36] = [
+    pub const ALL: [FaultKind; 37] = [
         FaultKind::Kill,
         FaultKind::PowerCutOne,
         FaultKind::PowerCutMinority,
@@ -137,6 +139,7 @@ impl FaultKind {
         FaultKind::MissingVolume,
         FaultKind::SlowDisk,
         FaultKind::Split,
+        FaultKind::ChangeGoal,
         FaultKind::DrainNode,
         FaultKind::MoveReplica,
         FaultKind::TransferLeader,
@@ -149,7 +152,7 @@ impl FaultKind {
     pub const OUTAGES: &[FaultKind] = Self::COMMON.split_at(21).1;
 
     /// What operators do with more nodes than a shard has replicas.
-    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(33).1;
+    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(34).1;
 }
 
 /// Injects faults.
@@ -227,6 +230,7 @@ impl FaultInjector {
             | FaultKind::MoveReplica
             | FaultKind::TransferLeader
             | FaultKind::Split => self.operate(victim, fault).await,
+            FaultKind::ChangeGoal => self.change_goal(fault).await,
             FaultKind::ClockJump => {
                 let jump_ms = clock_jump_ms(fault.choice);
                 self.jump_clock(victim, jump_ms, fault.lasts).await

@@ -184,6 +184,7 @@ fn start(
             clock: None,
             node_silence_max: None,
             step_pause: Duration::ZERO,
+            first_goal: Default::default(),
             shard_limits: ShardLimits::default(),
         },
         node: NodeId::new(node),

@@ -32,6 +32,8 @@ pub struct Conditions {
     pub syncs: BTreeMap<ProcessId, Duration>,
     /// A node that is stopped while the conditions last, if its shards can do without it.
     pub stop: Option<(ProcessId, StopKind)>,
+    /// Whether the rest of that node's zone is stopped too, if the status says that this is safe.
+    pub stops_zone: bool,
     /// Whether they also hold while the faults of the run are injected.
     pub during_faults: bool,
 }
@@ -74,6 +76,7 @@ impl Conditions {
             syncs: syncs(plan, &mut prng),
             stop: Some((prng.between(1, plan.nodes), *prng.pick(&stops))),
             during_faults: prng.one_in(5),
+            stops_zone: prng.one_in(2) && plan.has_right_clocks(),
         }
     }
 

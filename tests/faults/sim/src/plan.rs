@@ -235,6 +235,7 @@ impl Plan {
                 faults.extend(slow_disk(seed, lasts));
                 faults.extend(operations(seed, nodes, lasts));
                 faults.extend(splits(seed, &faults));
+                faults.extend(goal_changes(seed, nodes, lasts));
                 faults.sort_by_key(|fault| fault.at);
                 faults
             },
@@ -304,6 +305,12 @@ impl Plan {
     pub fn gateway_ids(&self) -> impl Iterator<Item = ProcessId> + use<> {
         FIRST_GATEWAY..FIRST_GATEWAY + self.gateways
     }
+}
+
+/// The name of the zone with this number.
+#[must_use]
+pub fn zone_name(zone: u64) -> String {
+    format!("zone-{zone}")
 }
 
 fn conditions(prng: &mut Prng, has_outage: bool) -> NetworkConditions {
@@ -392,6 +399,16 @@ fn operations(seed: u64, nodes: u64, lasts: Duration) -> Vec<PlannedFault> {
         .collect()
 }
 
+/// Operators change the placement goal in half of the runs with room for five replicas, and in some others.
+fn goal_changes(seed: u64, nodes: u64, lasts: Duration) -> Vec<PlannedFault> {
+    let mut prng = Prng::new(seed).fork("goal changes");
+    let has_some = prng.one_in(if nodes > 3 { 2 } else { 8 });
+    let count = prng.between(1, 2) * u64::from(has_some);
+    (0..count)
+        .map(|_| planned(&mut prng, lasts, &[FaultKind::ChangeGoal]))
+        .collect()
+}
+
 /// In one run out of eight, busy shards are split.
 fn shard_limits(seed: u64) -> ShardLimits {
     let is_limited = Prng::new(seed).fork("shard limits").one_in(8);
@@ -434,7 +451,7 @@ fn planned(prng: &mut Prng, lasts: Duration, kinds: &[FaultKind]) -> PlannedFaul
     }
 }
 
-/// All faults except those of [`slow_disk`], [`operations`], [`splits`] and [`outage`]. A short run has fewer.
+/// All faults except those of [`slow_disk`], [`operations`], [`goal_changes`], [`splits`] and [`outage`]. A short run has fewer.
 fn faults(prng: &mut Prng, lasts: Duration, brevity: u64) -> Vec<PlannedFault> {
     let count = prng.between(2, 8).div_ceil(brevity);
     // Only a few kinds per run, because overlapping faults of the same kind find other bugs.

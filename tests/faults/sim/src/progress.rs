@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use quorate_check::facts::Shelf;
-use quorate_core::limits::REPLICAS;
 use quorate_link::Env;
 use quorate_proto::cluster::ShardInfo;
 use quorate_proto::ids::RequestId;
@@ -213,7 +212,7 @@ impl Progress<'_> {
         let nodes = view.nodes.iter().map(|node| node.id);
         let usable =
             nodes.filter(|node| !view.drained.contains(node) && !self.lost.contains(&node.get()));
-        self.cluster.plan().node_silence_max.is_some() && usable.count() >= REPLICAS
+        self.cluster.plan().node_silence_max.is_some() && usable.count() >= view.replicas_wanted()
     }
 
     fn has_majority(&self, is_it: impl Fn(&ShardInfo) -> bool) -> bool {

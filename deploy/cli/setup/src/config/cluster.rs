@@ -4,7 +4,10 @@ use std::{num::NonZeroU64, time::Duration};
 
 use quorate_client::context::{ClockEntry, PurposeName};
 use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
-use quorate_proto::ids::NodeId;
+use quorate_proto::{
+    ids::NodeId,
+    placement::{GoalChange, PlacementGoal},
+};
 use serde::{Deserialize, Serialize};
 
 /// The keys of `cluster.toml`.
@@ -20,6 +23,13 @@ pub struct ClusterFile {
     pub purpose: PurposeName,
     /// The nodes that form the cluster, at least `REPLICAS`.
     pub initial_nodes: Vec<NodeEntry>,
+    /// Replicas of each shard, 3 or 5. It counts only until the cluster has a placement goal; `quorate admin placement` changes that.
+    /// Default: 3.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replicas: Option<u32>,
+    /// The zones that should lead, the first choice first. It counts only as long as `replicas` does. Default: all zones lead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader_zones: Option<Vec<String>>,
     /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never. Default:
     /// [`REPLACE_SILENT_NODES_MINUTES`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -64,6 +74,7 @@ impl From<ClusterFile> for ClusterConfig {
             node_silence_max: file.node_silence_max(),
             step_pause: Duration::from_millis(file.step_pause_ms.unwrap_or(STEP_PAUSE_MS).into()),
             shard_limits: file.shard_limits(),
+            first_goal: file.goal(),
             cluster_id: file.cluster_id,
             shards: file.shards,
             initial_nodes: file.initial_nodes.into_iter().map(initial_node).collect(),
@@ -77,6 +88,14 @@ impl From<ClusterFile> for ClusterConfig {
 }
 
 impl ClusterFile {
+    pub(crate) fn goal(&self) -> PlacementGoal {
+        let stated = GoalChange {
+            replicas: self.replicas,
+            leader_zones: self.leader_zones.clone(),
+        };
+        stated.applied_to(PlacementGoal::default())
+    }
+
     pub(crate) fn shard_limits(&self) -> ShardLimits {
         let mib = self.split_above_mib.unwrap_or(SPLIT_ABOVE_MIB);
         let sales = self

@@ -25,6 +25,10 @@ pub(crate) struct InventoryFile {
     pub(crate) population: u64,
     /// Data shards with which the cluster starts. Default: from `population`.
     pub(crate) shards: Option<u32>,
+    /// Replicas of each shard, 3 or 5. With 5, any two nodes may fail. Default: 3.
+    pub(crate) replicas: Option<u32>,
+    /// The zones that should lead, the first choice first: those that are nearest to the gateways. Default: all zones lead.
+    pub(crate) leader_zones: Option<Vec<String>>,
     /// The first program: a file, `mask`, or the id of a program in `deploy/programs`, such as `lk-fuel-2026`. It also gives
     /// contexts their time zone and their scheme of IDs.
     pub(crate) program: String,

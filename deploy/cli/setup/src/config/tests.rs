@@ -34,7 +34,7 @@ fn a_key_that_resembles_none_is_answered_with_all() {
     let text = "cluster_id = \"demo\"\nshards = 8\ninitial_nodes = []\nfavourite_colour = 1\n";
     assert_eq!(
         error_of::<ClusterFile>("cluster.toml", text),
-        "cluster.toml:4: unknown key `favourite_colour`; valid here: `cluster_id`, `shards`, `purpose`, `initial_nodes`, `replace_silent_nodes_minutes`, `step_pause_ms`, `split_above_mib`, `split_above_sales_per_second`, `clock`"
+        "cluster.toml:4: unknown key `favourite_colour`; valid here: `cluster_id`, `shards`, `purpose`, `initial_nodes`, `replicas`, `leader_zones`, `replace_silent_nodes_minutes`, `step_pause_ms`, `split_above_mib`, `split_above_sales_per_second`, `clock`"
     );
 }
 

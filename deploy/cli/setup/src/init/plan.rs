@@ -14,6 +14,7 @@ use quorate_link::{
     identity::{is_cluster_id, is_peer_name},
 };
 use quorate_node::ClusterConfig;
+use quorate_proto::placement::{GoalChange, PlacementGoal, ZONES_MIN};
 use serde_json::json;
 
 use super::{
@@ -67,12 +68,19 @@ impl Plan {
                 .unwrap_or_default())
         })?;
         let mut warnings = Vec::new();
-        let base = json!({
+        let goal = goal(inventory, &nodes)?;
+        warnings.extend(crowded_zone(&goal, &nodes));
+        let mut base = json!({
             "cluster_id": file.cluster_id,
-            "shards": shards(inventory, nodes.len(), &mut warnings)?,
+            "shards": shards(inventory, nodes.len(), goal.replicas as usize, &mut warnings)?,
             "purpose": file.purpose,
             "initial_nodes": nodes.iter().map(|(_, node)| node).collect::<Vec<_>>(),
         });
+        // A node of a release before 1.2.0 refuses these keys, so they are written only if they are used.
+        if goal != PlacementGoal::default() {
+            base["replicas"] = json!(goal.replicas);
+            base["leader_zones"] = json!(goal.leader_zones);
+        }
         let cluster = inventory.derive::<ClusterFile>(&base, |settings| &settings.cluster)?;
         let valid = ClusterConfig::from(cluster.value.clone()).validate();
         valid.map_err(|error| inventory.invalid(error.to_string()))?;
@@ -282,13 +290,58 @@ fn nodes<'a>(
     Ok(nodes)
 }
 
+/// The placement goal, if these nodes can reach it.
+fn goal(inventory: &Inventory, nodes: &[(&str, NodeEntry)]) -> Result<PlacementGoal, Failure> {
+    let invalid = |what: String| Err(inventory.invalid(what).into());
+    let stated = GoalChange {
+        replicas: inventory.value.replicas,
+        leader_zones: inventory.value.leader_zones.clone(),
+    };
+    let goal = stated.applied_to(PlacementGoal::default());
+    if let Err(what) = goal.check() {
+        return invalid(what);
+    }
+    let (replicas, count) = (goal.replicas, nodes.len());
+    if count < replicas as usize {
+        return invalid(format!(
+            "`replicas` is {replicas}, so every shard needs {replicas} machines with the role node, and there are {count}"
+        ));
+    }
+    let is_empty = |zone: &&String| nodes.iter().all(|(_, node)| node.zone != **zone);
+    if let Some(zone) = goal.leader_zones.iter().find(is_empty) {
+        return invalid(format!("`leader_zones`: no node is in the zone {zone:?}"));
+    }
+    Ok(goal)
+}
+
+/// A warning if there are three zones or more, and one of them must still have most replicas of each shard.
+fn crowded_zone(goal: &PlacementGoal, nodes: &[(&str, NodeEntry)]) -> Option<String> {
+    let mut sizes = BTreeMap::<&str, u32>::new();
+    for (_, node) in nodes {
+        *sizes.entry(&node.zone).or_default() += 1;
+    }
+    let room: u32 = sizes
+        .values()
+        .map(|size| (goal.replicas / 2).min(*size))
+        .sum();
+    let (zone, _) = sizes.iter().max_by_key(|(_, size)| **size)?;
+    (sizes.len() >= ZONES_MIN && room < goal.replicas).then(|| {
+        format!("the zone {zone} would have most replicas of every shard, so its loss stops all sales: add a node in another zone")
+    })
+}
+
 /// Few, because shards cannot be merged; but one for each node to lead.
-fn shards(inventory: &Inventory, nodes: usize, warnings: &mut Vec<String>) -> Result<u64, Failure> {
+fn shards(
+    inventory: &Inventory,
+    nodes: usize,
+    replicas: usize,
+    warnings: &mut Vec<String>,
+) -> Result<u64, Failure> {
     let file = &inventory.value;
     if file.population == 0 {
         return Err(inventory.invalid("`population` is 0").into());
     }
-    let fitting = |replicas: usize| u64::from(SHARDS_MAX).min((nodes * replicas / REPLICAS) as u64);
+    let fitting = |per_node: usize| u64::from(SHARDS_MAX).min((nodes * per_node / replicas) as u64);
     if let Some(shards) = file.shards.map(u64::from) {
         let max = fitting(REPLICAS_PER_NODE_MAX);
         if !(1..=max).contains(&shards) {

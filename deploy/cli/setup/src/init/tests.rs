@@ -333,6 +333,48 @@ fn a_weak_layout_gets_a_warning() {
 }
 
 #[test]
+fn the_placement_goal_is_written_only_if_the_nodes_can_reach_it() {
+    assert!(!plan(&[]).cluster_text.contains("replicas"));
+    let (five, leaders) = (
+        ("# replicas = 3", "replicas = 5"),
+        ("# leader_zones", "leader_zones"),
+    );
+    for (changes, words) in [
+        (
+            &[five][..],
+            "needs 5 machines with the role node, and there are 3",
+        ),
+        (
+            &[("# replicas = 3", "replicas = 4")],
+            "3 or 5 replicas, not 4",
+        ),
+        (
+            &[leaders, ("[\"seoul\",", "[\"Seoul\",")],
+            "no node is in the zone \"Seoul\"",
+        ),
+    ] {
+        let refused = init(place(changes).path(), "cluster", false, None).unwrap_err();
+        assert!(refused.contains(words), "{refused}");
+    }
+    for (zone, warnings) in [("busan", 0), ("seoul", 1)] {
+        let node = |id, zone| {
+            format!(
+                "[[machine]]\naddress = \"node-{id}.example.org\"\nzone = \"{zone}\"\nroles = [\"node\"]\n"
+            )
+        };
+        let more = format!(
+            "{}{}# At least three nodes",
+            node(8, "seoul"),
+            node(9, zone)
+        );
+        let plan = plan(&[five, leaders, ("# At least three nodes", &more)]);
+        let goal = plan.cluster.goal();
+        assert_eq!((goal.replicas, &*goal.leader_zones[0]), (5, "seoul"));
+        assert_eq!(plan.warnings.len(), warnings, "{:?}", plan.warnings);
+    }
+}
+
+#[test]
 fn the_shards_follow_from_the_population() {
     for (people, shards) in [
         ("1000", 3),

@@ -89,12 +89,27 @@ fn cluster_text(
     let bundle = bundles.iter().find(|it| it.has(CLUSTER_FILE));
     let old = bundle.map(|it| it.config::<Table>(CLUSTER_FILE));
     let mut table = old.transpose()?.flatten().unwrap_or_default();
-    let fitting = nodes.len() * REPLICAS_PER_NODE_AUTOMATIC_MAX / REPLICAS;
+    let replicas = keep_reachable_goal(&mut table, nodes);
+    let fitting = nodes.len() * REPLICAS_PER_NODE_AUTOMATIC_MAX / replicas;
     let shards = u32::try_from(shards.min(fitting)).map_or(SHARDS_MAX, |it| it.min(SHARDS_MAX));
     table.insert("cluster_id".to_owned(), cluster_id.into());
     table.insert("shards".to_owned(), shards.into());
     table.insert("initial_nodes".to_owned(), value_of(nodes));
     Ok(format!("# The same file at every node.\n\n{table}"))
+}
+
+/// Removes from `cluster.toml` the parts of the placement goal that these nodes cannot reach. Returns the replicas of a shard.
+fn keep_reachable_goal(table: &mut Table, nodes: &[NodeEntry]) -> usize {
+    if let Some(toml::Value::Array(zones)) = table.get_mut("leader_zones") {
+        zones.retain(|zone| nodes.iter().any(|node| zone.as_str() == Some(&node.zone)));
+    }
+    let stated = table.get("replicas").and_then(toml::Value::as_integer);
+    let stated = stated.and_then(|count| usize::try_from(count).ok());
+    let reachable = stated.filter(|count| (REPLICAS..=nodes.len()).contains(count));
+    if reachable.is_none() {
+        table.remove("replicas");
+    }
+    reachable.unwrap_or(REPLICAS)
 }
 
 /// Gives each process of a bundle the new id, a new certificate and the current secrets.
@@ -155,4 +170,25 @@ fn first_operator(heritage: &Heritage<'_>) -> Result<Operator, Failure> {
 
 fn value_of(value: &(impl serde::Serialize + ?Sized)) -> Value {
     Value::try_from(value).expect("it has only texts and numbers")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_successor_keeps_the_part_of_the_goal_that_its_nodes_can_reach() {
+        let node = |node_id| NodeEntry {
+            node_id,
+            address: String::new(),
+            zone: format!("z{node_id}"),
+        };
+        let parsed = |text: &str| text.parse::<Table>().expect("the text is TOML");
+        let stated = parsed("replicas = 5\nleader_zones = ['z5', 'z1']");
+        for (count, kept) in [(5, stated.clone()), (3, parsed("leader_zones = ['z1']"))] {
+            let (mut table, nodes) = (stated.clone(), Vec::from_iter((1..=count).map(node)));
+            assert_eq!(keep_reachable_goal(&mut table, &nodes), nodes.len());
+            assert_eq!(table, kept);
+        }
+    }
 }

@@ -81,8 +81,15 @@ pub(crate) fn shape(
         let starts_at = args
             .clock
             .or_else(|| programs::time_to_try(chosen?, now_ms));
+        let replicas = args.replicas.unwrap_or(usual.nodes);
+        let nodes = args.nodes.unwrap_or(replicas);
+        if nodes < replicas {
+            let what = format!("{replicas} replicas need at least {replicas} nodes, not {nodes}");
+            return Err(Failure::usage(what));
+        }
         let shape = Shape {
-            nodes: args.nodes.unwrap_or(usual.nodes),
+            nodes,
+            replicas: args.replicas.filter(|it| *it != usual.nodes),
             shards: args.shards.unwrap_or(usual.shards),
             gateways: args.gateways.unwrap_or(usual.gateways),
             port_base: args.port_base.unwrap_or(usual.port_base),
@@ -107,6 +114,8 @@ pub(crate) fn shape(
     unchanged(root, "--program", program, shape.program_id())?;
     unchanged(root, "--clock", clock, clock_there)?;
     unchanged(root, "--nodes", args.nodes, shape.nodes)?;
+    let replicas = shape.replicas.unwrap_or(Shape::default().nodes);
+    unchanged(root, "--replicas", args.replicas, replicas)?;
     unchanged(root, "--shards", args.shards, shape.shards)?;
     unchanged(root, "--gateways", args.gateways, shape.gateways)?;
     unchanged(root, "--port-base", args.port_base, shape.port_base)?;

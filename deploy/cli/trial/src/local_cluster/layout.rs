@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use quorate_client::context::ClockEntry;
 use quorate_common::{config_file, exit::Failure, ui::time};
 use quorate_link::{CLOCK_SPEED_MAX, SetClock};
-use quorate_proto::{limits::TIME_MS_MAX, program::Program};
+use quorate_proto::{limits::TIME_MS_MAX, placement::REPLICA_COUNTS, program::Program};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -30,9 +30,13 @@ const TILLS_PORTS_ABOVE: u16 = 151;
 /// The options that determine a [`Shape`].
 #[derive(Args, Debug, Default)]
 pub(crate) struct ShapeArgs {
-    /// Nodes [default: 3]
+    /// Nodes; with five replicas, at least five [default: 3]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(3..=50))]
     pub(super) nodes: Option<u16>,
+
+    /// Replicas of each shard, 3 or 5 [default: 3]
+    #[arg(long, value_name = "N", value_parser = parse_replicas)]
+    pub(super) replicas: Option<u16>,
 
     /// Data shards [default: 8]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=256))]
@@ -60,6 +64,12 @@ pub(crate) struct ShapeArgs {
     pub(super) speed: Option<u32>,
 }
 
+fn parse_replicas(text: &str) -> Result<u16, &'static str> {
+    let count = text.parse::<u16>().ok();
+    let count = count.filter(|it| REPLICA_COUNTS.contains(&u32::from(*it)));
+    count.ok_or("a shard has 3 or 5 replicas")
+}
+
 impl ShapeArgs {
     /// Reads the program, unless it is a [`ProgramName`].
     pub(crate) fn other_program(&self) -> Result<Option<OtherProgram>, Failure> {
@@ -75,6 +85,9 @@ impl ShapeArgs {
 #[serde(deny_unknown_fields)]
 pub(crate) struct Shape {
     pub(crate) nodes: u16,
+    /// `None`: three.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) replicas: Option<u16>,
     pub(crate) shards: u32,
     pub(crate) gateways: u16,
     pub(crate) port_base: u16,
@@ -95,6 +108,7 @@ impl Default for Shape {
     fn default() -> Self {
         Self {
             nodes: 3,
+            replicas: None,
             shards: 8,
             gateways: 1,
             port_base: 7400,

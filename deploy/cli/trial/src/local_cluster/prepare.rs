@@ -120,6 +120,7 @@ fn files_of(layout: &Layout) -> LocalFiles {
     LocalFiles {
         cluster: ClusterFile {
             clock: layout.shape.clock,
+            replicas: layout.shape.replicas.map(u32::from),
             ..local_files::cluster(CLUSTER_ID, layout.shape.shards, &nodes)
         },
         nodes,

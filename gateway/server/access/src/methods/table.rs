@@ -15,6 +15,7 @@ const THIRD: ClusterVersion = ClusterVersion::THIRD;
 const FOURTH: ClusterVersion = ClusterVersion::FOURTH;
 const SIXTH: ClusterVersion = ClusterVersion::SIXTH;
 const SEVENTH: ClusterVersion = ClusterVersion::SEVENTH;
+const EIGHTH: ClusterVersion = ClusterVersion::EIGHTH;
 
 /// The full name of each service, with its methods.
 #[rustfmt::skip]
@@ -159,6 +160,7 @@ const ADMIN: &[Method] = &[
     operators("ListKeys", &[Cluster], "list-keys"),
     operators("RestoreBackup", &[Cluster], "restore-backup").streaming(),
     operators("StartOperation", &[Cluster], "start-operation"),
+    operators("SetPlacement", &[Cluster], "set-placement").since(EIGHTH),
     operators("CancelOperation", &[Cluster], "cancel-operation"),
     operators("ReplacePepper", &[Cluster], REPLACE_PEPPER),
     operators("RetirePepper", &[Cluster], "retire-pepper"),

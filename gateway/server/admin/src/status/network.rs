@@ -1,10 +1,10 @@
 //! What the nodes' reports say about the network, and how much of the cluster this gateway can judge.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_gateway_router::nodes::NodeCallError;
 use quorate_proto::{
-    admin::{GatewayState, Health, LinkStatus, NodeStatus},
+    admin::{GatewayState, Health, LinkStatus, NodeStatus, ZoneLine},
     cluster::ShardInfo,
     ids::NodeId,
     shard_map::ShardMap,
@@ -25,6 +25,29 @@ pub(super) fn broken_links(reports: &Reports) -> BTreeSet<(NodeId, NodeId)> {
     let answers = |node: NodeId| reports.get(&node).is_some_and(Result::is_ok);
     let broken = links(reports).filter(|(_, link)| !link.up && answers(NodeId(link.node_id)));
     broken.map(|(node, link)| pair(node, link)).collect()
+}
+
+/// The longest round trip between each two zones.
+pub(super) fn zone_lines(nodes: &[NodeStatus]) -> Vec<ZoneLine> {
+    let zone_of: BTreeMap<u64, &str> = nodes.iter().map(|it| (it.node_id, &*it.zone)).collect();
+    let mut longest = BTreeMap::<(&str, &str), u64>::new();
+    for node in nodes {
+        for link in node.links.iter().filter(|it| it.up && it.round_trip_us > 0) {
+            let zone = &*node.zone;
+            if let Some(&other) = zone_of.get(&link.node_id).filter(|other| **other != zone) {
+                let known = longest
+                    .entry((zone.min(other), zone.max(other)))
+                    .or_default();
+                *known = link.round_trip_us.max(*known);
+            }
+        }
+    }
+    let line = |((zone, other), round_trip_us): ((&str, &str), u64)| ZoneLine {
+        zone: zone.to_owned(),
+        other_zone: other.to_owned(),
+        round_trip_us,
+    };
+    longest.into_iter().map(line).collect()
 }
 
 /// Both ends of a link, the lower id first.

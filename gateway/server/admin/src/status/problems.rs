@@ -2,6 +2,7 @@
 
 mod kept_sales;
 mod network;
+mod placement;
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -67,6 +68,7 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     found.in_gateways(evidence.gateways);
     found.in_trust(evidence);
     found.in_led_shards(evidence);
+    found.in_placement(evidence.map.view());
     found.in_records(evidence.status);
     found.in_kept_sales(evidence);
     found.in_archives(evidence);

@@ -360,3 +360,31 @@ fn bad_outweighs_unknown() {
     let all = [Health::Ok, Health::Bad, Health::Unknown];
     assert_eq!(worst(all), Health::Bad);
 }
+
+#[test]
+fn the_line_between_two_zones_is_the_slowest_link_that_is_up() {
+    let node = |node_id, zone: &str, links: &[(u64, bool, u64)]| NodeStatus {
+        node_id,
+        zone: zone.to_owned(),
+        links: Vec::from_iter(
+            links
+                .iter()
+                .map(|&(node_id, up, round_trip_us)| LinkStatus {
+                    node_id,
+                    up,
+                    round_trip_us,
+                }),
+        ),
+        ..NodeStatus::default()
+    };
+    let lines = network::zone_lines(&[
+        node(1, "b", &[(2, true, 900), (3, true, 20), (4, false, 0)]),
+        node(2, "b", &[(3, true, 30)]),
+        node(3, "a", &[(1, true, 25)]),
+        node(4, "c", &[]),
+    ]);
+    let lines = lines
+        .iter()
+        .map(|it| (&*it.zone, &*it.other_zone, it.round_trip_us));
+    assert_eq!(Vec::from_iter(lines), [("a", "b", 30)]);
+}

@@ -452,6 +452,8 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     };
     let data = (1..).zip(even_split(shards));

@@ -364,6 +364,12 @@ pub(crate) fn keeps_zone_of_removed_programs(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SEVENTH
 }
 
+/// Whether the cluster returns to its placement goal by itself, and keeps the leaders that operators choose. Versions before 8 place
+/// replicas and leaders only during an operation.
+pub(crate) fn keeps_placement_goal(view: &ClusterView) -> bool {
+    view.cluster_version >= ClusterVersion::EIGHTH
+}
+
 /// Whether retiring a pepper early is offered to the operator, and noted in the view. Versions before 6 do neither.
 pub(crate) fn can_abandon_sales(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::SIXTH

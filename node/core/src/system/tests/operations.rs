@@ -13,7 +13,7 @@ use super::*;
 
 const SYSTEM: ShardId = ShardId::SYSTEM;
 
-fn drain(node: u64) -> OperationKind {
+pub(super) fn drain(node: u64) -> OperationKind {
     let node = NodeId(node);
     OperationKind::DrainNode { node }
 }
@@ -36,11 +36,11 @@ fn replica_move(shard: u32, from: u64, to: u64) -> ReplicaMove {
     }
 }
 
-fn relocate(shard: u32, from: u64, to: u64) -> OperationKind {
+pub(super) fn relocate(shard: u32, from: u64, to: u64) -> OperationKind {
     OperationKind::MoveReplica(replica_move(shard, from, to))
 }
 
-fn transfer(shard: u32, to: u64) -> OperationKind {
+pub(super) fn transfer(shard: u32, to: u64) -> OperationKind {
     OperationKind::TransferLeader {
         shard: ShardId(shard),
         to: NodeId(to),
@@ -62,13 +62,13 @@ fn start(kind: OperationKind, dry_run: bool) -> SystemCommand {
     })
 }
 
-fn cancel(number: u64) -> SystemCommand {
+pub(super) fn cancel(number: u64) -> SystemCommand {
     SystemCommand::ChangeSetting(SettingChange::CancelOperation { number })
 }
 
 impl Cluster {
     /// A cluster with one node in each of these zones.
-    fn in_zones(shards: u32, zones: &[&str]) -> Self {
+    pub(super) fn in_zones(shards: u32, zones: &[&str]) -> Self {
         let nodes = (1..).zip(zones).map(|(id, zone)| NodeInfo {
             zone: (*zone).to_owned(),
             ..node(id, 1)
@@ -96,12 +96,12 @@ impl Cluster {
         self.operation(number).result
     }
 
-    fn info(&self, shard: u32) -> ShardInfo {
+    pub(super) fn info(&self, shard: u32) -> ShardInfo {
         self.map().shard(ShardId(shard)).unwrap().clone()
     }
 
     /// The nodes of a shard.
-    fn nodes_of(&self, shard: u32) -> BTreeSet<u64> {
+    pub(super) fn nodes_of(&self, shard: u32) -> BTreeSet<u64> {
         let replicas = self.info(shard).replicas.into_iter();
         replicas.map(|(_, node)| node.get()).collect()
     }
@@ -113,7 +113,7 @@ impl Cluster {
     }
 
     /// Reports everything that the shards' leaders are waiting for. Returns false if there is nothing.
-    fn report(&mut self) -> bool {
+    pub(super) fn report(&mut self) -> bool {
         self.report_except(&[])
     }
 
@@ -129,6 +129,10 @@ impl Cluster {
             });
             let filled = info.refilling.into_iter();
             reports.extend(filled.map(|replica| SystemCommand::ReplicaFilled { shard, replica }));
+            reports.extend(
+                info.leaving
+                    .map(|replica| SystemCommand::ReplicaLeft { shard, replica }),
+            );
             reports.extend(ready);
             reports.extend(info.splitting.map(|split| SystemCommand::SplitFinished {
                 new_shard: split.new_shard,

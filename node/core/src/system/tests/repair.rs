@@ -5,6 +5,7 @@ use quorate_proto::{
     ids::Epoch,
     limits::REPAIR_STEP,
     operation::{OperationKind, ShardSplit},
+    placement::GoalChange,
     repair::{DataRepair, RepairSource, RepairedShard, SystemRepair},
 };
 
@@ -68,6 +69,36 @@ fn a_repaired_shard_gets_its_replicas_back_on_nodes_that_answer() {
             .iter()
             .all(|(old, _)| info.has_given_up(*old))
     );
+}
+
+#[test]
+fn repaired_shards_return_to_the_goal_and_share_the_leaders() {
+    let goal = |replicas| {
+        SystemCommand::ChangeSetting(SettingChange::ChangeGoal {
+            change: GoalChange {
+                replicas: Some(replicas),
+                leader_zones: None,
+            },
+            operator: "kim".to_owned(),
+            dry_run: false,
+        })
+    };
+    for replicas in [5, 3] {
+        let mut cluster = Cluster::current(5, 5);
+        cluster.apply(goal(5)).unwrap();
+        cluster.complete();
+        cluster.apply(repair(0, cluster.map().shards())).unwrap();
+        cluster.apply(goal(replicas)).unwrap();
+        cluster.complete();
+        let map = cluster.map();
+        let mut sizes = map
+            .shards()
+            .iter()
+            .map(|it| (it.replicas.len(), it.replicas_lacking()));
+        assert!(sizes.all(|size| size == (replicas as usize, 0)));
+        let leaders = map.shards().iter().map(ShardInfo::preferred_leader);
+        assert!(leaders.filter(|it| *it == Some(NodeId(1))).count() <= 2);
+    }
 }
 
 #[test]

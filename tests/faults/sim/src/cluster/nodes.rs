@@ -8,6 +8,7 @@ use quorate_core::version::SUPPORTED;
 use quorate_node::seams::{AddressBook, Calls, NodeParts, RunningNode};
 use quorate_node::{ClusterConfig, InitialNode, Purpose};
 use quorate_proto::ids::{ClusterVersion, NodeId, ShardId};
+use quorate_proto::placement::PlacementGoal;
 use quorate_proto::version::SupportedVersions;
 use tokio::sync::oneshot;
 
@@ -18,6 +19,7 @@ use crate::invariants::NodeRun;
 use crate::net::ProcessId;
 use crate::net::address::{address, node_of};
 use crate::net::peers::NodeCalls;
+use crate::plan::zone_name;
 use crate::prng::mix;
 
 /// A node that stopped by itself is started again after this long.
@@ -126,7 +128,7 @@ impl Cluster {
                 .map(|process| InitialNode {
                     node_id: NodeId::new(process),
                     address: address(process),
-                    zone: format!("zone-{}", self.plan().zone_of(process)),
+                    zone: zone_name(self.plan().zone_of(process)),
                 })
                 .collect(),
             purpose: Purpose::Production,
@@ -134,6 +136,7 @@ impl Cluster {
             node_silence_max: self.plan().node_silence_max,
             step_pause: self.plan().step_pause,
             shard_limits: self.plan().shard_limits,
+            first_goal: PlacementGoal::default(),
         };
         let disk_here = machine.disk;
         let shards = (0..=self.plan().shards).map(ShardId::new);

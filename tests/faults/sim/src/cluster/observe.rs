@@ -82,7 +82,13 @@ impl Cluster {
                 let pairs = || view.shards.iter().filter_map(|new| Some((new, old(new)?)));
                 let replaced = pairs().filter(|(new, old)| new.replicas != old.replicas);
                 let moved = pairs().filter(|(new, old)| nodes_of(new) != nodes_of(old));
+                let resized = |from: usize, to: usize| {
+                    let sizes = pairs().map(|(new, old)| (old.replicas.len(), new.replicas.len()));
+                    sizes.filter(|sizes| *sizes == (from, to)).count()
+                };
                 for (event, count) in [
+                    (Event::GrewToFive, resized(4, 5)),
+                    (Event::ShrankToThree, resized(4, 3)),
                     (Event::ReplicaReplaced, replaced.count()),
                     (Event::ReplicaMoved, moved.count()),
                     (

@@ -3,10 +3,11 @@
 use quorate_proto::cluster::SettingChange;
 use quorate_proto::ids::NodeId;
 use quorate_proto::operation::{OperationKind, ReplicaMove, ShardSplit};
+use quorate_proto::placement::GoalChange;
 
 use super::{FaultInjector, FaultKind};
 use crate::net::ProcessId;
-use crate::plan::PlannedFault;
+use crate::plan::{PlannedFault, zone_name};
 use crate::prng::Prng;
 
 impl FaultInjector {
@@ -51,6 +52,38 @@ impl FaultInjector {
             }
         }
         true
+    }
+
+    /// Changes the placement goal, to five replicas if the nodes allow that. At the end of the fault, it returns to three in half of
+    /// the cases. Returns whether the cluster has accepted the first change.
+    pub(super) async fn change_goal(&self, fault: PlannedFault) -> bool {
+        let (plan, mut prng) = (self.cluster.plan(), Prng::new(fault.choice).fork("goal"));
+        let first = prng.below(plan.zones);
+        let zones = (0..prng.below(3)).map(|next| zone_name((first + next) % plan.zones + 1));
+        let wanted = GoalChange {
+            replicas: (plan.nodes >= 5).then_some(5),
+            leader_zones: Some(zones.collect()),
+        };
+        let propose = async |change: GoalChange| {
+            self.log.write(format_args!("goal: {change:?}"));
+            let change = SettingChange::ChangeGoal {
+                change,
+                operator: "operator".to_owned(),
+                dry_run: false,
+            };
+            self.cluster.change_setting(fault.choice, &change).await
+        };
+        let is_accepted = propose(wanted).await;
+        self.env.sleep(fault.lasts).await;
+        if prng.one_in(2) {
+            let replicas = Some(3);
+            propose(GoalChange {
+                replicas,
+                leader_zones: None,
+            })
+            .await;
+        }
+        is_accepted
     }
 
     /// An operation that is possible, as far as the driver knows.

@@ -204,8 +204,8 @@ impl FaultInjector {
         other.unwrap_or(node % self.cluster.plan().nodes + 1)
     }
 
-    /// Two nodes with replicas of one data shard; if possible, not both with one of the system shard.
-    fn majority(&self, prng: &mut Prng) -> [ProcessId; 2] {
+    /// The fewest nodes that have most replicas of one data shard; if possible, not most of the system shard's.
+    fn majority(&self, prng: &mut Prng) -> Vec<ProcessId> {
         let (system, data): (Vec<_>, Vec<_>) = self
             .cluster
             .shards()
@@ -215,7 +215,8 @@ impl FaultInjector {
         let mut nodes = hosts(prng.pick(&data));
         nodes.rotate_left(prng.index(2));
         nodes.sort_by_key(|node| system.contains(node));
-        [nodes[0], nodes[1]]
+        nodes.truncate(nodes.len() / 2 + 1);
+        nodes
     }
 
     async fn restart_at(&self, node: ProcessId, advertise: String) {

@@ -2,11 +2,12 @@
 //!
 //! 1. A shard answers while most of its replicas and one gateway can exchange messages, and a follower catches up at the speed of
 //!    its line.
-//! 2. While the status is green, stopping a node stops no shard.
+//! 2. While the status is green, stopping a node, or one of three or more zones, stops no shard.
 //! 3. The status of no gateway leads an operator to give up a majority that sells.
 //!
 //! A *step* is the longest round trip and the longest sync of the run together.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
@@ -19,6 +20,7 @@ use quorate_proto::ids::ShardId;
 use quorate_proto::ring::RingRange;
 
 use super::{Driver, HEAL_TIME_MAX, PAUSE, RECOVERS, site_profile};
+use crate::cluster::StopKind;
 use crate::coverage::Event;
 use crate::invariants::Violation;
 use crate::lasting::{Obstacle, PoorNode};
@@ -334,7 +336,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Stops the node of the plan. `green`: a gateway whose status says that this is safe.
+    /// Stops the node of the plan, or its zone. `green`: a gateway whose status says that this is safe.
     async fn check_stop(&self, green: Option<ProcessId>) -> Result<(), Violation> {
         // The two nodes that are left cannot tell which of their clocks is wrong.
         let may_stop = green.is_some() || self.plan.has_right_clocks();
@@ -346,8 +348,27 @@ impl Driver {
             return self.serve_majorities(FAILOVER).await;
         }
         self.coverage.event(Event::StoppedWhileGreen, 1);
+        if self.plan.lasting.stops_zone && self.has_three_zones() {
+            let zone = self.plan.zone_of(node);
+            let is_neighbour = |it: &ProcessId| *it != node && self.plan.zone_of(*it) == zone;
+            for other in self.plan.node_ids().filter(is_neighbour) {
+                // A zone fails at once, so these nodes hand nothing over.
+                self.cluster.stop(other, StopKind::PowerCut).await;
+                self.coverage.event(Event::ZoneStoppedWhileGreen, 1);
+            }
+        }
         let served = self.serve(|_| green, FAILOVER).await;
         served.map_err(violated(GREEN_IS_SAFE))
+    }
+
+    /// Whether at least three zones have a node that is not drained.
+    fn has_three_zones(&self) -> bool {
+        let view = self.cluster.view().unwrap_or_default();
+        let usable = view
+            .nodes
+            .iter()
+            .filter(|it| !view.drained.contains(&it.id));
+        usable.map(|it| &it.zone).collect::<BTreeSet<_>>().len() >= 3
     }
 }
 

@@ -1,4 +1,4 @@
-//! The phase in which two nodes are lost under load, an operator repairs their shards, and the nodes return.
+//! The phase in which all nodes of a shard but one are lost under load, an operator repairs their shards, and the nodes return.
 //!
 //! Only answers that the source of a repair lacks are taken out of the history. Everything else is checked as in any run, but for
 //! the stock: a site may have counted a sale that was lost.
@@ -44,7 +44,7 @@ impl Driver {
         let outage = self.lose_majority(&mut prng).await;
         self.load.stop().await;
         // A node that is left alone is not dialled, and so does not lead after a restart.
-        let crash = (self.plan.nodes > 3 && prng.one_in(2)).then(|| {
+        let crash = (self.plan.nodes > outage.lost.len() as u64 + 1 && prng.one_in(2)).then(|| {
             let left = self.plan.node_ids().filter(|it| !outage.lost.contains(it));
             let left: Vec<ProcessId> = left.collect();
             (
@@ -63,7 +63,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Silences two nodes of one shard, often during a split or a move, and while the third one is behind.
+    /// Silences all nodes of a shard but one, often during a split or a move, and while that one is behind.
     async fn lose_majority(&self, prng: &mut Prng) -> Outage {
         let (injector, shards) = (self.injector(), self.cluster.shards());
         let hosts = prng.pick(&shards).replicas.iter();

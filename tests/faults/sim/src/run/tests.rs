@@ -8,4 +8,5 @@ mod extended;
 mod lasting;
 mod outages;
 mod pepper;
+mod placement;
 mod repairs;

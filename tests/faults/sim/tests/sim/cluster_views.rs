@@ -33,6 +33,8 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     };
     let data = (1..)
@@ -48,6 +50,8 @@ pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> Cluste
             joining: None,
             splitting: None,
             chosen_leader: None,
+            pinned_leader: None,
+            leaving: None,
             repair: None,
         });
     let node = |id| NodeInfo {

@@ -25,6 +25,12 @@ const REGRESSIONS: [u64; 15] = [
     93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
 ];
 
+/// The same for runs with an extended program:
+///
+/// * 278: a leader that a repair has given up must not deliver its outbox again, or a mended sale moves the stock twice.
+/// * 1171: on slow disks, a node with a wrong clock must stay out of the first election, or the shard needs a second one.
+const EXTENDED_REGRESSIONS: [u64; 2] = [278, 1171];
+
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];
 
@@ -46,7 +52,10 @@ const RARE: [&str; 8] = [
 fn fixed_seeds_pass_and_have_all_frequent_events() {
     let share = |of: u64| {
         let mut counts = Counts::default();
-        let seeds = SEEDS.chain(REGRESSIONS).chain(OUTAGES);
+        let seeds = SEEDS
+            .chain(REGRESSIONS)
+            .chain(EXTENDED_REGRESSIONS)
+            .chain(OUTAGES);
         for seed in seeds.filter(|seed| seed % THREADS == of) {
             let outcome = run(seed, None);
             assert!(

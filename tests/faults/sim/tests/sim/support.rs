@@ -45,6 +45,7 @@ pub(crate) fn cluster(shards: u32) -> ClusterConfig {
         clock: None,
         node_silence_max: Some(NODE_SILENCE_MAX),
         step_pause: Duration::ZERO,
+        first_goal: Default::default(),
         shard_limits: ShardLimits::default(),
     }
 }

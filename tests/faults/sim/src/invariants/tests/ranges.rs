@@ -25,6 +25,8 @@ fn view(version: u64, parts: &[Part]) -> ClusterView {
         joining: None,
         splitting: None,
         chosen_leader: None,
+        pinned_leader: None,
+        leaving: None,
         repair: None,
     };
     let data = parts.iter().map(|&(id, epoch, first, last)| {

@@ -50,8 +50,8 @@ impl Driver {
         self.check_mended(&books).await
     }
 
-    /// Cuts two nodes off with a gateway, sells there, repairs on the other side, and heals. One of the two after the other loses
-    /// power these times after that. `None`: no data shard has both, or one needs the archive.
+    /// Cuts all nodes of the system shard but one off with a gateway, sells there, repairs on the other side, and heals. One of them after
+    /// the other loses power these times after that. `None`: no data shard has its majority there, or one needs the archive.
     pub(in crate::run) async fn repair_wrongly(
         &self,
         crashes: &[Duration],
@@ -59,12 +59,9 @@ impl Driver {
         let shards = self.cluster.shards();
         let hosts = shards[0].replicas.iter().skip(1);
         let majority: Vec<ProcessId> = hosts.map(|(_, node)| node.get()).collect();
-        let ranges = shards.iter().filter(|info| {
-            let own = info.replicas.iter();
-            own.filter(|(_, node)| majority.contains(&node.get()))
-                .count()
-                == 2
-        });
+        let ranges = shards
+            .iter()
+            .filter(|info| info.has_majority(|node| majority.contains(&node.get())));
         let ranges: Vec<_> = ranges.filter_map(|info| info.range).collect();
         let is_inside = |it: &u64| {
             ranges

@@ -662,7 +662,7 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
     // The plan counts replicas that are still to be added or removed.
     let has_source = |info: &ShardInfo| match (next.from, next.to) {
         (planner::NO_NODE, _) => info.replicas.len() < view.replicas_wanted(),
-        (_, planner::NO_NODE) if info.replicas.len() <= view.replicas_wanted() => false,
+        (from, planner::NO_NODE) if !can_spare(view, info, from) => false,
         (from, _) => info.replica_on(from).is_some(),
     };
     to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
@@ -677,6 +677,13 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
                 && info.replica_on(next.to).is_none()
                 && info.refilling_elsewhere(next.from).is_none()
         })
+}
+
+/// Whether a shard has more replicas than the goal, and keeps a majority without the one on this node.
+fn can_spare(view: &ClusterView, info: &ShardInfo, node: NodeId) -> bool {
+    let mut rest = info.clone();
+    rest.replicas.retain(|(_, host)| *host != node);
+    rest.replicas.len() >= view.replicas_wanted() && !view.lacks_majority(&rest)
 }
 
 fn joining(view: &ClusterView) -> impl Iterator<Item = &JoiningReplica> {

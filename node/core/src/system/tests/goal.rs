@@ -220,6 +220,34 @@ fn a_shard_shrinks_by_the_replicas_that_do_not_answer() {
 }
 
 #[test]
+fn a_drain_takes_no_replica_that_the_majority_needs() {
+    let mut cluster = Cluster::with_zones(8, "abcde");
+    cluster.apply(replicas(5)).unwrap();
+    cluster.complete();
+    cluster.apply(unresponsive(&[2, 4])).unwrap();
+    cluster.apply(replicas(3)).unwrap();
+    cluster.start(drain(1)).unwrap();
+    // No copy to the silent nodes is ever completed.
+    let leaving = |info: &ShardInfo| Some((info.shard, info.leaving?));
+    while let Some((shard, replica)) = cluster.view().unwrap().shards.iter().find_map(leaving) {
+        let view = cluster.view().unwrap();
+        assert!(view.shards.iter().all(|it| !view.lacks_majority(it)));
+        cluster
+            .apply(SystemCommand::ReplicaLeft { shard, replica })
+            .unwrap();
+    }
+    cluster.apply(unresponsive(&[])).unwrap();
+    cluster.complete();
+    assert!(cluster.is_at_rest());
+    assert!(
+        cluster
+            .zones()
+            .iter()
+            .all(|it| it.len() == 3 && !it.contains('a'))
+    );
+}
+
+#[test]
 fn a_node_is_not_removed_while_its_replica_may_vote() {
     let mut cluster = Cluster::with_zones(1, "abcde");
     cluster.apply(replicas(5)).unwrap();

@@ -216,12 +216,12 @@ groups:
           runbook: docs/operating/runbooks.md#quoratelinkdown
 
       - alert: QuorateLinkSlow
-        expr: quorate_node_link_round_trip_milliseconds >= 400
+        expr: quorate_node_link_round_trip_seconds >= 0.4
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: 'A round trip from {{ $labels.instance }} to node {{ $labels.peer }} takes {{ $value }} ms.'
+          summary: 'A round trip from {{ $labels.instance }} to node {{ $labels.peer }} takes {{ $value | humanizeDuration }}.'
           runbook: docs/operating/runbooks.md#quoratelinkslow
 
       - alert: QuorateNodeAddressWrong

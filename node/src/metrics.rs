@@ -282,9 +282,9 @@ fn add_links(page: &mut Page, links: &[LinkStatus]) {
     );
     let measured = links.iter().filter(|it| it.round_trip_us > 0);
     page.gauges(
-        "link_round_trip_milliseconds",
+        "link_round_trip_seconds",
         "For each such `peer`: the shortest round trip of the last seconds",
-        measured.map(|it| (peer(it), it.round_trip_us / 1000)),
+        measured.map(|it| (peer(it), Duration::from_micros(it.round_trip_us))),
     );
 }
 

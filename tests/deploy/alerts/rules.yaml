@@ -299,8 +299,8 @@ tests:
   - name: a slow link fires, and a distant zone does not
     interval: 1m
     input_series:
-      - {series: 'quorate_node_link_round_trip_milliseconds{instance="a", peer="2"}', values: 300x15}
-      - {series: 'quorate_node_link_round_trip_milliseconds{instance="a", peer="3"}', values: 490x15}
+      - {series: 'quorate_node_link_round_trip_seconds{instance="a", peer="2"}', values: 0.3x15}
+      - {series: 'quorate_node_link_round_trip_seconds{instance="a", peer="3"}', values: 0.49x15}
     promql_expr_test:
       - expr: ALERTS{alertname="QuorateLinkSlow", alertstate="firing"}
         eval_time: 9m

@@ -161,6 +161,7 @@ test-browsers: $(if $(PROGRAM),,build) ## run the till's main path in Debian's F
 
 bench: build ## run the benchmarks; writes docs/internals/results/
 	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
+	@cargo bench --locked --profile release --workspace --bench growth
 	@cargo bench --locked --profile release --workspace --bench history
 	@cargo bench --locked --profile release --workspace --bench lockout
 	@cargo bench --locked --profile release --workspace --bench population

@@ -7,8 +7,9 @@ use futures_util::stream::BoxStream;
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
-    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotReply,
+    AwaitMergeRequest, AwaitMergeResponse, CallBackResponse, ClusterEvent, CompareSalesRequest,
+    CompareSalesResponse, DeliverStockRequest, DeliverStockResponse, NodeProcess, PeerFrame,
+    SnapshotFrame, SnapshotReply,
 };
 
 use crate::raft::PeerUnreachable;
@@ -64,6 +65,15 @@ pub trait Calls: Send + Sync + 'static {
         node: NodeId,
         request: DeliverStockRequest,
     ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>>;
+
+    /// Asks how far a node is with a merge. By default, it does not know this call.
+    fn await_merge(
+        &self,
+        node: NodeId,
+        _request: AwaitMergeRequest,
+    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
+        Box::pin(async move { Err(PeerUnreachable::new(node, "it cannot merge shards")) })
+    }
 
     /// Asks what a shard that the node leads lacks of these sales. `None`, the default: the node does not know this call.
     fn compare_sales(

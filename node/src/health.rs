@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_link::env::Env;
+use quorate_link::env::{Env, ProcessorMeter};
 
 use crate::latency::Samples;
 use crate::limits;
@@ -53,6 +53,7 @@ struct State {
     /// See [`Health::set_link_time`].
     link_time: Option<Duration>,
     space: Option<DiskSpace>,
+    processor_percent: Option<u32>,
     snapshot_refused_at: Option<Duration>,
     address_fault: Option<String>,
     gateways: Vec<Weak<GatewayStream>>,
@@ -111,6 +112,21 @@ impl Health {
     /// How long syncs have taken for some time; zero if that is not known.
     pub(crate) fn lasting_sync(&self) -> Duration {
         self.state.lock().syncs.lasting()
+    }
+
+    /// See [`ProcessorMeter::percent`]. `None` also in a simulation.
+    pub(crate) fn processor_percent(&self) -> Option<u32> {
+        self.state.lock().processor_percent
+    }
+
+    /// Reads the operating system's counters of processor time. Never returns.
+    pub(crate) async fn watch_processor(&self) {
+        let mut meter = ProcessorMeter::start();
+        loop {
+            self.env.sleep(limits::PROCESSOR_WATCH_INTERVAL).await;
+            let percent = meter.percent();
+            self.state.lock().processor_percent = percent;
+        }
     }
 
     /// Sets the round trip within which this node reaches half of the others; `None`: it has no link.

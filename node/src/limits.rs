@@ -506,6 +506,22 @@ pub(crate) const LEADER_BALANCE_PAUSE: Duration = Duration::from_secs(1);
 /// sends the snapshot again.
 pub(crate) const LOGGED_SPLIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// How often a node reads its use of the processor.
+pub(crate) const PROCESSOR_WATCH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// How long a majority that is ready for a merge waits for the other nodes. Sales wait too, but a node that is left out needs a snapshot
+/// of both shards.
+pub(crate) const MERGE_STRAGGLER_WAIT: Duration = Duration::from_millis(400);
+
+/// How often a node looks whether both shards of a merge are frozen: at first, because sales wait for that.
+pub(crate) const MERGE_POLL_MIN: Duration = Duration::from_millis(5);
+
+/// The same if the merge has stalled. Also the pause after another node has not answered.
+pub(crate) const MERGE_POLL_MAX: Duration = Duration::from_millis(100);
+
+/// How long a node holds back its answer about a merge while it has nothing new to say.
+pub(crate) const MERGE_ANSWER_WAIT: Duration = Duration::from_secs(1);
+
 // Calls to other nodes.
 
 /// Shortest pause between attempts to connect to a node.
@@ -592,8 +608,12 @@ pub(crate) const OUTBOX_MARKS_MAX: usize = 4096;
 
 /// How often the relays of a node read new outbox rows: all at the same moment, so that deliveries from many shards to one
 /// share a log entry, and the sales of one site share a write of its stock. However many shards there are, each writes at most
-/// three entries per second for the deliveries of a node, and a sale is visible to the public well within two seconds.
-pub(crate) const OUTBOX_GATHER_TIME: Duration = Duration::from_millis(400);
+/// three entries per second for the deliveries of a node.
+pub(crate) const OUTBOX_GATHER_TIME_MIN: Duration = Duration::from_millis(400);
+/// That time grows with the cluster, because the deliveries of a round grow with the square of its shards.
+pub(crate) const OUTBOX_GATHER_TIME_PER_SHARD: Duration = Duration::from_millis(50);
+/// A sale is still in its site's stock within a second, and public within two.
+pub(crate) const OUTBOX_GATHER_TIME_MAX: Duration = Duration::from_millis(800);
 
 /// Rows that one outbox relay keeps in memory: two megabytes. At the limit it reads no more until some are applied.
 pub(crate) const OUTBOX_RELAY_ROWS_MAX: usize = 8192;

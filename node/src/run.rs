@@ -192,6 +192,10 @@ async fn run_until(
     }
     let majorities = run_majority_watch(Arc::clone(&node.replicas));
     let majorities = env.spawn("majority watch", majorities);
+    let system = Arc::clone(&node.system);
+    let processor = env.spawn("processor watch", async move {
+        system.health.watch_processor().await
+    });
     let rotation = Arc::clone(&certificates).follow(config.tls.changes);
     let rotation = env.spawn("certificates", rotation);
 
@@ -207,6 +211,7 @@ async fn run_until(
     let served = transport::serve(listener, certificates, Arc::clone(&node), stop).await;
     rotation.abort();
     majorities.abort();
+    processor.abort();
     // The database must be closed before the process exits.
     node.shutdown().await;
     if let Some(cause) = node.failed() {

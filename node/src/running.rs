@@ -27,7 +27,7 @@ use crate::links::{Headers, PeerLinks};
 use crate::mending::Keeper;
 use crate::metrics::Metrics;
 use crate::placement::{
-    catch_up, run_founding, run_growth_watch, run_leader_balance, run_registration,
+    catch_up, run_founding, run_growth_watch, run_leader_balance, run_merges, run_registration,
     run_replica_placement, run_silence_watch, run_view_completion, start_reconciler,
 };
 use crate::raft::{GroupParts, SnapshotThrottle};
@@ -250,6 +250,7 @@ impl RunningNode {
         env.spawn("kept sales", keeper().run());
         let placement = run_replica_placement(parts.incarnation, replicas(), keeper(), system());
         env.spawn("placement", placement);
+        env.spawn("merges", run_merges(replicas()));
         env.spawn("heartbeats", run_heartbeats(replicas()));
         env.spawn("reconnections", run_reconnections(replicas(), links()));
         env.spawn("leadership guard", run_leadership_guard(replicas()));

@@ -18,6 +18,7 @@ use crate::{
         ClusterVersion, Epoch, FoundingId, HistoryId, NodeId, ProgramId, ReplicaId, ShardId,
         SiteType,
     },
+    merge::{Merge, MergedShard},
     operation::Operation,
     pepper::Peppers,
     placement::{PlacementGoal, REPLICA_COUNTS},
@@ -121,6 +122,12 @@ pub struct ClusterView {
     /// `None` until an operator or the configuration has stated one in [`ClusterVersion::EIGHTH`]; the default then applies.
     #[n(28)]
     pub goal: Option<PlacementGoal>,
+    /// The merge that is under way. A cluster has one at a time.
+    #[n(29)]
+    pub merging: Option<Merge>,
+    /// The last shards that merges have ended, oldest first.
+    #[cbor(n(30), with = "added_list", has_nil)]
+    pub merged: Vec<MergedShard>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -190,6 +197,17 @@ impl ClusterView {
         self.goal
             .as_ref()
             .map_or(REPLICA_COUNTS[0], |goal| goal.replicas) as usize
+    }
+
+    /// Whether a node that could have replicas has none of a data shard.
+    #[must_use]
+    pub fn has_idle_node(&self) -> bool {
+        let data = || self.shards.iter().filter(|info| !info.shard.is_system());
+        self.nodes.iter().map(|it| it.id).any(|node| {
+            !self.drained.contains(&node)
+                && !self.unresponsive.contains(&node)
+                && data().all(|info| info.replica_on(node).is_none())
+        })
     }
 
     /// Whether it is a problem that no archiver reports.

@@ -19,6 +19,7 @@ use crate::{
         SiteCode,
     },
     limits,
+    merge::Merge,
     pepper::Peppers,
     program::Program,
     query::Page,
@@ -265,6 +266,19 @@ pub enum CommandBody {
     /// Counts the work of an operator at the help desk.
     #[n(48)]
     CountDeskWork(#[n(0)] CountDeskWork),
+    /// Makes the shard's state final, so that it can be merged with its neighbour's.
+    #[n(49)]
+    Freeze(#[n(0)] Merge),
+    /// The same as [`Self::AcknowledgeOutbox`] for the outbox of a shard that was merged into this one.
+    #[n(50)]
+    AcknowledgeInherited {
+        /// That shard.
+        #[n(0)]
+        source: ShardId,
+        /// Sequence number.
+        #[n(1)]
+        seq: u64,
+    },
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use crate::{
+    encoding::added_list,
     ids::{GroundId, ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
     program::Program,
     ring::RingRange,
@@ -569,6 +570,12 @@ pub struct StockAudit {
     /// The shard's part of the ring. Earlier releases do not send it.
     #[n(5)]
     pub range: Option<RingRange>,
+    /// Parts of that range where a source's outbox was applied beyond its watermark, and up to which sequence number.
+    #[cbor(n(6), with = "added_list", has_nil)]
+    pub watermarks_ahead: Vec<(ShardId, RingRange, u64)>,
+    /// Rows that are still in the outboxes of the shards that were merged into it.
+    #[cbor(n(7), with = "added_list", has_nil)]
+    pub inherited_rows: Vec<(ShardId, DeliveredRow)>,
 }
 
 /// One product at one site.
@@ -595,9 +602,14 @@ impl StockAudit {
         let mut parts = vec![Self {
             clock_ms: self.clock_ms,
             watermarks: self.watermarks,
+            watermarks_ahead: self.watermarks_ahead,
             range: self.range,
             ..Self::default()
         }];
+        parts.extend(self.inherited_rows.chunks(rows_max).map(|rows| Self {
+            inherited_rows: rows.to_vec(),
+            ..Self::default()
+        }));
         parts.extend(self.stock.chunks(rows_max).map(|stock| Self {
             stock: stock.to_vec(),
             ..Self::default()
@@ -624,6 +636,8 @@ impl StockAudit {
         self.watermarks.extend(part.watermarks);
         self.sold.extend(part.sold);
         self.rows.extend(part.rows);
+        self.watermarks_ahead.extend(part.watermarks_ahead);
+        self.inherited_rows.extend(part.inherited_rows);
     }
 }
 

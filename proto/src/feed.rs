@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 use uuid::{Builder, Uuid};
 
 use crate::{
-    encoding,
+    encoding::{self, added_list},
     ids::{FoundingId, ShardId},
     stock::OutboxRow,
 };
@@ -90,9 +90,15 @@ pub struct FeedPage {
     /// The time of the shard, Unix milliseconds. From cluster version 7 on.
     #[n(5)]
     pub now_ms: Option<i64>,
+    /// Set if the events and positions are those of a shard that was merged into the one that answers.
+    #[n(6)]
+    pub predecessor: Option<ShardId>,
+    /// All merged shards whose feeds it still has.
+    #[cbor(n(7), with = "added_list", has_nil)]
+    pub predecessors: Vec<ShardId>,
 }
 
-/// How far a reader has come. Shards are never merged, and one that it does not name is read from its beginning.
+/// How far a reader has come. A shard that it does not name is read from its beginning, and a merged one to its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct FeedCursor {
     /// Of the cluster whose positions these are.

@@ -48,6 +48,8 @@ pub mod limits;
 pub mod log;
 #[doc(hidden)]
 pub mod mending;
+#[doc(hidden)]
+pub mod merge;
 pub mod national_id;
 pub mod operation;
 pub mod outcome;

@@ -274,3 +274,10 @@ pub const TILLS_MAX: usize = 1 << 17;
 
 /// Quiet tills in one list. With more, the cause is not at the tills.
 pub const QUIET_TILLS_LISTED_MAX: u32 = 1000;
+
+/// Merged shards that the cluster view remembers. An archiver needs them for the minute in which nodes keep their logs, and by default
+/// a merge takes more than two seconds. The view is always sent whole, and each takes about 60 bytes.
+pub const MERGED_SHARDS_MAX: usize = 64;
+
+/// From this use of its processors on, a server has no room for more sales: its queues grow quickly, and it cannot take over from another.
+pub const PROCESSOR_BUSY_PERCENT: u32 = 80;

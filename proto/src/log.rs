@@ -25,7 +25,14 @@ pub struct EntryId {
 }
 
 impl EntryId {
-    /// Where the log of a shard begins that was split off by the entry at `index` of another one.
+    /// Follows the last entry of a shard that a merge has ended.
+    pub const END: Self = Self {
+        term: u64::MAX,
+        leader: 0,
+        index: u64::MAX,
+    };
+
+    /// Where the log of a shard begins that was split off, or started by a merge, at the entry `index` of another one.
     #[must_use]
     pub const fn after_split(index: u64) -> Self {
         Self {
@@ -35,7 +42,7 @@ impl EntryId {
         }
     }
 
-    /// Whether the log of a shard that was split off begins here.
+    /// Whether the log of such a shard begins here.
     #[must_use]
     pub fn is_after_split(self) -> bool {
         self.index > 0 && self == Self::after_split(self.index)
@@ -99,6 +106,17 @@ pub struct LogRun {
 }
 
 impl LogRun {
+    /// A run without entries.
+    #[must_use]
+    pub const fn empty(shard: ShardId, after: EntryId) -> Self {
+        Self {
+            shard,
+            after,
+            entries: Vec::new(),
+            watermark: None,
+        }
+    }
+
     /// The last entry; if there is none, the one before the run.
     #[must_use]
     pub fn last(&self) -> EntryId {

@@ -8,7 +8,11 @@ use std::fmt;
 
 use minicbor::{Decode, Encode};
 
-use crate::ids::{NodeId, RingPosition, ShardId};
+use crate::{
+    encoding::added_list,
+    ids::{NodeId, RingPosition, ShardId},
+    merge::ShardMerge,
+};
 
 /// A change that was started, and how far it is.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -22,10 +26,10 @@ pub struct Operation {
     /// Name of the operator, or the event that has started it, such as a node that has joined.
     #[n(2)]
     pub started_by: String,
-    /// Moves and splits that are finished.
+    /// Moves, splits and merges that are finished.
     #[n(3)]
     pub done: u32,
-    /// Moves and splits that remain.
+    /// Moves, splits and merges that remain.
     #[n(4)]
     pub left: u32,
     /// Shards that it is changing now.
@@ -92,6 +96,28 @@ pub enum OperationKind {
         #[n(0)]
         shards: u32,
     },
+    /// Merges one shard with its narrower neighbour.
+    #[n(8)]
+    MergeShard {
+        /// The shard.
+        #[n(0)]
+        shard: ShardId,
+    },
+    /// Merges neighbours until the cluster has this many data shards, as even as their boundaries allow.
+    #[n(9)]
+    MergeUntil {
+        /// Data shards at the end.
+        #[n(0)]
+        shards: u32,
+    },
+}
+
+impl OperationKind {
+    /// Whether it merges shards.
+    #[must_use]
+    pub const fn is_merge(self) -> bool {
+        matches!(self, Self::MergeShard { .. } | Self::MergeUntil { .. })
+    }
 }
 
 /// The steps that an operation still needs, in order.
@@ -103,6 +129,9 @@ pub struct Plan {
     /// Shards to split.
     #[n(1)]
     pub splits: Vec<ShardSplit>,
+    /// Shards to merge.
+    #[cbor(n(2), with = "added_list", has_nil)]
+    pub merges: Vec<ShardMerge>,
 }
 
 /// A shard and where it is split.
@@ -170,6 +199,8 @@ impl fmt::Display for OperationKind {
                 write!(f, "split shard {shard} at {:016x}", at.get())
             }
             Self::SplitUntil { shards } => write!(f, "split until there are {shards} shards"),
+            Self::MergeShard { shard } => write!(f, "merge shard {shard} with a neighbour"),
+            Self::MergeUntil { shards } => write!(f, "merge until there are {shards} shards"),
         }
     }
 }

@@ -1,5 +1,7 @@
 //! Queries and their answers. They change nothing.
 
+use std::collections::BTreeMap;
+
 use minicbor::{Decode, Encode, bytes::ByteArray};
 
 use crate::{
@@ -13,7 +15,7 @@ use crate::{
     encoding::{added_list, field},
     feed::FeedPage,
     fleet::{KeyHolder, SiteCodes, SiteFleet},
-    ids::{CitizenKey, DeviceId, ProgramId, RequestId, SiteCode},
+    ids::{CitizenKey, DeviceId, ProgramId, RequestId, ShardId, SiteCode},
     log::{EntryId, LogRun},
     outcome::{CommandError, variants},
     program::Program,
@@ -243,6 +245,16 @@ pub enum Query {
         /// [`FeedPage::through`] of the previous page; 0: from the beginning.
         #[n(0)]
         after: u64,
+        /// Events in the answer, 1 to [`crate::limits::PAGE_ROWS_MAX`].
+        #[cbor(n(1), decode_with = "field::page_rows")]
+        events_max: u32,
+    },
+    /// The same for a shard that may have the feeds of merged shards. From cluster version 8 on. → [`Answer::Feed`]
+    #[n(30)]
+    Feeds {
+        /// What the reader has read of this shard, and of those that no longer exist.
+        #[n(0)]
+        after: BTreeMap<ShardId, u64>,
         /// Events in the answer, 1 to [`crate::limits::PAGE_ROWS_MAX`].
         #[cbor(n(1), decode_with = "field::page_rows")]
         events_max: u32,

@@ -130,6 +130,9 @@ pub struct Refill {
     /// In the last step: the stored facts of the archived shard. The shard then opens.
     #[n(2)]
     pub facts: Option<ByteVec>,
+    /// The merged shards to which some of the rows belong.
+    #[cbor(n(3), with = "added_list", has_nil)]
+    pub predecessors: Vec<ShardId>,
 }
 
 /// What a node has, for the plan of a repair.

@@ -57,6 +57,39 @@ impl RingRange {
         self.contains(other.first) || other.contains(self.first)
     }
 
+    /// Whether every position of the other range is in this one.
+    #[must_use]
+    pub const fn includes(self, other: Self) -> bool {
+        self.contains(other.first) && self.contains(other.last)
+    }
+
+    /// The positions that are in both ranges; `None` if there are none.
+    #[must_use]
+    pub fn intersection(self, other: Self) -> Option<Self> {
+        Self::new(self.first.max(other.first), self.last.min(other.last))
+    }
+
+    /// The smallest range that includes both.
+    #[must_use]
+    pub fn hull(self, other: Self) -> Self {
+        Self {
+            first: self.first.min(other.first),
+            last: self.last.max(other.last),
+        }
+    }
+
+    /// The range that these parts make up together; `None` if there are none, or they have a gap or overlap.
+    #[must_use]
+    pub fn joined(parts: impl IntoIterator<Item = Self>) -> Option<Self> {
+        let mut parts: Vec<Self> = parts.into_iter().collect();
+        parts.sort_unstable();
+        let (first, rest) = parts.split_first()?;
+        rest.iter().try_fold(*first, |whole, next| {
+            let follows = whole.last.0.checked_add(1) == Some(next.first.0);
+            Self::new(whole.first, next.last).filter(|_| follows)
+        })
+    }
+
     /// The number of positions: 1 to 2⁶⁴.
     #[must_use]
     pub const fn width(self) -> u128 {

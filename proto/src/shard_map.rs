@@ -136,10 +136,30 @@ impl ShardMap {
         &self.view.shards[1..]
     }
 
-    /// Whether every position belongs to the same shard and epoch in both maps of a cluster. Only splits and repairs change them.
+    /// Whether every position belongs to the same shard and epoch in both maps of a cluster. Only splits, merges and repairs change them.
     #[must_use]
     pub fn has_same_ranges(&self, other: &Self) -> bool {
-        self.shards().len() == other.shards().len() && self.view.repairs() == other.view.repairs()
+        let id = |info: &ShardInfo| info.shard;
+        let (own, others) = (self.shards().iter(), other.shards().iter());
+        own.map(id).eq(others.map(id)) && self.view.repairs() == other.view.repairs()
+    }
+
+    /// If a merge has ended the shard that began at this position, the shard that has the position now.
+    ///
+    /// A shard that this map does not know yet has a higher id than all of its shards, and one that was merged a lower id than its successors.
+    #[must_use]
+    pub fn successor_of(&self, shard: ShardId, first: RingPosition) -> Option<&ShardInfo> {
+        let owner = self.shard_at(first).filter(|owner| owner.shard > shard);
+        owner.filter(|_| self.shard(shard).is_none())
+    }
+
+    /// This map after the merge that is under way; `None` if there is none.
+    #[must_use]
+    pub fn after_merge(&self) -> Option<Self> {
+        let new_shard = self.view.merging.as_ref()?.new_shard;
+        let mut view = self.view.clone();
+        view.finish_merge(new_shard)
+            .then(|| Self::new(&view).ok())?
     }
 
     /// All nodes, ordered by id.

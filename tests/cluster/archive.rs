@@ -29,7 +29,7 @@ const TIME_MAX: Duration = Duration::from_secs(90);
 
 /// Fails unless the cluster has the sales and voids that were decided until `from_ms`, and none from after `to_ms`. Returns when
 /// the missing sales were decided.
-async fn compare(
+pub(crate) async fn compare(
     cluster: &Cluster,
     history: &AnyHistory,
     (from_ms, to_ms): (i64, i64),

@@ -30,6 +30,7 @@ mod identity;
 mod irregular;
 mod lost_blocks;
 mod lost_shard;
+mod merges;
 mod migration;
 mod monitoring;
 mod month;

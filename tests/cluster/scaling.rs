@@ -294,7 +294,7 @@ enum Victim {
 /// Operations, and what a node logs at each of their steps. The empty text is found as soon as the operation is accepted.
 const STEPS: [(&str, &str); 6] = [
     ("split", ""),
-    ("split", "opening a replica after a split"),
+    ("split", "opening the replica of a new shard"),
     ("move", "creating a replica"),
     ("move", "change=Add"),
     ("move", "change=SetVoters"),

@@ -56,7 +56,7 @@ pub(crate) enum AdminCommand {
     /// List, add, replace, drain, return or remove a node
     #[command(subcommand)]
     Node(operations::NodeCommand),
-    /// Split or repair a shard, or move one of its replicas or its leadership
+    /// Split, merge or repair a shard, or move one of its replicas or its leadership
     #[command(subcommand)]
     Shard(operations::ShardCommand),
     /// Show or change the placement goal: three or five replicas, and the zones that lead

@@ -86,7 +86,7 @@ const operation = (name, kind) => {
     async plan() {
       const { moves, splits } = await call("plan", { kind });
       const steps = [...moves.map(words.move), ...splits.map(words.operation.split_shard)];
-      if (splits.length > 0) return [words.staysSplit, ...steps];
+      if (splits.length > 0) return [words.splitCosts, ...steps];
       return steps.length > 0 ? steps : [words.noMoves];
     },
     method: "StartOperation",

@@ -34,8 +34,9 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
-        ShardFacts, SiteSessions, StockJournal, Totals, UnconfirmedSlip, UnsoldRequest, Watermark,
+        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, Heritage, KnownProgram,
+        RevokedKey, ShardFacts, SiteSessions, StockJournal, Totals, UnconfirmedSlip, UnsoldRequest,
+        Watermark,
     },
     state::{ReadError, StateReader},
 };
@@ -49,7 +50,7 @@ pub fn summarize(
     shard: ShardId,
 ) -> Result<(ShardSummary, StockAudit), CoreError> {
     let facts = ledger::facts(state, shard)?;
-    Summarizer::default().read(state, keys::ranges(shard, facts.range))
+    Summarizer::default().read(state, facts.key_ranges(shard))
 }
 
 /// Reads every row of a shard, in memory that does not depend on their number.
@@ -57,7 +58,7 @@ pub fn summarize(
 /// # Errors
 /// The state cannot be read, or a row is damaged.
 pub fn summary(state: &dyn StateReader, shard: ShardId) -> Result<ShardSummary, CoreError> {
-    let ranges = keys::ranges(shard, ledger::facts(state, shard)?.range);
+    let ranges = ledger::facts(state, shard)?.key_ranges(shard);
     Ok(Summarizer::without_audit().read(state, ranges)?.0)
 }
 
@@ -208,11 +209,13 @@ impl Summarizer {
         self.records.sites += u64::from(kind == Some(StateKind::Site));
         let audit = &mut self.audit;
         match kind {
-            // The facts and the programs of a shard come before all other rows.
+            // The facts and the programs of a shard come before all rows that need them.
             Some(StateKind::Facts) => {
                 let facts: ShardFacts = codec::decode(value)?;
                 self.facts = facts.clone();
                 self.records.outbox_rows += facts.outbox_trimmed;
+                let inherited = facts.heritage.as_ref().map(Heritage::outbox_trimmed);
+                self.records.outbox_rows += inherited.unwrap_or_default();
                 let restored = facts.restored.map(|restored| restored.outbox_rows);
                 self.records.outbox_rows += restored.unwrap_or_default();
                 self.totals = facts.totals;
@@ -235,16 +238,23 @@ impl Summarizer {
                 let source = keys::source_of_watermark(key).ok_or_else(malformed)?;
                 let watermark: Watermark = codec::decode(value)?;
                 audit.watermarks.push((source, watermark.seq));
+                let ahead = watermark.ahead.into_iter();
+                let ahead = ahead.map(|(range, seq)| (source, range, seq));
+                audit.watermarks_ahead.extend(ahead);
             }
             Some(StateKind::Outbox) => {
                 let seq = keys::outbox_sequence(key).ok_or_else(malformed)?;
-                let (seq, row) = (
-                    self.facts.delivered_seq(seq),
-                    codec::decode::<OutboxRow>(value)?,
-                );
-                // Gateways of earlier releases cannot decode such a row, and it moves no units.
-                if row.kind != OutboxKind::Flagged {
-                    audit.rows.push(DeliveredRow { seq, row });
+                let source = keys::shard_of_inheritable(key).ok_or_else(malformed)?;
+                let inherited = self.facts.inherited_outbox(source);
+                let delivered = DeliveredRow {
+                    seq: inherited.unwrap_or(&self.facts).delivered_seq(seq),
+                    row: codec::decode(value)?,
+                };
+                match inherited {
+                    // Gateways of earlier releases cannot decode such a row, and it moves no units.
+                    _ if delivered.row.kind == OutboxKind::Flagged => {}
+                    Some(_) => audit.inherited_rows.push((source, delivered)),
+                    None => audit.rows.push(delivered),
                 }
             }
             Some(StateKind::Site) => {

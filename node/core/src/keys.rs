@@ -6,7 +6,7 @@
 //!        kind 0x01 applied point, 0x02 shard facts, 0x03 program ‖ id, 0x04 cluster view,
 //!        0x05 day counts ‖ program ‖ 0x00 ‖ yyyymmdd (4) ‖ site type (1) ‖ region,
 //!        0x06 shadow counts ‖ program ‖ 0x00 ‖ rule, 0x07 retired units ‖ site code ‖ 0x00 ‖ product,
-//!        0x08 watermark ‖ source group (4), 0x09 log id of the last split,
+//!        0x08 watermark ‖ source group (4), 0x09 log id of the last split or of the freeze,
 //!        0x0a earlier version of a program ‖ id ‖ 0x00 ‖ replaced at (8),
 //!        0x0b switch of the feed, 0x0c bounds of the feed, 0x0d row of the feed ‖ position of its last event (8),
 //!        0x0e notes on the books
@@ -141,7 +141,7 @@ pub fn applied(shard: ShardId) -> Vec<u8> {
     fact(shard, FACT_APPLIED, &[])
 }
 
-/// The log entry that last split this shard.
+/// The log entry that last split this shard, or that has frozen it for a merge.
 #[must_use]
 pub fn last_split(shard: ShardId) -> Vec<u8> {
     fact(shard, FACT_LAST_SPLIT, &[])
@@ -267,6 +267,21 @@ pub fn site_of_retired(key: &[u8]) -> Option<(SiteCode, ProductId)> {
     let text = std::str::from_utf8(key.get(FACT_SUFFIX_AT..)?).ok()?;
     let (site, product) = text.split_once(char::from(SEPARATOR))?;
     Some((SiteCode::parse(site).ok()?, ProductId::parse(product).ok()?))
+}
+
+/// The `[first, end)` range of all that a shard has counted: by day, for shadow rules, and as retired units.
+pub(crate) fn counts(shard: ShardId) -> (Vec<u8>, Vec<u8>) {
+    let end = prefix_range(fact(shard, FACT_RETIRED, &[])).1;
+    (fact(shard, FACT_DAY_COUNTS, &[]), end)
+}
+
+/// The program of a key that [`day_counts`] or [`shadow_counts`] made.
+pub(crate) fn program_of_counts(key: &[u8]) -> Option<ProgramId> {
+    let text = key
+        .get(FACT_SUFFIX_AT..)?
+        .split(|it| *it == SEPARATOR)
+        .next()?;
+    ProgramId::parse(std::str::from_utf8(text).ok()?).ok()
 }
 
 /// Whether a shard writes its feed.
@@ -796,7 +811,7 @@ pub fn sale_of(key: &[u8]) -> Option<(i64, RequestId)> {
 }
 
 /// The `[first, end)` key ranges that a shard owns, in key order: facts, data, outbox, sites, unconfirmed slips,
-/// audit log, notes of records that are set aside.
+/// audit log, notes of records that are set aside. One that comes from a merge owns more: see [`ranges_with`].
 #[must_use]
 pub fn ranges(shard: ShardId, range: Option<RingRange>) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut ranges = vec![prefix_range(group_key(FACTS, shard, &[]))];
@@ -809,6 +824,36 @@ pub fn ranges(shard: ShardId, range: Option<RingRange>) -> Vec<(Vec<u8>, Vec<u8>
         ranges.push(set_aside_in(range));
     }
     ranges
+}
+
+/// The same, with the facts and the outboxes of these merged shards.
+#[must_use]
+pub fn ranges_with(
+    shard: ShardId,
+    range: Option<RingRange>,
+    predecessors: impl IntoIterator<Item = ShardId>,
+) -> Vec<(Vec<u8>, Vec<u8>)> {
+    let mut all = ranges(shard, range);
+    all.extend(predecessors.into_iter().flat_map(|it| ranges(it, None)));
+    all.sort_unstable();
+    all
+}
+
+/// The shard of a row that outlasts its merge: a count, a part of its feed, or a row of its outbox. `None` for any other row.
+#[must_use]
+pub fn shard_of_inheritable(key: &[u8]) -> Option<ShardId> {
+    use StateKind as Kind;
+    let is_inheritable = matches!(
+        Kind::of(key)?,
+        Kind::DayCounts
+            | Kind::ShadowCounts
+            | Kind::Retired
+            | Kind::FeedBounds
+            | Kind::FeedRow
+            | Kind::Outbox
+    );
+    let shard = ShardId(u32::from_be_bytes(*key.get(1..)?.first_chunk()?));
+    (is_inheritable && !shard.is_system()).then_some(shard)
 }
 
 /// The `[first, end)` key range of the citizens on this part of the ring.
@@ -850,7 +895,7 @@ pub fn fact_of(shard: ShardId, key: &[u8]) -> Option<Vec<u8>> {
 pub enum StateKind {
     /// The applied point of a group.
     Applied,
-    /// The log entry that last split a shard.
+    /// The log entry that last split a shard, or that has frozen it.
     LastSplit,
     /// The facts of a shard.
     Facts,

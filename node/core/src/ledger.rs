@@ -17,7 +17,7 @@
 //! | `register` | who is entitled, and the imports that say so |
 //! | `sites` | sites, devices, stock and books |
 //! | `reports` | reports, the feed and the audit log |
-//! | `upkeep` | erasure, splits, restores and repairs |
+//! | `upkeep` | erasure, splits, merges, restores and repairs |
 //! | `legacy` | what earlier cluster versions did |
 
 mod answer;
@@ -65,7 +65,9 @@ pub use sites::{
 };
 pub use upkeep::{
     erasure::Erasure,
+    heritage::Heritage,
     mending::{book_notes, changed_sales, mendings},
+    merge::merge,
     repair::{RefillPlan, RepairFacts},
     split::estimated_bytes,
 };

@@ -11,6 +11,7 @@ mod disks;
 mod goal;
 mod leaders;
 mod legacy;
+mod merges;
 mod nodes;
 mod operations;
 mod pepper;

@@ -71,10 +71,9 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         | CommandBody::UnlistSlip(_)
         | CommandBody::Split(_) => V::FIRST,
         CommandBody::CountChecks(_) => V::THIRD,
-        CommandBody::Reopen(_)
-        | CommandBody::Refill(_)
-        | CommandBody::RewindOutbox { .. }
-        | CommandBody::Sweep { .. } => V::FOURTH,
+        CommandBody::Reopen(_) | CommandBody::RewindOutbox { .. } | CommandBody::Sweep { .. } => {
+            V::FOURTH
+        }
         CommandBody::SettleSale(_) | CommandBody::BlockCards(_) => V::FIFTH,
         CommandBody::AcceptStock(_)
         | CommandBody::RebuildRecord(_)
@@ -85,10 +84,14 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         | CommandBody::SetImportGuards(_)
         | CommandBody::SetFeed { .. } => V::SIXTH,
         CommandBody::CountDeskWork(_) => V::SEVENTH,
+        CommandBody::Freeze(_) | CommandBody::AcknowledgeInherited { .. } => V::EIGHTH,
 
         // The version of the others depends on their content.
         CommandBody::RecordSale(RecordSale { sale, .. })
         | CommandBody::RecordSlip(RecordSlip { sale, .. }) => sale_since(sale),
+        CommandBody::Refill(refill) => {
+            needs(V::EIGHTH, !refill.predecessors.is_empty()).max(V::FOURTH)
+        }
         CommandBody::RecordLateSlip(slip) => sale_since(&slip.sale).max(V::FOURTH),
         CommandBody::ReviewLargeSale(review) => needs(V::SIXTH, review.original.is_some()),
         CommandBody::ReviewListedSlip(review) => {
@@ -234,6 +237,9 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
             | OperationKind::Balance
             | OperationKind::SplitShard(_)
             | OperationKind::SplitUntil { .. } => ClusterVersion::FIRST,
+            OperationKind::MergeShard { .. } | OperationKind::MergeUntil { .. } => {
+                ClusterVersion::EIGHTH
+            }
         },
         SettingChange::Defer { write, .. } => match write {
             DeferredWrite::Action(_)

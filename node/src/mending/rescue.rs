@@ -112,11 +112,13 @@ impl Keeper {
     }
 
     /// Pauses before the next attempt. That delays nothing else, because a new replica needs the leader too. Returns false at once
-    /// if a repair waits for the range on this node.
+    /// if a repair waits for the range on this node, or if the range's leader may need the vote of this node.
     async fn wait(&self, range: RingRange) -> bool {
         let system = &self.replicas.system;
-        let starts_here =
-            |it: &ShardInfo| it.pending_repair().is_some() && it.replica_on(system.this).is_some();
+        let starts_here = |it: &ShardInfo| {
+            let here = it.replica_on(system.this);
+            here.is_some_and(|own| it.pending_repair().is_some() || !it.refilling.contains(&own))
+        };
         if self.shards_in(range).iter().any(starts_here) {
             return false;
         }

@@ -8,6 +8,7 @@ use quorate_core::{CoreError, ledger};
 use quorate_proto::admin::ShardLoad;
 use quorate_proto::cluster::SystemCommand;
 use quorate_proto::ids::{Epoch, ShardId};
+use quorate_proto::limits::PROCESSOR_BUSY_PERCENT;
 
 use super::leaders::is_soon_elected;
 use crate::config::ShardLimits;
@@ -42,6 +43,14 @@ pub(crate) async fn run_growth_watch(
             .iter()
             .map(|(shard, it)| (*shard, it.load(earlier.get(shard))));
         system.loads.send_replace(loads.collect());
+        let map = system.views.borrow().clone();
+        let has_room = has_free_core(system.health.processor_percent())
+            || map.is_some_and(|it| it.view().has_idle_node());
+        // On busy machines, more shards sell less.
+        let limits = ShardLimits {
+            sales_per_second: limits.sales_per_second.filter(|_| has_room),
+            ..limits
+        };
         let outgrown = samples
             .iter()
             .filter(|(shard, sample)| sample.exceeds(limits, earlier.get(shard)));
@@ -59,6 +68,11 @@ pub(crate) async fn run_growth_watch(
             tracing::debug!(%shard, ?sample, ?reported, "a shard should be split");
         }
     }
+}
+
+/// Whether this node could run one more shard side by side with the others. Where it leads, it is the busiest of a shard's nodes.
+fn has_free_core(processor_percent: Option<u32>) -> bool {
+    processor_percent.is_none_or(|percent| percent < PROCESSOR_BUSY_PERCENT)
 }
 
 /// A shard at one moment.

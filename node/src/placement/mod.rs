@@ -10,6 +10,7 @@
 //! * `node` creates the replicas that the view places here, and deletes those that were replaced.
 //! * `reconciler` carries out the steps that a shard's leader takes for its group: members, leadership, range and
 //!   programs. It reports what the system shard waits for.
+//! * `merge` replaces the replicas of two shards by that of a new one.
 //! * `repair` starts a shard again with one replica, after an operator has given up the others.
 //! * `silence` reports nodes that do not answer, so that they are avoided and in the end replaced.
 //! * `completion` adds to the view what a new cluster version or a new build brings.
@@ -17,13 +18,14 @@
 //!
 //! Invariants: every step can be repeated, so an interrupted one is taken again by the same node or the next leader;
 //! no replica is created from a view that does not know this node's current disk; none is deleted before its group has
-//! committed members without it, or a repair has given it up.
+//! committed members without it, a repair has given it up, or a majority has the shard into which it is merged.
 
 mod address;
 mod completion;
 mod founding;
 mod growth;
 mod leaders;
+mod merge;
 #[cfg(test)]
 mod model_tests;
 mod node;
@@ -38,6 +40,7 @@ pub(crate) use completion::run_view_completion;
 pub(crate) use founding::run_founding;
 pub(crate) use growth::run_growth_watch;
 pub(crate) use leaders::run_leader_balance;
+pub(crate) use merge::run_merges;
 pub(crate) use node::run_replica_placement;
 pub(crate) use reconciler::{catch_up, start_reconciler};
 pub(crate) use registration::run_registration;

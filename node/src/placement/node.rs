@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
+use super::merge::{as_decided, follow_merges};
 use super::plan::{self, LocalNode};
 use super::repair::{follow_repairs, restarting_on};
 use crate::failure::{AFTER_REMOVAL, Cause, REMOVED};
@@ -28,7 +29,7 @@ pub(crate) async fn run_replica_placement(
             return system.failure.raise(error);
         }
         let known = view.borrow_and_update().clone();
-        if let Some(known) = known {
+        if let Some(known) = known.map(|it| as_decided(it, &replicas)) {
             if known.view().removed.contains(&(system.this, incarnation)) {
                 if !known.view().may_need_disk(system.this, incarnation) {
                     return system.failure.raise(Cause::new(
@@ -54,7 +55,7 @@ pub(crate) async fn run_replica_placement(
 async fn place_replicas(
     view: &ShardMap,
     incarnation: u64,
-    replicas: &ReplicaSet,
+    replicas: &Arc<ReplicaSet>,
     keeper: &Arc<Keeper>,
 ) -> Result<(), StorageError> {
     let node = replicas.system.this;
@@ -68,6 +69,7 @@ async fn place_replicas(
             replicas: here.collect(),
         }
     };
+    follow_merges(view, replicas, keeper).await?;
     follow_repairs(view, incarnation, replicas, keeper).await?;
     let mut surplus = plan::surplus_replicas(shards(), &local());
     surplus.extend(plan::outdated_replicas(view.view(), &local()));

@@ -112,9 +112,13 @@ impl Reconciler {
         }
     }
 
-    /// Reports this shard, which was split off and is not in the view yet, once a majority has an entry of this leader.
+    /// Reports this shard, which a split or a merge has started and is not in the view yet, once a majority has an entry of this leader.
     async fn report_split(&self) -> Duration {
         let new_shard = self.group.shard();
+        if self.group.frozen().is_some() {
+            // It is no longer in the view.
+            return limits::RECONCILE_IDLE_INTERVAL;
+        }
         let report = SystemCommand::SplitFinished { new_shard };
         match self.group.linearize().await.is_ok() && self.system.propose(report).await.is_ok() {
             true => limits::RECONCILE_INTERVAL,
@@ -348,7 +352,7 @@ pub(crate) async fn catch_up(group: Arc<Group>, system: Arc<System>) -> bool {
 }
 
 /// This replica's state or this node's clock cannot be used now.
-struct CannotPropose;
+pub(super) struct CannotPropose;
 
 /// The proposal with the range and programs that a data shard lacks; `None` if it has them.
 fn missing(
@@ -370,7 +374,7 @@ fn missing(
         .transpose()
 }
 
-fn proposal(
+pub(super) fn proposal(
     commands: Vec<Command>,
     group: &Group,
     system: &System,

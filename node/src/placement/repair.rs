@@ -12,6 +12,7 @@ use quorate_proto::ids::{Epoch, NodeId};
 use quorate_proto::repair::{Reopen, RepairSource, ShardRepair};
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 
+use super::merge;
 use crate::limits;
 use crate::mending::Keeper;
 use crate::raft::{FirstEntries, Group};
@@ -22,7 +23,7 @@ use crate::storage::StorageError;
 pub(super) async fn follow_repairs(
     view: &ShardMap,
     incarnation: u64,
-    replicas: &ReplicaSet,
+    replicas: &Arc<ReplicaSet>,
     keeper: &Arc<Keeper>,
 ) -> Result<(), StorageError> {
     let node = replicas.system.this;
@@ -84,8 +85,12 @@ async fn restart(
     view: &ShardMap,
     info: &ShardInfo,
     (repair, source): (ShardRepair, RepairSource),
-    replicas: &ReplicaSet,
+    replicas: &Arc<ReplicaSet>,
 ) -> Result<(), StorageError> {
+    if source == RepairSource::Replica && replicas.group(info.shard).is_none() {
+        let parts = merge::parts_of(info, view, replicas)?;
+        replicas.merge_for_repair(&parts, info).await?;
+    }
     let facts = match replicas.group(info.shard) {
         Some(group) if !info.has_given_up(group.replica()) => return Ok(()),
         Some(group) => Some(settled_facts(&group, replicas).await?),

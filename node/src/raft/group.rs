@@ -61,7 +61,7 @@ pub(crate) struct GroupParts {
     pub(crate) follower_lag_entries: u64,
     pub(crate) snapshots: Arc<SnapshotThrottle>,
     pub(crate) version: Arc<KnownVersion>,
-    /// Notified when a split or a snapshot may have changed the range of a replica.
+    /// Notified when a split, a merge or a snapshot may have changed the range of a replica.
     pub(crate) ranges_changed: Arc<Notify>,
     pub(crate) env: Env,
 }
@@ -441,10 +441,15 @@ impl Group {
         self.closing.load(Ordering::Relaxed)
     }
 
-    /// Stops the replica for good, and waits until nothing writes to its log or state. Returns the key ranges of its state.
-    pub(crate) async fn retire(&self) -> Result<Vec<KeyRange>, StorageError> {
+    /// Stops the replica for good, and waits until nothing writes to its log or state.
+    pub(crate) async fn stop(&self) {
         self.shutdown().await;
         self.state.released().await;
+    }
+
+    /// The same. Returns the key ranges of its state.
+    pub(crate) async fn retire(&self) -> Result<Vec<KeyRange>, StorageError> {
+        self.stop().await;
         // Otherwise a crash could undo a split, and leave rows that belong to no replica.
         self.state.flush().await?;
         let owned = owned_ranges(&StateView(&*self.state.engine), self.shard);

@@ -24,7 +24,7 @@ use super::group::Group;
 use super::snapshot::{SnapshotHead, SnapshotRefused, SnapshotSpool, undamaged};
 use super::types::{TypeConfig, Vote};
 use crate::limits;
-use crate::storage::Engine;
+use crate::storage::{Engine, StorageError};
 
 /// Finds the replica that a message is addressed to.
 pub(crate) trait FindGroup: Send + Sync + 'static {
@@ -33,6 +33,9 @@ pub(crate) trait FindGroup: Send + Sync + 'static {
 
     /// Changes whenever a replica was opened.
     fn openings(&self) -> watch::Receiver<()>;
+
+    /// Whether this node still has a replica of one of these shards, running or not.
+    fn has_any(&self, shards: &[ShardId]) -> Result<bool, StorageError>;
 }
 
 /// The receiving side of one connection.
@@ -337,6 +340,11 @@ pub(crate) async fn receive_snapshot(
         return Err(SnapshotRefused::Replica(
             "it is from before a split".to_owned(),
         ));
+    }
+    // Deleting that replica would delete rows of this snapshot.
+    if groups.has_any(&spool.check().predecessors)? {
+        let why = "a shard that was merged into it is still here";
+        return Err(SnapshotRefused::Replica(why.to_owned()));
     }
     if let Some(split) = spool.check().last_split {
         let applied = group.apply_logged_split(head.vote, split).await;

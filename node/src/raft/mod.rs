@@ -17,6 +17,7 @@ mod handover;
 mod inbound;
 mod log;
 mod members;
+mod merge;
 mod network;
 mod observe;
 #[cfg(test)]
@@ -44,6 +45,7 @@ pub(crate) use election::Duty;
 pub(crate) use group::{CheckedProposal, Group, GroupParts, Pending, Proposed, ReadRefused};
 pub(crate) use inbound::{FindGroup, Inbound, receive_snapshot};
 pub(crate) use members::{MemberChange, Members};
+pub(crate) use merge::{merge_frozen, merge_logs};
 pub use observe::{LogPosition, ObservedEntry, ObservedReplica, ObservedState};
 pub use peer::PeerUnreachable;
 pub(crate) use peer::{NO_REPLICA, PeerNetwork, PeerSession, Route, SessionSender, SessionUse};

@@ -25,18 +25,26 @@ pub struct OutboxBounds {
     pub acknowledged: u64,
     /// The last deleted row.
     pub trimmed: u64,
+    /// The unacknowledged rows in the outboxes of the shards that were merged into this one.
+    pub inherited: u64,
 }
 
 impl OutboxBounds {
-    /// Number of unacknowledged rows.
-    pub(crate) fn pending(&self) -> u64 {
-        self.newest.saturating_sub(self.acknowledged)
+    /// Number of unacknowledged rows, with the inherited ones.
+    #[must_use]
+    pub fn pending(&self) -> u64 {
+        self.newest.saturating_sub(self.acknowledged) + self.inherited
     }
 }
 
 impl From<&ShardFacts> for OutboxBounds {
     fn from(facts: &ShardFacts) -> Self {
+        let inherited = facts
+            .heritage
+            .iter()
+            .flat_map(|it| it.predecessors.values());
         Self {
+            inherited: inherited.map(|it| Self::from(it).pending()).sum(),
             newest: facts.outbox_rows,
             acknowledged: facts.outbox_acknowledged,
             trimmed: facts.outbox_trimmed,
@@ -47,6 +55,8 @@ impl From<&ShardFacts> for OutboxBounds {
 /// In-memory figures about one replica's outbox and changed sites.
 pub(crate) struct ReplicaStats {
     group: ShardId,
+    /// On the node's monotonic clock.
+    opened_at: Duration,
     outbox: watch::Sender<OutboxBounds>,
     marks: Mutex<VecDeque<Mark>>,
     subscribers: Mutex<Vec<Weak<Subscriber>>>,
@@ -95,6 +105,7 @@ impl ReplicaStats {
     pub(super) fn open(group: ShardId, outbox: OutboxBounds, now: Duration) -> Self {
         let stats = Self {
             group,
+            opened_at: now,
             outbox: watch::Sender::new(outbox),
             marks: Mutex::default(),
             subscribers: Mutex::default(),
@@ -108,8 +119,11 @@ impl ReplicaStats {
         self.outbox.subscribe()
     }
 
-    /// Age of the oldest unacknowledged row; zero if there is none.
+    /// Age of the oldest unacknowledged row; zero if there is none. Inherited rows count from the opening of the replica.
     pub(crate) fn lag(&self, now: Duration) -> Duration {
+        if self.outbox.borrow().inherited > 0 {
+            return now.saturating_sub(self.opened_at);
+        }
         let marks = self.marks.lock();
         marks
             .front()

@@ -15,9 +15,17 @@ use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
 use super::codec::{AppliedPoint, applied_to_proto, log_id_to_proto};
 use super::group::Group;
 use super::replica_state::read_point;
-use super::types::{LeaderId, LogId, Membership, StoredMembership, TypeConfig, Vote};
+use super::types::{
+    LeaderId, LogId, MemberAddress, Membership, StoredMembership, TypeConfig, Vote,
+};
 use crate::limits;
 use crate::storage::{Engine, StorageError};
+
+/// In the id at which a new group starts.
+pub(super) const NO_LEADER: LeaderId = LeaderId {
+    term: 0,
+    node_id: 0,
+};
 
 /// Writes the first applied point of `new_shard`, which the entry `split` of `shard` has split off.
 pub(super) fn write_start(
@@ -27,33 +35,38 @@ pub(super) fn write_start(
     split: LogId,
     members: &Membership,
 ) {
-    let voters: BTreeSet<u64> = members.voter_ids().collect();
-    let nodes = members
-        .nodes()
-        .filter(|(replica, _)| voters.contains(replica));
-    let nodes: BTreeMap<_, _> = nodes.map(|(replica, node)| (*replica, *node)).collect();
-    let log_id = Some(LogId {
-        leader_id: LeaderId {
-            term: 0,
-            node_id: 0,
-        },
-        index: split.index,
-    });
-    let start = AppliedPoint {
-        log_id,
-        membership: StoredMembership::new(log_id, nodes.into()),
-    };
-    overlay.put(
-        keys::applied(new_shard),
-        codec::seal(&applied_to_proto(&start)),
-    );
-    overlay.put(
-        keys::last_split(shard),
-        codec::seal(&log_id_to_proto(&split)),
-    );
+    let log_id = LogId::new(NO_LEADER, split.index);
+    write_first_point(overlay, new_shard, log_id, voters_of(members));
+    note_last(overlay, shard, split);
 }
 
-/// The replica that a split has prepared on this node; `None` if the node had no vote in the old group.
+/// Notes the entry that has split or frozen a shard.
+pub(super) fn note_last(overlay: &mut Overlay<'_>, shard: ShardId, entry: LogId) {
+    let entry = codec::seal(&log_id_to_proto(&entry));
+    overlay.put(keys::last_split(shard), entry);
+}
+
+/// Writes the applied point of a group that has no log yet.
+pub(super) fn write_first_point(
+    overlay: &mut Overlay<'_>,
+    shard: ShardId,
+    log_id: LogId,
+    voters: BTreeMap<u64, MemberAddress>,
+) {
+    let start = AppliedPoint {
+        log_id: Some(log_id),
+        membership: StoredMembership::new(Some(log_id), voters.into()),
+    };
+    overlay.put(keys::applied(shard), codec::seal(&applied_to_proto(&start)));
+}
+
+pub(super) fn voters_of(members: &Membership) -> BTreeMap<u64, MemberAddress> {
+    let voters: BTreeSet<u64> = members.voter_ids().collect();
+    let nodes = members.nodes().map(|(replica, node)| (*replica, *node));
+    nodes.filter(|(it, _)| voters.contains(it)).collect()
+}
+
+/// The replica that a split or a merge has prepared on this node; `None` if the node had no vote in the old group.
 pub(crate) fn prepared_replica(
     engine: &dyn Engine,
     new_shard: ShardId,

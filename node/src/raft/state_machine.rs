@@ -42,6 +42,7 @@ pub(crate) struct StateMachine {
 pub(super) struct Decided {
     applied: Applied,
     is_checkpoint: bool,
+    has_frozen: bool,
     /// The shards that were split off.
     pub(super) new_shards: Vec<ShardId>,
 }
@@ -91,6 +92,9 @@ impl StateMachine {
                     )
                     .map_err(|e| self.not_applied(entry.log_id.index, &e))?;
                     is_checkpoint = decided.is_checkpoint;
+                    if decided.has_frozen {
+                        split::note_last(&mut overlay, self.state.group, entry.log_id);
+                    }
                     for new_shard in decided.new_shards {
                         let (shard, members) = (self.state.group, point.membership.membership());
                         split::write_start(&mut overlay, shard, new_shard, entry.log_id, members);
@@ -162,6 +166,7 @@ fn apply(
         return Ok(Decided {
             applied: Applied::System(outcome),
             is_checkpoint: command == SystemCommand::ChangeSetting(SettingChange::Checkpoint),
+            has_frozen: false,
             new_shards: Vec::new(),
         });
     }
@@ -172,11 +177,15 @@ fn apply(
         ledger::apply_batch_unanswered(overlay, group, proposal.version, &batch)?
     };
     let decided = batch.commands.iter().zip(&outcomes);
+    let has_frozen = decided.clone().any(|(it, outcome)| {
+        matches!((&it.body, outcome), (CommandBody::Freeze(_), Outcome::Done))
+    });
     let new_shards = decided.filter_map(|(command, outcome)| match (&command.body, outcome) {
         (CommandBody::Split(split), Outcome::Done) => Some(split.new_shard),
         _ => None,
     });
     Ok(Decided {
+        has_frozen,
         new_shards: new_shards.collect(),
         is_checkpoint: batch.has_checkpoint(),
         applied: Applied::Ledger(outcomes),

@@ -9,6 +9,7 @@ use openraft::EntryPayload;
 use quorate_core::version::SUPPORTED;
 use quorate_core::{Overlay, ReadError, StateReader as _, VisitRow, codec, keys};
 use quorate_proto::ids::ShardId;
+use quorate_proto::version::SupportedVersions;
 
 use super::codec::{AppliedPoint, applied_to_proto, decode_entry};
 use super::observe::{LogPosition, position};
@@ -45,7 +46,7 @@ pub(crate) fn pending_splits(
     engine: &dyn Engine,
     group: ShardId,
 ) -> Result<Vec<ShardId>, StorageError> {
-    Ok(replay(&StateView(engine), group)?.new_shards)
+    Ok(replay(&StateView(engine), group, SUPPORTED)?.new_shards)
 }
 
 /// Calls `visit` for every row of `shard`, in key order, as they are after the last entry of `group`: the same shard, or the one
@@ -57,7 +58,7 @@ pub(crate) fn read_to_last_entry(
     visit: VisitRow<'_>,
 ) -> Result<Option<String>, ReadError> {
     let view = StateView(engine);
-    let replayed = replay(&view, group).map_err(ReadError::new)?;
+    let replayed = replay(&view, group, SUPPORTED).map_err(ReadError::new)?;
     for (first, end) in owned_ranges(&replayed.state, shard)? {
         replayed.state.scan(&first, &end, &mut *visit)?;
     }
@@ -65,14 +66,19 @@ pub(crate) fn read_to_last_entry(
 }
 
 /// The result of applying the rest of a log.
-struct Replayed<'v> {
-    state: Overlay<'v>,
-    new_shards: Vec<ShardId>,
+pub(super) struct Replayed<'v> {
+    pub(super) state: Overlay<'v>,
+    pub(super) new_shards: Vec<ShardId>,
     /// Why later entries could not be applied.
-    not_applied: Option<String>,
+    pub(super) not_applied: Option<String>,
 }
 
-fn replay<'v>(view: &'v StateView<'_>, group: ShardId) -> Result<Replayed<'v>, StorageError> {
+/// Applies the rest of a log in memory.
+pub(super) fn replay<'v>(
+    view: &'v StateView<'_>,
+    group: ShardId,
+    supported: SupportedVersions,
+) -> Result<Replayed<'v>, StorageError> {
     let engine = view.0;
     let mut point = read_point(engine, group)?;
     let (first, end) = entries_after(engine, group, &point)?;
@@ -89,7 +95,7 @@ fn replay<'v>(view: &'v StateView<'_>, group: ShardId) -> Result<Replayed<'v>, S
         }
         if let EntryPayload::Normal(proposal) = &entry.payload {
             let mut decided = Overlay::new(&overlay);
-            let result = decide(group, &mut decided, SUPPORTED, proposal, false)
+            let result = decide(group, &mut decided, supported, proposal, false)
                 .map_err(|error| StorageError::new(ACTION, format!("entry {next}: {error}")))?;
             for new_shard in result.new_shards {
                 split::write_start(

@@ -116,26 +116,48 @@ fn dispatch(
     received_at: Duration,
     is_behind: bool,
 ) {
-    let Some(requests) = replicas.requests(ShardId::new(command.shard)) else {
-        match command.body {
-            // The echo shows the gateway that large frames also pass in this direction.
-            Some(shard_command::Body::Query(answer)) if command.shard == PROBE_SHARD.get() => {
-                reply.answer(shard_reply::Body::Query(QueryReply {
-                    answer,
-                    ..QueryReply::default()
-                }));
-            }
-            _ => reply.refuse(refusal::Kind::WrongShard, None),
-        }
-        return;
-    };
-    if is_behind {
+    let shard = ShardId::new(command.shard);
+    let requests = replicas.requests(shard);
+    if is_behind && let Some(requests) = &requests {
         requests.note_backlog(received_at);
     }
     let deadline = received_at + Duration::from_millis(command.time_left_ms.into());
-    match command.body {
-        Some(shard_command::Body::Write(write)) => {
-            match decode_command(Epoch::new(command.epoch), &write) {
+    let epoch = Epoch::new(command.epoch);
+    let query_with = |reply: ReplyTo, query: &[u8]| match encoding::decode("query", query) {
+        Ok(query) => Some(PendingQuery {
+            query,
+            epoch,
+            deadline,
+            reply,
+        }),
+        Err(error) => {
+            reply.malformed(error);
+            None
+        }
+    };
+    match (command.body, requests) {
+        // The echo shows the gateway that large frames also pass in this direction.
+        (Some(shard_command::Body::Query(answer)), None) if shard == PROBE_SHARD => {
+            reply.answer(shard_reply::Body::Query(QueryReply {
+                answer,
+                ..QueryReply::default()
+            }));
+        }
+        (Some(shard_command::Body::Query(query)), _)
+            if command.any_replica && !shard.is_system() =>
+        {
+            if let Some(pending) = query_with(reply, &query) {
+                answer_unconfirmed(replicas, shard, pending);
+            }
+        }
+        (_, None) => reply.refuse(refusal::Kind::WrongShard, None),
+        (Some(shard_command::Body::Query(query)), Some(requests)) => {
+            if let Some(pending) = query_with(reply, &query) {
+                requests.submit_query(pending);
+            }
+        }
+        (Some(shard_command::Body::Write(write)), Some(requests)) => {
+            match decode_command(epoch, &write) {
                 Ok(command) => requests.submit_command(PendingCommand {
                     command,
                     bytes: write.len(),
@@ -145,23 +167,7 @@ fn dispatch(
                 Err(error) => reply.malformed(error),
             }
         }
-        Some(shard_command::Body::Query(query)) => match encoding::decode("query", &query) {
-            Ok(query) => {
-                let pending = PendingQuery {
-                    query,
-                    epoch: Epoch::new(command.epoch),
-                    deadline,
-                    reply,
-                };
-                if command.any_replica {
-                    answer_unconfirmed(replicas, ShardId::new(command.shard), pending);
-                } else {
-                    requests.submit_query(pending);
-                }
-            }
-            Err(error) => reply.malformed(error),
-        },
-        None => reply.malformed("the command is empty"),
+        (None, Some(_)) => reply.malformed("the command is empty"),
     }
 }
 

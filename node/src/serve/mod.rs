@@ -146,12 +146,14 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
     }
 }
 
-/// Whether a node has a replica of a shard, or of the one from which it is being split off.
+/// Whether a node has a replica of a shard, or of those from which it is being split off or merged.
 fn hosts(view: &ClusterView, node: NodeId, shard: ShardId) -> bool {
-    view.shards.iter().any(|info| {
-        let is_split_off = info.splitting.is_some_and(|split| split.new_shard == shard);
-        (info.shard == shard || is_split_off) && info.replica_on(node).is_some()
-    })
+    let merge = view.merging.as_ref().filter(|it| it.new_shard == shard);
+    merge.is_some_and(|it| it.replica_on(node).is_some())
+        || view.shards.iter().any(|info| {
+            let is_split_off = info.splitting.is_some_and(|split| split.new_shard == shard);
+            (info.shard == shard || is_split_off) && info.replica_on(node).is_some()
+        })
 }
 
 /// Returns `None` if the sender's version has fields that this node does not know. The delivery is then not applied.

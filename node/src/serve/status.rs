@@ -39,6 +39,7 @@ impl RunningNode {
             disk_full: health.condition().disk_full,
             disk_free_bytes: health.free_bytes().unwrap_or(0),
             disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
+            processor_percent: health.processor_percent(),
             links: system.links(),
             sync_us: micros(health.lasting_sync()),
             ..StatusResponse::default()

@@ -8,11 +8,14 @@
 //!
 //! A replica is deleted in an order that survives a power cut: its row is marked, its state is deleted, and then its log
 //! together with the mark. A node that starts with a marked row finishes the work and does not open the replica.
+//!
+//! A merge replaces the states of two replicas before their rows are marked. In between, they count as deleted.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_core::{codec, keys, ledger};
+use quorate_core::ledger::{self, ShardFacts};
+use quorate_core::{codec, keys};
 use quorate_proto::ids::{Epoch, ReplicaId, RingPosition, ShardId};
 use quorate_proto::ring::RingRange;
 use quorate_proto::storage as pb;
@@ -48,8 +51,10 @@ impl Hosted {
 /// The replicas to open. Finishes deletions that were interrupted.
 pub(super) async fn recorded(parts: &GroupParts) -> Result<Vec<Hosted>, StorageError> {
     let mut replicas = Vec::new();
+    let merged = just_merged(&*parts.engine)?;
     for (shard, row) in rows(&*parts.engine)? {
         match row.deleted {
+            false if merged.contains(&shard) => {}
             false => replicas.push(Hosted::from_row(shard, &row)),
             true if row.clears.is_empty() => {}
             true => finish_deletion(parts, shard, row).await?,
@@ -60,14 +65,17 @@ pub(super) async fn recorded(parts: &GroupParts) -> Result<Vec<Hosted>, StorageE
 
 /// The shards with data on a disk. Writes nothing.
 pub(crate) fn stored_shards(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
-    let kept = rows(engine)?.into_iter().filter(|(_, row)| !row.deleted);
+    let merged = just_merged(engine)?;
+    let is_kept =
+        |(shard, row): &(ShardId, pb::HostedReplica)| !row.deleted && !merged.contains(shard);
+    let kept = rows(engine)?.into_iter().filter(is_kept);
     Ok(kept
         .map(|(shard, _)| shard)
         .chain(split_off(engine)?)
         .collect())
 }
 
-/// The shards that a split has given a state on this disk, and that have no replica here yet.
+/// The shards that a split or a merge has given a state on this disk, and that have no replica here yet.
 pub(super) fn split_off(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
     let mut shards = Vec::new();
     let mut last = ShardId::SYSTEM;
@@ -77,28 +85,64 @@ pub(super) fn split_off(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageErro
         let Some(shard) = key.and_then(|key| keys::shard_of_fact(&key)) else {
             return Ok(shards);
         };
-        if read(engine, shard)?.is_none_or(|row| row.deleted && row.clears.is_empty()) {
+        // A merged shard leaves rows, but no facts.
+        if read(engine, shard)?.is_none_or(|row| row.deleted && row.clears.is_empty())
+            && engine.get(Family::State, &keys::facts(shard))?.is_some()
+        {
             shards.push(shard);
         }
         last = shard;
     }
 }
 
-/// The range and epoch in the state of a shard.
-pub(super) fn stored_range(
+/// The shards whose states a merge has replaced by one that has no replica yet.
+fn just_merged(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
+    let mut merged = Vec::new();
+    for shard in split_off(engine)? {
+        merged.extend(stored_facts(engine, shard)?.predecessors());
+    }
+    Ok(merged)
+}
+
+/// The facts in the state of a shard.
+pub(super) fn stored_facts(
     engine: &dyn Engine,
     shard: ShardId,
-) -> Result<(Option<RingRange>, Epoch), StorageError> {
-    let facts = ledger::facts(&StateView(engine), shard)
-        .map_err(|e| StorageError::new("reading the range of a shard", e))?;
-    Ok((facts.range, facts.epoch))
+) -> Result<ShardFacts, StorageError> {
+    ledger::facts(&StateView(engine), shard)
+        .map_err(|e| StorageError::new("reading the range of a shard", e))
+}
+
+/// The writes that mark the replicas of merged shards as deleted. Their logs stay until [`delete_log`], or the next start.
+pub(super) fn mark_merged(
+    engine: &dyn Engine,
+    shards: impl Iterator<Item = ShardId>,
+) -> Result<Vec<RowOp>, StorageError> {
+    let mut marks = Vec::new();
+    for shard in shards {
+        if let Some(row) = read(engine, shard)?.filter(|row| !row.deleted) {
+            // No row is left in this range. Without one, the deletion would count as finished.
+            let facts = (keys::applied(shard), keys::facts(shard));
+            let row = marked(ReplicaId::new(row.replica), vec![facts]);
+            marks.push(RowOp::Put(keys::raft::replica(shard), codec::seal(&row)));
+        }
+    }
+    Ok(marks)
+}
+
+/// Deletes the log of a replica that was merged.
+pub(super) async fn delete_log(parts: &GroupParts, shard: ShardId) -> Result<(), StorageError> {
+    match read(&*parts.engine, shard)?.filter(|row| row.deleted) {
+        Some(row) => finish_deletion(parts, shard, row).await,
+        None => Ok(()),
+    }
 }
 
 /// The part of the ring that each shard may write to on this node.
 pub(super) fn claims(engine: &dyn Engine) -> Result<BTreeMap<ShardId, RingRange>, StorageError> {
     let mut claims = BTreeMap::new();
     for (shard, row) in rows(engine)?.iter().filter(|(_, row)| !row.deleted) {
-        let (stored, _) = stored_range(engine, *shard)?;
+        let stored = stored_facts(engine, *shard)?.range;
         // An unfinished installation may clear the replica's old range again.
         let installs = engine
             .get(Family::Log, &keys::raft::installing(*shard))?
@@ -110,7 +154,11 @@ pub(super) fn claims(engine: &dyn Engine) -> Result<BTreeMap<ShardId, RingRange>
     }
     // Read last, so that a range that is split off meanwhile is not missed.
     for shard in split_off(engine)? {
-        claims.extend(stored_range(engine, shard)?.0.map(|claim| (shard, claim)));
+        claims.extend(
+            stored_facts(engine, shard)?
+                .range
+                .map(|claim| (shard, claim)),
+        );
     }
     Ok(claims)
 }
@@ -163,16 +211,7 @@ pub(super) async fn delete(
     replica: ReplicaId,
     owned: Vec<KeyRange>,
 ) -> Result<(), StorageError> {
-    let clears = owned.into_iter().map(|(first, end)| pb::KeyRange {
-        first: first.into(),
-        end: end.into(),
-    });
-    let row = pb::HostedReplica {
-        replica: replica.get(),
-        deleted: true,
-        clears: clears.collect(),
-        ..pb::HostedReplica::default()
-    };
+    let row = marked(replica, owned);
     write(parts, shard, &row, Vec::new()).await?;
     finish_deletion(parts, shard, row).await
 }
@@ -181,16 +220,24 @@ pub(super) async fn delete(
 pub(super) async fn discard(
     parts: &GroupParts,
     shard: ShardId,
-    range: Option<RingRange>,
+    owned: Vec<KeyRange>,
 ) -> Result<(), StorageError> {
     let last = read(&*parts.engine, shard)?.map_or(0, |row| row.replica);
-    delete(
-        parts,
-        shard,
-        ReplicaId::new(last),
-        keys::ranges(shard, range),
-    )
-    .await
+    delete(parts, shard, ReplicaId::new(last), owned).await
+}
+
+/// The row of a replica whose deletion has begun.
+fn marked(replica: ReplicaId, owned: Vec<KeyRange>) -> pb::HostedReplica {
+    let clears = owned.into_iter().map(|(first, end)| pb::KeyRange {
+        first: first.into(),
+        end: end.into(),
+    });
+    pb::HostedReplica {
+        replica: replica.get(),
+        deleted: true,
+        clears: clears.collect(),
+        ..pb::HostedReplica::default()
+    }
 }
 
 async fn finish_deletion(

@@ -91,11 +91,24 @@ fn end_step(queries: &mut [PendingQuery], name: &'static str) {
     }
 }
 
-/// Answers a query from what this replica has applied, which may be less than its shard has committed.
+/// Answers a query from what this replica has applied, which may be less than its shard has committed. Of a merged shard, only the log is left.
 pub(crate) fn answer_unconfirmed(replicas: &ReplicaSet, shard: ShardId, query: PendingQuery) {
-    match replicas.group(shard) {
-        Some(group) => answer_or_refuse(&group, vec![query], Ok(()), None, &replicas.system),
-        None => query.reply.refuse(refusal::Kind::WrongShard, None),
+    if let Some(group) = replicas.group(shard) {
+        return answer_or_refuse(&group, vec![query], Ok(()), None, &replicas.system);
+    }
+    let (Some(merged), Query::Log { after }) = (replicas.merged_group(shard), &query.query) else {
+        return query.reply.refuse(refusal::Kind::WrongShard, None);
+    };
+    match merged.last_run(*after) {
+        Ok(run) => query.reply.answer(shard_reply::Body::Query(QueryReply {
+            term: 0,
+            log_index: run.as_ref().map_or(0, |run| run.last().index),
+            answer: encoding::encode(&Answer::Log(run)).into(),
+        })),
+        Err(error) => {
+            query.reply.refuse(refusal::Kind::NotLeader, None);
+            replicas.system.failure.raise(error);
+        }
     }
 }
 

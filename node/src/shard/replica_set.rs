@@ -3,6 +3,8 @@
 //! Invariants: a replica is recorded on disk, synced, before it is opened; its id is never used for another replica, and
 //! not for the same one after it was deleted; no two replicas claim the same position of the ring.
 
+mod merge;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,6 +12,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::{StreamExt as _, stream};
 use parking_lot::RwLock;
 use quorate_proto::ids::{NodeId, ReplicaId, ShardId};
+use quorate_proto::internal::MergeStage;
 use quorate_proto::ring::RingRange;
 use tokio::sync::{Semaphore, oneshot, watch};
 
@@ -38,6 +41,10 @@ pub(crate) struct ReplicaSet {
     on_open: fn(Arc<Group>, Arc<System>),
     catch_up: CatchUp,
     replicas: RwLock<BTreeMap<ShardId, OpenReplica>>,
+    /// Stopped replicas of merged shards, whose logs an archiver may still need.
+    merged: RwLock<BTreeMap<ShardId, Arc<Group>>>,
+    /// The new shard of the last merge in which this node has had a part, and how far it has come.
+    merge_stage: watch::Sender<(ShardId, MergeStage)>,
     leaders: watch::Sender<Leaders>,
     openings: watch::Sender<()>,
     /// Held while a replica is created or deleted. Closed on shutdown.
@@ -67,6 +74,8 @@ impl ReplicaSet {
             on_open,
             catch_up,
             replicas: RwLock::default(),
+            merged: RwLock::default(),
+            merge_stage: watch::Sender::new((ShardId::SYSTEM, MergeStage::Unspecified)),
             leaders: watch::Sender::default(),
             openings: watch::Sender::default(),
             creation: Semaphore::new(1),
@@ -171,16 +180,21 @@ impl ReplicaSet {
         Ok(range.is_some_and(|range| claims.values().any(|claim| claim.overlaps(range))))
     }
 
-    /// Completes when a split, a snapshot or a deletion may have changed the claims. Only one task may wait for it.
+    /// Completes when a split, a merge, a snapshot or a deletion may have changed the claims. Only one task may wait for it.
     pub(crate) async fn ranges_changed(&self) {
         self.parts.ranges_changed.notified().await;
     }
 
-    /// Opens the replicas that splits have prepared. If a crash interrupts it, repeating the call finishes the work.
+    /// Opens the replicas that splits and merges have prepared. If a crash interrupts it, repeating the call finishes the work.
     pub(crate) async fn open_split_off(&self) -> Result<(), StorageError> {
-        let Ok(_creating) = self.creation.acquire().await else {
-            return Ok(());
-        };
+        match self.creation.acquire().await {
+            Ok(_creating) => self.open_prepared().await,
+            Err(_closed) => Ok(()),
+        }
+    }
+
+    /// The same for a caller that holds `creation`.
+    async fn open_prepared(&self) -> Result<(), StorageError> {
         let engine = &*self.parts.engine;
         let shards = hosted::split_off(engine)?;
         if shards.is_empty() {
@@ -189,7 +203,9 @@ impl ReplicaSet {
         // The log of a new group cannot rebuild the state from which it starts.
         let durable = self.flush().await?;
         for shard in shards {
-            let (range, epoch) = hosted::stored_range(engine, shard)?;
+            let facts = hosted::stored_facts(engine, shard)?;
+            let (range, epoch) = (facts.range, facts.epoch);
+            let merged = hosted::mark_merged(engine, facts.predecessors())?;
             let replica = prepared_replica(engine, shard, self.system.this)?;
             match replica.map(|replica| Hosted {
                 shard,
@@ -197,14 +213,14 @@ impl ReplicaSet {
                 range,
                 epoch,
             }) {
-                Some(new) if hosted::record(&self.parts, new).await? => {
-                    tracing::info!(%shard, replica = %new.replica, "opening a replica after a split");
+                Some(new) if hosted::record_with(&self.parts, new, merged).await? => {
+                    tracing::info!(%shard, replica = %new.replica, "opening the replica of a new shard");
                     let group = self.open(new).await?;
                     if self.leads_split_into(shard) {
                         group.campaign().await;
                     }
                 }
-                _ => hosted::discard(&self.parts, shard, range).await?,
+                _ => hosted::discard(&self.parts, shard, facts.key_ranges(shard)).await?,
             }
         }
         for (group, point) in durable {
@@ -415,7 +431,7 @@ impl ReplicaSet {
     }
 
     /// Whether [`ReplicaSet::shutdown`] has stopped the replicas, or is doing so.
-    pub(super) fn has_stopped(&self) -> bool {
+    pub(crate) fn has_stopped(&self) -> bool {
         self.creation.is_closed()
     }
 
@@ -436,6 +452,7 @@ impl ReplicaSet {
             self.system.failure.raise(error);
         }
         self.replicas.write().clear();
+        self.merged.write().clear();
     }
 }
 
@@ -446,6 +463,10 @@ impl FindGroup for ReplicaSet {
 
     fn openings(&self) -> watch::Receiver<()> {
         self.openings.subscribe()
+    }
+
+    fn has_any(&self, shards: &[ShardId]) -> Result<bool, StorageError> {
+        Ok(!shards.is_empty() && self.claims()?.keys().any(|it| shards.contains(it)))
     }
 }
 

@@ -20,7 +20,8 @@ use quorate_proto::internal::{
     StatusResponse, WatchRequest, WatchSitesRequest,
 };
 use quorate_proto::internal::{
-    CompareSalesRequest, CompareSalesResponse, KeptSalesRequest, KeptSalesResponse,
+    AwaitMergeRequest, AwaitMergeResponse, CompareSalesRequest, CompareSalesResponse,
+    KeptSalesRequest, KeptSalesResponse,
 };
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Response, Status, Streaming};
@@ -243,6 +244,16 @@ impl Cluster for Services {
             .repair_system(&repair)
             .map_err(Status::failed_precondition)?;
         Ok(Response::new(RepairSystemResponse { number }))
+    }
+
+    async fn await_merge(
+        &self,
+        request: Request<AwaitMergeRequest>,
+    ) -> Result<Response<AwaitMergeResponse>, Status> {
+        self.member(&request)?;
+        Ok(Response::new(
+            self.node.await_merge(request.into_inner()).await,
+        ))
     }
 
     async fn compare_sales(

@@ -70,7 +70,7 @@ fn method(path: &str) -> Option<(Kind, &'static [&'static str])> {
         "Cluster/Activity" | "Cluster/KeepCheckpoints" => (Kind::Question, &[GATEWAY]),
         "Cluster/Inventory" | "Cluster/KeptSales" => (Kind::Question, &[GATEWAY]),
         "Cluster/RepairSystem" => (Kind::Change, &[GATEWAY]),
-        "Cluster/CompareSales" => (Kind::Change, &[NODE]),
+        "Cluster/CompareSales" | "Cluster/AwaitMerge" => (Kind::Change, &[NODE]),
         "Cluster/ReportActivity" => (Kind::Report, &[GATEWAY]),
         "Cluster/ProposeSystem" | "Cluster/AllowFounding" => (Kind::Change, &[GATEWAY]),
         "Cluster/ProposeForNode" | "Cluster/DeliverStock" => (Kind::Change, &[NODE]),

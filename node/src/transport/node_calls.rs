@@ -22,9 +22,10 @@ use quorate_proto::ids::NodeId;
 use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::{
-    CallBackRequest, CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse,
-    DeliverStockRequest, DeliverStockResponse, IdentifyRequest, NodeProcess, PeerFrame,
-    ProposeForNodeRequest, SnapshotFrame, SnapshotReply, WatchRequest,
+    AwaitMergeRequest, AwaitMergeResponse, CallBackRequest, CallBackResponse, ClusterEvent,
+    CompareSalesRequest, CompareSalesResponse, DeliverStockRequest, DeliverStockResponse,
+    IdentifyRequest, NodeProcess, PeerFrame, ProposeForNodeRequest, SnapshotFrame, SnapshotReply,
+    WatchRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
@@ -280,6 +281,22 @@ impl Calls for NodeCalls {
                 .await
                 .map_err(|_| SystemError::Unavailable)?;
             Ok(until_lost(events.into_inner()))
+        }
+        .boxed()
+    }
+
+    fn await_merge(
+        &self,
+        node: NodeId,
+        request: AwaitMergeRequest,
+    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
+        let shared = Arc::clone(&self.shared);
+        async move {
+            let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
+            let unanswered = Unanswered(&shared, node);
+            let answered = client.await_merge(request).await.map_err(refused(node))?;
+            std::mem::forget(unanswered);
+            Ok(answered.into_inner())
         }
         .boxed()
     }

@@ -9,9 +9,10 @@ use quorate_proto::internal::cluster_client::ClusterClient;
 use quorate_proto::internal::peer_client::PeerClient;
 use quorate_proto::internal::shard_client::ShardClient;
 use quorate_proto::internal::{
-    ActivityRequest, AuditStockRequest, CallBackRequest, CompareSalesRequest, DeliverStockRequest,
-    DigestRequest, IdentifyRequest, KeepCheckpointsRequest, KeptSalesRequest, PeerFrame,
-    ProposeForNodeRequest, ProposeSystemRequest, StatusRequest, WatchRequest, WatchSitesRequest,
+    ActivityRequest, AuditStockRequest, AwaitMergeRequest, CallBackRequest, CompareSalesRequest,
+    DeliverStockRequest, DigestRequest, IdentifyRequest, KeepCheckpointsRequest, KeptSalesRequest,
+    PeerFrame, ProposeForNodeRequest, ProposeSystemRequest, StatusRequest, WatchRequest,
+    WatchSitesRequest,
 };
 use quorate_proto::status::{ErrorReason, reason_of};
 use quorate_proto::version::SupportedVersions;
@@ -114,6 +115,10 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
             refused(calls.compare_sales(CompareSalesRequest::default()).await),
         ),
         (
+            "AwaitMerge",
+            refused(calls.await_merge(AwaitMergeRequest::default()).await),
+        ),
+        (
             "KeptSales",
             refused(calls.kept_sales(KeptSalesRequest::default()).await),
         ),
@@ -177,6 +182,7 @@ async fn each_role_may_only_make_its_own_calls() {
         "ProposeForNode",
         "DeliverStock",
         "CompareSales",
+        "AwaitMerge",
         "Peer/Exchange",
         "InstallSnapshot",
         "Identify",

@@ -1,12 +1,13 @@
 //! Time, randomness and task spawning, passed explicitly as an [`Env`] so that a simulator can replace them.
 //!
-//! Only the implementations in `system` and `background` use the operating system's clock, random generator and threads and
+//! Only the implementations in `system`, `background` and `processor` use the operating system's clock, random generator and threads and
 //! the tokio runtime. Sockets and disks are abstracted elsewhere.
 
 mod background;
 #[doc(hidden)]
 pub mod cgroups;
 mod current;
+mod processor;
 mod system;
 
 use std::{
@@ -22,6 +23,8 @@ use std::{
 #[doc(hidden)]
 pub use background::BackgroundJob;
 pub use current::{EnvRng, current_env, with_current_env};
+#[doc(hidden)]
+pub use processor::ProcessorMeter;
 #[doc(hidden)]
 pub use system::host_name;
 use system::{SystemClock, SystemRandom, SystemSpawner};

@@ -179,6 +179,8 @@ pub const SEALED_CARD_TEXT_BYTES: usize = 224;
 
 /// While a CPU limit throttles a process, a compaction gets this part of its time, as it would by its low priority on a busy core.
 pub(crate) const BACKGROUND_PART: u32 = 10;
+/// The use of the processor is the mean over this time, so that one flush or compaction does not make a process look busy.
+pub(crate) const PROCESSOR_READING_INTERVAL: Duration = Duration::from_secs(5);
 /// A process counts as throttled for this long after the kernel has paused it: longer than the kernel's default period of 100 ms.
 pub(crate) const THROTTLED_TIME: Duration = Duration::from_millis(120);
 /// A compaction that is over its part sleeps for this long before it checks again.

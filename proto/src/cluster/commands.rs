@@ -117,7 +117,7 @@ pub enum SystemCommand {
         #[n(0)]
         node: NodeId,
     },
-    /// Notes that a shard that was split off has committed an entry, so a majority of its replicas has its data.
+    /// Notes that a shard that a split or a merge has started has committed an entry, so a majority of its replicas has its data.
     #[n(10)]
     SplitFinished {
         /// The new shard.

@@ -4,6 +4,7 @@ use super::{Operation, OperationKind, OperationResult, ReplicaMove, ShardSplit};
 use crate::{
     admin::{self, OperationState, operation_kind::Kind},
     ids::{NodeId, RingPosition, ShardId},
+    merge::ShardMerge,
 };
 
 impl OperationKind {
@@ -35,6 +36,10 @@ impl OperationKind {
                 at: RingPosition(split.at),
             }),
             Kind::SplitUntil(shards) => Self::SplitUntil { shards: *shards },
+            Kind::MergeShard(shard) => Self::MergeShard {
+                shard: ShardId(*shard),
+            },
+            Kind::MergeUntil(shards) => Self::MergeUntil { shards: *shards },
         })
     }
 }
@@ -55,6 +60,8 @@ impl From<OperationKind> for admin::OperationKind {
             OperationKind::Balance => Kind::Balance(admin::Balance {}),
             OperationKind::SplitShard(split) => Kind::SplitShard(split.into()),
             OperationKind::SplitUntil { shards } => Kind::SplitUntil(shards),
+            OperationKind::MergeShard { shard } => Kind::MergeShard(shard.get()),
+            OperationKind::MergeUntil { shards } => Kind::MergeUntil(shards),
         };
         Self { kind: Some(kind) }
     }
@@ -75,6 +82,16 @@ impl From<ShardSplit> for admin::ShardSplit {
         Self {
             shard: split.shard.get(),
             at: split.at.get(),
+        }
+    }
+}
+
+impl From<ShardMerge> for admin::ShardMerge {
+    fn from(ShardMerge { parts, new_shard }: ShardMerge) -> Self {
+        Self {
+            lower_shard: parts[0].get(),
+            upper_shard: parts[1].get(),
+            new_shard: new_shard.get(),
         }
     }
 }

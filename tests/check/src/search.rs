@@ -107,7 +107,7 @@ fn place_of(operation: &Timing) -> Option<(u64, u64)> {
     Some((at.index, ordinal))
 }
 
-/// Spans by log position. Indexes continue across splits, which another check verifies.
+/// Spans by log position. Indexes continue across splits and merges, which another check verifies.
 pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
     let mut placed: Vec<((u64, u64), usize)> = operations
         .iter()

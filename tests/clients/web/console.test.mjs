@@ -156,7 +156,7 @@ test("the plan to double the shards lists the splits, after a warning", async ()
   const dataShards = quorate("admin", "status").shards.length - 1;
   const page = await open({ storageState, locale: "en-US" });
   await page.getByRole("button", { name: "Double the shards" }).click();
-  await page.locator("dialog .plan li:first-child", { hasText: "cannot be undone" }).waitFor();
+  await page.locator("dialog .plan li:first-child", { hasText: "more shards sell less" }).waitFor();
   assert.equal(await page.locator("dialog .plan li", { hasText: "Split shard" }).count(), dataShards);
   await page.context().close();
 });

@@ -11,7 +11,7 @@
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`http`]: requests to metrics, probes and Prometheus.
-//! * [`machine`]: the machine, and the kernel's counters for a process.
+//! * [`machine`]: the machine, and the kernel's counters for a process; [`cgroups`]: fixed shares of its processors.
 //! * [`need()`] and [`browser_script`]: Python or a browser, for the tests that use them.
 //! * [`targets`]: marks met and missed targets on a page of results; [`chart`] and [`median()`]: its figures.
 //!
@@ -20,6 +20,7 @@
 #![forbid(unsafe_code)]
 
 pub mod archive;
+pub mod cgroups;
 pub mod chart;
 pub mod citizens;
 pub mod cli;

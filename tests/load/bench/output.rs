@@ -9,7 +9,7 @@ use serde::Serialize;
 pub(crate) struct Output {
     /// Where the report is written
     #[arg(long, default_value = "docs/internals/results")]
-    report_dir: PathBuf,
+    pub(crate) report_dir: PathBuf,
 
     /// Passed by `cargo bench`; ignored
     #[arg(long, hide = true)]

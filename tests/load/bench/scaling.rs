@@ -228,6 +228,9 @@ async fn change_under_load(
         operate(cluster, &format!("node drain {node}"))?;
     }
     timeline.end("5 → 3 nodes");
+    timeline.rest("no change, 3 nodes", &env).await;
+    operate(cluster, "shard merge --until 3")?;
+    timeline.end("merge 64 → 3 shards");
 
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);

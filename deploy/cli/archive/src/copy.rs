@@ -1,5 +1,5 @@
 //! Copies every shard of a running cluster, several at a time. A shard whose copy is interrupted is copied again, and one that is
-//! split off meanwhile is added.
+//! split off meanwhile is added. After a merge, all are copied again: the new shard has the counts of shards that may be copied already.
 
 use std::{cell::RefCell, time::Duration};
 
@@ -75,15 +75,25 @@ struct Copying<'a> {
 impl Copying<'_> {
     /// Copies every shard, in several attempts if necessary. Returns the cluster's id, and its settings at the end.
     async fn copy_all(&self, context: &CliContext) -> Result<(String, ClusterSettings), Failure> {
-        let mut failed = 0;
+        let (mut failed, mut known) = (0, Vec::new());
         loop {
             let status = context
                 .admin(GetStatusRequest {}, AdminClient::get_status)
                 .await?;
+            let shards: Vec<u32> = status.shards.iter().map(|it| it.shard).collect();
+            let has_merged = !known.iter().all(|shard| shards.contains(shard));
+            // A shard that overlaps a copy only in part comes from a merge of shards that no status has listed.
+            if has_merged || (self.left(&status).is_empty() && !self.is_whole()) {
+                self.copies.borrow_mut().clear();
+            }
+            known = shards;
             let copied = self.copies.borrow().len();
             let failure = match self.copy_left(&status).await {
                 Ok(settings) if self.is_whole() => return Ok((status.cluster_id, settings)),
-                Ok(_) => Failure::new(Exit::Unavailable, "a shard was split during the backup"),
+                Ok(_) => Failure::new(
+                    Exit::Unavailable,
+                    "a shard was split or merged during the backup",
+                ),
                 Err(failure) => failure,
             };
             let has_progressed = self.copies.borrow().len() > copied;

@@ -221,10 +221,13 @@ async fn fill(
         bar.inc(1);
         sender.add(placed.drain(..)).await
     };
-    for copy in &manifest.shards {
+    for copies in recovery.groups() {
         // Without commands to apply, one file at a time is in memory.
         if recovery.entries().unwrap_or(0) == 0 && !recovery.later().has_distrust() {
-            for file in 0..copy.files() {
+            let files = copies
+                .iter()
+                .flat_map(|copy| (0..copy.files()).map(move |file| (copy, file)));
+            for (copy, file) in files {
                 for row in archive
                     .read_rows(copy, file)
                     .await
@@ -236,7 +239,7 @@ async fn fill(
             continue;
         }
         let replayed = recovery
-            .replay(archive, copy)
+            .replay_all(archive, copies)
             .await
             .map_err(place::failure)?;
         for shard in replayed.shards().iter().map(|it| it.shard) {

@@ -68,7 +68,7 @@ pub(crate) struct NodeArgs {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ShardCommand {
-    /// Split a shard in two, or as many as it takes to reach a number; no data is copied, and shards cannot be merged again
+    /// Split a shard in two, or as many as it takes to reach a number; no data is copied
     Split {
         /// The shard's number, as `quorate admin status` shows it
         #[arg(long, value_name = "N", required_unless_present = "until")]
@@ -80,6 +80,19 @@ pub(crate) enum ShardCommand {
 
         /// Halve the widest shard, one after the other, until the cluster has this many
         #[arg(long, value_name = "SHARDS", conflicts_with_all = ["shard", "at"])]
+        until: Option<u32>,
+
+        #[command(flatten)]
+        start: StartArgs,
+    },
+    /// Merge a shard with its narrower neighbour, or as many as it takes to reach a number; replicas first move to the same nodes
+    Merge {
+        /// The shard's number, as `quorate admin status` shows it; the merged shard gets a new one
+        #[arg(long, value_name = "N", required_unless_present = "until")]
+        shard: Option<u32>,
+
+        /// Merge neighbours, one pair after the other, until the cluster has this many shards
+        #[arg(long, value_name = "SHARDS", conflicts_with = "shard")]
         until: Option<u32>,
 
         #[command(flatten)]
@@ -125,7 +138,7 @@ pub(crate) enum ShardCommand {
 pub(crate) enum OperationsCommand {
     /// List the operations that are under way, and the last ones that have ended
     List,
-    /// End an operation; what it has changed stays so, and a split that has begun is finished
+    /// End an operation; what it has changed stays so, and a split or a merge that has begun is finished
     Cancel {
         /// The operation's number
         #[arg(value_name = "N")]
@@ -164,6 +177,18 @@ pub(crate) async fn shard(command: ShardCommand, context: &CliContext) -> Result
         ShardCommand::Split { until, start, .. } => {
             let shards = until.expect("clap requires --shard or --until");
             (OperationKind::SplitUntil { shards }, start)
+        }
+        ShardCommand::Merge {
+            shard: Some(shard),
+            start,
+            ..
+        } => {
+            let shard = ShardId(shard);
+            (OperationKind::MergeShard { shard }, start)
+        }
+        ShardCommand::Merge { until, start, .. } => {
+            let shards = until.expect("clap requires --shard or --until");
+            (OperationKind::MergeUntil { shards }, start)
         }
         ShardCommand::Move {
             shard,
@@ -344,7 +369,11 @@ fn why_not_needed(kind: OperationKind) -> &'static str {
     match kind {
         OperationKind::SplitShard(_) => "a shard starts at this position already",
         OperationKind::SplitUntil { .. } => {
-            "there are at least that many shards, and they cannot be merged"
+            "there are at least that many shards; `quorate admin shard merge` makes fewer"
+        }
+        OperationKind::MergeShard { .. } => "this shard is merged already",
+        OperationKind::MergeUntil { .. } => {
+            "there are at most that many shards; `quorate admin shard split` makes more"
         }
         _ => "the cluster is in this state already",
     }
@@ -363,9 +392,23 @@ fn started(answer: &StartOperationResponse, dry_run: bool) -> String {
             .map(|split| [split.shard.to_string(), format!("{:016x}", split.at)]);
         return format!("{headline}\n\n{}", table(["shard", "split at"], &[0], rows));
     }
+    if !answer.merges.is_empty() {
+        let rows = answer.merges.iter().map(|merge| {
+            [merge.lower_shard, merge.upper_shard, merge.new_shard].map(|it| it.to_string())
+        });
+        let merges = table(["merge shard", "with", "into"], &[0, 1, 2], rows);
+        return if answer.moves.is_empty() {
+            format!("{headline}\n\n{merges}")
+        } else {
+            let moves = moves_table(&answer.moves);
+            format!(
+                "{headline}\n\n{merges}\n\nThese replicas move, each before its merge:\n\n{moves}"
+            )
+        };
+    }
     if answer.moves.is_empty() {
         return match dry_run {
-            true => "no replica has to be moved, and no shard split".to_owned(),
+            true => "no replica has to be moved, and no shard split or merged".to_owned(),
             false => headline,
         };
     }
@@ -526,7 +569,7 @@ mod tests {
         let mut answer = StartOperationResponse::default();
         assert_eq!(
             started(&answer, true),
-            "no replica has to be moved, and no shard split"
+            "no replica has to be moved, and no shard split or merged"
         );
         answer.moves.push(admin::ReplicaMove {
             shard: 2,

@@ -106,6 +106,7 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
     };
     let tables = [nodes(status), shards(status), programs(status)];
     let parts = [headline].into_iter().chain(selling(status, painter));
+    let parts = parts.chain(bottlenecks(status, painter));
     let parts = parts.chain(round_trips(status));
     let parts = parts.chain(status.archives.iter().filter_map(archive));
     parts.chain(tables).collect::<Vec<_>>().join("\n\n")
@@ -337,6 +338,25 @@ fn sales_per_second(shard: &ShardStatus) -> String {
     per_minute.map_or("-".to_owned(), |sales| {
         format!("{:.1}", sales as f64 / 60.0)
     })
+}
+
+/// What keeps the cluster from selling more, or else how busy its processors are. `None` if that has not been measured.
+fn bottlenecks(status: &GetStatusResponse, painter: Painter) -> Option<String> {
+    let found = status.bottlenecks.iter();
+    let found =
+        found.map(|it| painter.paint(Style::Warning, &format!("bottleneck: {}", it.detail)));
+    let found: Vec<String> = found.collect();
+    if !found.is_empty() {
+        return Some(found.join("\n"));
+    }
+    let nodes = status.nodes.iter().filter_map(|it| it.processor_percent);
+    let gateways = status.gateways.iter().filter(|it| !it.public);
+    let gateways = gateways.filter_map(|it| it.processor_percent);
+    Some(format!(
+        "no bottleneck: the processors of nodes are up to {} % busy, and those of gateways up to {} %",
+        nodes.max()?,
+        gateways.max()?
+    ))
 }
 
 /// The slowest lines between zones; `None` if none has been measured.

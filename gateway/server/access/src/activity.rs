@@ -94,6 +94,7 @@ impl Activity {
         readiness: Arc<Readiness>,
     ) {
         let mut states = readiness.subscribe();
+        let mut processor = quorate_link::env::ProcessorMeter::start();
         loop {
             let state = *states.borrow_and_update();
             let (now, now_ms) = (self.env.monotonic(), self.env.unix_ms());
@@ -102,7 +103,9 @@ impl Activity {
                 calls: metrics.tally(),
                 admission: admission.counts(),
             };
+            let processor_percent = processor.percent();
             self.summary.send_modify(|summary| {
+                summary.processor_percent = processor_percent;
                 let why = state.or_else(NotReady::unless_it_sells).err();
                 summary.not_ready = why.map(|why| why.to_string()).unwrap_or_default();
                 self.samples.lock().add(sample, now_ms, summary);

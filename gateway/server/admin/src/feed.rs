@@ -82,9 +82,11 @@ pub(super) async fn get(shared: &Shared, deadline: Duration) -> Result<GetFeedRe
     })
 }
 
-/// The data shards, once none is being split.
+/// The data shards, once none is being split or merged.
 async fn shards(shared: &Shared, deadline: Duration) -> Result<Vec<ShardId>, Status> {
-    let is_settled = |map: &ShardMap| map.shards().iter().all(|info| info.splitting.is_none());
+    let is_settled = |map: &ShardMap| {
+        map.view().merging.is_none() && map.shards().iter().all(|info| info.splitting.is_none())
+    };
     let map = shared.shard_map_with(deadline, is_settled).await?;
     Ok(map.shards().iter().map(|info| info.shard).collect())
 }

@@ -68,6 +68,9 @@ pub(crate) const DAY_PAGE_ROWS_MIN: usize = 16;
 /// The status names a link whose round trips all take this long. A check needs two, and should take less than a second.
 pub(crate) const SLOW_ROUND_TRIP: Duration = Duration::from_millis(400);
 
+/// In an overload, it names the disks whose syncs take longer than this, which is what the sizing of the manual assumes.
+pub(crate) const PLANNED_SYNC: Duration = Duration::from_millis(10);
+
 /// It names a disk whose syncs all take this long, as the alert does.
 pub(crate) const SLOW_SYNC: Duration = Duration::from_millis(250);
 
@@ -130,6 +133,9 @@ pub(crate) const VERIFY_READ_TIMEOUT: Duration = Duration::from_secs(600);
 /// How often the log of each shard is read for an archiver. It adds to the lag of the archive, and each read costs the shard one
 /// round of heartbeats.
 pub(crate) const LOG_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Attempts to read the end of a merged shard's log, before it counts as lost. Its nodes may be cut off for some seconds.
+pub(crate) const MERGED_LOG_READS_MAX: u32 = 20;
 
 /// Time for one such read: enough for an election.
 pub(crate) const LOG_READ_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,4 +1,6 @@
 //! Streams what the shards commit to an archiver. Each shard is polled by itself, so a lost one delays no other.
+//!
+//! The log of a merged shard ends with [`EntryId::END`]. If no node has the rest of it, a run that begins there shows the gap.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -49,12 +51,17 @@ pub(super) fn cluster(map: &ShardMap) -> FollowLogResponse {
     let cluster = FollowedCluster {
         founding: map.view().founding.map_or(0, FoundingId::get),
         shards: map.shards().iter().map(|info| info.shard.get()).collect(),
+        merged_shards: merged_shards(map).map(ShardId::get).collect(),
         settings: encoding::encode(&ClusterSettings::from(map.view())).into(),
     };
     FollowLogResponse {
         cluster: Some(cluster),
         ..FollowLogResponse::default()
     }
+}
+
+fn merged_shards(map: &ShardMap) -> impl Iterator<Item = ShardId> {
+    map.view().merged.iter().map(|it| it.info.shard)
 }
 
 /// Ends only if the gateway stops, stays unready, or turns to another cluster.
@@ -65,14 +72,21 @@ pub(super) fn follow(
     admitted: Admitted,
 ) -> impl Stream<Item = Result<FollowLogResponse, Status>> + Send + 'static {
     let dismissal = shared.readiness.clone().dismissal();
+    // An archiver that has nothing begins with a base backup, which has the shards that were merged before.
+    let skipped: BTreeSet<_> = merged_shards(map)
+        .filter(|_| positions.is_empty())
+        .collect();
+    let ends = skipped.iter().map(|it| LogRun::empty(*it, EntryId::END));
+    let mut runs = SelectAll::new();
+    runs.push(stream::iter(ends.collect::<Vec<_>>()).boxed());
     let following = Following {
         shared,
         founding: map.view().founding,
         positions,
         view_version: None,
         announced: None,
-        polled: BTreeSet::new(),
-        runs: SelectAll::new(),
+        polled: skipped,
+        runs,
         permits: Arc::new(Semaphore::new(limits::LOG_READS_AT_ONCE)),
         _admitted: admitted,
     };
@@ -128,7 +142,8 @@ impl Following {
     }
 
     fn poll_new_shards(&mut self, map: &ShardMap) {
-        for shard in map.shards().iter().map(|info| info.shard) {
+        let shards = map.shards().iter().map(|info| info.shard);
+        for shard in shards.chain(merged_shards(map)) {
             if self.polled.insert(shard) {
                 let poller = Poller {
                     shared: self.shared.clone(),
@@ -136,6 +151,7 @@ impl Following {
                     shard,
                     after: self.positions.remove(&shard),
                     is_behind: true,
+                    unanswered: 0,
                 };
                 let runs = stream::unfold(poller, |mut poller| async move {
                     Some((poller.next().await?, poller))
@@ -155,23 +171,43 @@ struct Poller {
     after: Option<EntryId>,
     /// Whether the next read need not wait.
     is_behind: bool,
+    /// Reads in a row without a result since the shard was merged.
+    unanswered: u32,
 }
 
 impl Poller {
     /// The next run; `None`: the shard no longer exists.
     async fn next(&mut self) -> Option<LogRun> {
-        loop {
+        while self.after != Some(EntryId::END) {
             if !std::mem::take(&mut self.is_behind) {
                 self.shared.env().sleep(limits::LOG_POLL_INTERVAL).await;
             }
             let map = self.shared.shards.directory.view()?;
-            let has_majority = !map.view().lacks_majority(map.shard(self.shard)?);
-            if let Some(run) = self.read(has_majority).await {
+            let run = match map.shard(self.shard) {
+                Some(info) => self.read(!map.view().lacks_majority(info)).await,
+                None => {
+                    map.view().merged_shard(self.shard)?;
+                    self.read_merged().await
+                }
+            };
+            if let Some(run) = run {
                 self.after = Some(run.last());
                 self.is_behind = run.watermark.is_none();
                 return Some(run);
             }
         }
+        None
+    }
+
+    async fn read_merged(&mut self) -> Option<LogRun> {
+        let run = self.read(false).await;
+        self.unanswered = if run.is_some() {
+            0
+        } else {
+            self.unanswered + 1
+        };
+        let is_lost = self.unanswered >= limits::MERGED_LOG_READS_MAX;
+        run.or_else(|| is_lost.then(|| LogRun::empty(self.shard, EntryId::END)))
     }
 
     /// Asks the leader, and then the other replicas: they may have entries that a new leader got in a snapshot, and the last

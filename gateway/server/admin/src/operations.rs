@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use quorate_gateway_access::errors;
-use quorate_gateway_api::service::Shared;
+use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
-        self, CancelOperationResponse, Health, ListOperationsResponse, StartOperationRequest,
-        StartOperationResponse,
+        self, CancelOperationResponse, GatewayState, Health, ListOperationsResponse,
+        StartOperationRequest, StartOperationResponse,
     },
     cluster::SettingChange,
     ids::NodeId,
@@ -43,6 +44,9 @@ pub(super) async fn start(
     let kind = request.kind.as_ref();
     let kind = kind.and_then(OperationKind::from_contract);
     let kind = kind.ok_or_else(|| errors::invalid("kind", "an operation is required"))?;
+    if kind.is_merge() {
+        check_can_merge(shared, admitted.deadline).await?;
+    }
     let command = SettingChange::StartOperation {
         kind,
         operator: admitted.operator.clone(),
@@ -55,7 +59,31 @@ pub(super) async fn start(
         operation: started.map(admin::Operation::from),
         moves: outcome.plan.moves.into_iter().map(Into::into).collect(),
         splits: outcome.plan.splits.into_iter().map(Into::into).collect(),
+        merges: outcome.plan.merges.into_iter().map(Into::into).collect(),
     })
+}
+
+/// Refuses a merge during an upgrade. A gateway of an earlier release could not read the view any more.
+async fn check_can_merge(shared: &Shared, deadline: Duration) -> Result<(), Status> {
+    let map = shared.shard_map(deadline).await?;
+    parse::require_version(&map, Feature::Merges.since(), "kind")?;
+    let gateways = status::get(shared, &map, deadline).await.gateways;
+    let own = gateways
+        .iter()
+        .find(|it| it.answering)
+        .map(|it| &it.release);
+    let mut running = gateways
+        .iter()
+        .filter(|it| it.state() != GatewayState::Gone);
+    // One that has just connected, or is of release 0.2.0, has reported no release.
+    let Some(other) = running.find(|it| Some(&it.release) != own) else {
+        return Ok(());
+    };
+    let why = format!(
+        "gateway {} is not known to run the same release as this one: finish the upgrade first",
+        other.name
+    );
+    Err(errors::invalid("kind", why))
 }
 
 pub(super) async fn cancel(

@@ -13,6 +13,7 @@ use quorate_proto::{
     command::GatewayCommand,
     encoding,
     ids::ShardId,
+    repair::Refill,
 };
 use tonic::Status;
 
@@ -47,7 +48,18 @@ pub(super) async fn refill(
     deadline: Duration,
 ) -> Result<(), Status> {
     let step = encoding::decode("step", &request.step);
-    let step = step.map_err(|error| errors::invalid("step", error.to_string()))?;
+    let step: Refill = step.map_err(|error| errors::invalid("step", error.to_string()))?;
+    let map = shared.shard_map(deadline).await?;
+    if let Some(shard) = step
+        .predecessors
+        .iter()
+        .find(|it| map.shard(**it).is_some())
+    {
+        return Err(errors::invalid(
+            "step",
+            format!("shard {shard} was not merged"),
+        ));
+    }
     let (shard, command) = (ShardId(request.shard), GatewayCommand::Refill(step));
     let _: Answered<()> = shared.write(shard, command, None, deadline).await?;
     Ok(())

@@ -1,6 +1,6 @@
 //! Reports over all shards, streamed page by page.
 //!
-//! A report is complete or ends with an error that names the shard. If shards were split in the meantime, rows
+//! A report is complete or ends with an error that names the shard. If shards were split or merged in the meantime, rows
 //! may be missing, so it ends with an error too.
 
 mod daily;
@@ -112,7 +112,12 @@ impl Report {
         let answered = shards.read(shard, query, self.deadline()).await;
         match answered {
             Ok(answered) => Ok(answered.answer),
-            Err(error) => Err(errors::at_shard(error, shard, self.shared.env())),
+            Err(error) => {
+                if shards.directory.is_merged(shard.into()) {
+                    self.check_whole().await?;
+                }
+                Err(errors::at_shard(error, shard, self.shared.env()))
+            }
         }
     }
 
@@ -122,7 +127,8 @@ impl Report {
         if shards_of(&map) == self.shards {
             return Ok(());
         }
-        let message = "a shard was split during the report, so rows may be missing; run it again";
+        let message =
+            "a shard was split or merged during the report, so rows may be missing; run it again";
         let wait = limits::RETRY_AFTER_UNAVAILABLE;
         Err(to_status(
             ErrorReason::ShardUnavailable,

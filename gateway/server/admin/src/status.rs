@@ -2,6 +2,7 @@
 //! so is everything that only it could report. A shard is well only if it could spare any one replica. One that has lost its
 //! majority is bad, unless this gateway is cut off: the shard may then be selling without it.
 
+mod bottlenecks;
 mod gateways;
 mod network;
 mod problems;
@@ -76,6 +77,7 @@ pub async fn cluster_status(
     status.last_sale_age_ms = gateways.last_sale_age_ms;
     status.other_gateways_unknown = gateways.others_unknown;
     status.gateways = gateways.list;
+    status.bottlenecks = bottlenecks::find(&status);
     status.archives = gateways.archives;
     // An operator has said that the archiver is gone for good.
     let is_expected = map.view().expects_archive();
@@ -312,6 +314,7 @@ fn node_status(
         release: report.release.clone(),
         links: report.links.clone(),
         sync_us: report.sync_us,
+        processor_percent: report.processor_percent,
         certificate_expires_at: certificate.map(|it| timestamp(it.expires_ms)),
         authority_expires_at: certificate.map(|it| timestamp(it.authority_expires_ms)),
         ..status

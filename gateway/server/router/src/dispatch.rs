@@ -212,6 +212,9 @@ impl Dispatcher {
                     attempt
                 }
             };
+            if attempt == Attempt::NoRoute && self.directory.is_merged(target) {
+                return Err(CallError::Failed(progress.ended_by(Failure::Unavailable)));
+            }
             let time_left = self.time_left(deadline);
             match progress.after(attempt, time_left) {
                 Next::Now => {}

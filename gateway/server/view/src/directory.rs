@@ -1,7 +1,7 @@
 //! What the gateway knows about the cluster: the newest view, and the leader of each shard.
 //!
 //! A view is only replaced by a newer one. If nodes report different leaders of a shard, the one that was elected last
-//! counts. A split counts as finished as soon as the new shard has a leader, so sales do not wait for the system shard.
+//! counts. A split or a merge counts as finished as soon as the new shard has a leader, so sales do not wait for the system shard.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -256,7 +256,7 @@ impl Directory {
         let _ = receiver.wait_for(|state| state.revision > seen.0).await;
     }
 
-    /// Runs work that depends on the ranges of the shards, and starts it again if a shard is split meanwhile.
+    /// Runs work that depends on the ranges of the shards, and starts it again if shards are split or merged meanwhile.
     pub async fn between_splits<F: Future>(
         &self,
         mut map: Arc<ShardMap>,
@@ -293,10 +293,15 @@ impl Directory {
         Some(state.route(shard, node))
     }
 
-    /// A route to each replica of the shard of `target`.
+    /// Whether the target is a shard that a merge has ended.
+    pub fn is_merged(&self, target: Target) -> bool {
+        self.state.borrow().merged(target).is_some()
+    }
+
+    /// A route to each replica of the shard of `target`, or to those that it had before it was merged.
     pub fn routes_to_replicas(&self, target: Target) -> Vec<Route> {
         let state = self.state.borrow();
-        let Some(shard) = state.shard(target) else {
+        let Some(shard) = state.shard(target).or_else(|| state.merged(target)) else {
             return Vec::new();
         };
         let nodes = shard.replicas.iter().map(|(_, node)| *node);
@@ -332,11 +337,17 @@ impl State {
         changed
     }
 
-    /// Finishes the splits whose new shards have had a leader.
+    /// Finishes the splits and the merge whose new shards have had a leader.
     fn finish_splits(&mut self) {
         let Some(map) = &mut self.view else {
             return;
         };
+        let merge = map.view().merging.as_ref();
+        if merge.is_some_and(|it| self.leaders.contains_key(&it.new_shard))
+            && let Some(finished) = map.after_merge()
+        {
+            *map = Arc::new(finished);
+        }
         let splits = map.shards().iter().filter_map(|info| info.splitting);
         let led: Vec<_> = splits
             .filter(|split| self.leaders.contains_key(&split.new_shard))
@@ -361,6 +372,13 @@ impl State {
             leader: self.leaders.get(&shard.shard).copied(),
             policy_version: self.policy_version,
         }
+    }
+
+    fn merged(&self, target: Target) -> Option<&ShardInfo> {
+        let Target::Shard(shard) = target else {
+            return None;
+        };
+        Some(&self.view.as_ref()?.view().merged_shard(shard)?.info)
     }
 
     fn shard(&self, target: Target) -> Option<&ShardInfo> {
@@ -424,19 +442,21 @@ mod tests {
     /// During an upgrade, nodes may be newer than gateways.
     #[test]
     fn new_fields_of_a_view_are_skipped() {
+        use quorate_proto::merge::MergedShard;
         use quorate_proto::trust::{ChangeId, TrustMark};
 
+        let info = view(3, "demo", 3).shards()[2].clone();
         let known = ClusterView {
             chosen_default: "mask".parse().ok(),
             archive_expected: Some(true),
             trust: Some(TrustMark::new(ChangeId::new(1), None)),
-            goal: Some(Default::default()),
+            merged: vec![MergedShard { info, repairs: 0 }],
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 29], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 31], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

@@ -47,6 +47,8 @@ pub enum Feature {
     StatementsByProgram,
     /// The cluster remembers the last change of its keys and certificates.
     TrustHistory,
+    /// Shards can be merged.
+    Merges,
 }
 
 impl Feature {
@@ -73,6 +75,7 @@ impl Feature {
             | Self::StaffAccounts
             | Self::StatementsByProgram
             | Self::TrustHistory => ClusterVersion::SEVENTH,
+            Self::Merges => ClusterVersion::EIGHTH,
         }
     }
 

@@ -167,6 +167,11 @@ export const words = {
   shards: "Shards and nodes",
   goal: (replicas, zones) => `Placement goal: ${replicas} replicas, leaders in ${zones}.`,
   allZones: "all zones",
+  bottleneck: {
+    BOTTLENECK_KIND_GATEWAYS: (names) => `Bottleneck: the processors of gateways (${names}). Add a gateway.`,
+    BOTTLENECK_KIND_NODES: (nodes, zone) => `Bottleneck: the processors of nodes in ${zone} (${nodes}). Add a node there.`,
+    BOTTLENECK_KIND_DISKS: (nodes, zone) => `Bottleneck: the disks of nodes in ${zone} (${nodes}). They need faster ones.`,
+  },
   roundTrips: "Round trips",
   shardLoads: "Size and sales of each shard",
   shardRecords: "Records",
@@ -191,6 +196,8 @@ export const words = {
     balance: () => "Balance the replicas",
     split_shard: ({ shard }) => `Split shard ${shard}`,
     split_until: (shards) => `Split until there are ${shards} shards`,
+    merge_shard: (shard) => `Merge shard ${shard} with a neighbour`,
+    merge_until: (shards) => `Merge until there are ${shards} shards`,
   },
   state: {
     OPERATION_STATE_UNDER_WAY: "under way",
@@ -206,9 +213,9 @@ export const words = {
   remove: "Remove",
   balance: "Balance",
   double: "Double the shards",
-  staysSplit: "This cannot be undone: shards cannot be merged again.",
+  splitCosts: "On the same machines, more shards sell less. The command line can merge them again.",
   end: "End",
-  staysMoved: "What was moved or split stays so.",
+  staysMoved: "What was moved, split or merged stays so.",
   noMoves: "No replica is to be moved.",
   move: ({ shard, from_node, to_node }) =>
     `Shard ${shard}: ${Number(from_node) ? `node ${from_node}` : "new replica"} → ${Number(to_node) ? `node ${to_node}` : "removed"}`,

@@ -163,6 +163,11 @@ export const words = {
   shards: "샤드와 노드",
   goal: (replicas, zones) => `배치 목표: 사본 ${replicas}개, 리더 구역 ${zones}.`,
   allZones: "전체",
+  bottleneck: {
+    BOTTLENECK_KIND_GATEWAYS: (names) => `병목: 게이트웨이(${names})의 프로세서. 게이트웨이를 추가하세요.`,
+    BOTTLENECK_KIND_NODES: (nodes, zone) => `병목: ${zone} 구역 노드(${nodes})의 프로세서. 이 구역에 노드를 추가하세요.`,
+    BOTTLENECK_KIND_DISKS: (nodes, zone) => `병목: ${zone} 구역 노드(${nodes})의 디스크. 더 빠른 디스크가 필요합니다.`,
+  },
   roundTrips: "왕복 시간",
   shardLoads: "샤드별 크기와 판매",
   shardRecords: "기록",
@@ -187,6 +192,8 @@ export const words = {
     balance: () => "사본 고르게 나누기",
     split_shard: ({ shard }) => `샤드 ${shard} 나누기`,
     split_until: (shards) => `샤드를 ${shards}개로 나누기`,
+    merge_shard: (shard) => `샤드 ${shard}: 이웃 샤드와 합치기`,
+    merge_until: (shards) => `샤드를 ${shards}개로 합치기`,
   },
   state: {
     OPERATION_STATE_UNDER_WAY: "진행 중",
@@ -202,9 +209,9 @@ export const words = {
   remove: "제거",
   balance: "고르게 나누기",
   double: "샤드 두 배로",
-  staysSplit: "되돌릴 수 없습니다. 나눈 샤드는 다시 합칠 수 없습니다.",
+  splitCosts: "같은 장비에서는 샤드가 많을수록 처리량이 줄어듭니다. 명령줄에서 다시 합칠 수 있습니다.",
   end: "그만두기",
-  staysMoved: "이미 옮긴 사본과 나눈 샤드는 그대로 둡니다.",
+  staysMoved: "이미 옮긴 사본과 나누거나 합친 샤드는 그대로 둡니다.",
   noMoves: "옮길 사본이 없습니다.",
   move: ({ shard, from_node, to_node }) =>
     `샤드 ${shard}: ${Number(from_node) ? `노드 ${from_node}` : "새 사본"} → ${Number(to_node) ? `노드 ${to_node}` : "제거"}`,

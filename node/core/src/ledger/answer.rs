@@ -8,6 +8,7 @@ use std::{
 use quorate_proto::{
     audit,
     ids::{CitizenKey, Epoch, ProgramId, ShardId},
+    outcome::{CommandError, CommandErrorKind},
     query::{Answer, DeviceAnswer, DevicesAnswer, Query, StockAnswer},
     ring::RingRange,
     sale::Verdict,
@@ -94,6 +95,7 @@ impl<'v> Answerer<'v> {
 
     fn try_answer(&mut self, query: &Query, now_ms: i64) -> Result<Answer, Undecided> {
         self.facts.check_refilled(None)?;
+        self.facts.check_not_frozen(None)?;
         let (state, shard) = (self.state, self.shard);
         Ok(match query {
             Query::Check(sale) => {
@@ -197,9 +199,17 @@ impl<'v> Answerer<'v> {
                 page,
             } => {
                 let dates = (*first_date, *last_date);
-                Answer::Daily(reports::daily(state, shard, program, dates, page)?)
+                Answer::Daily(reports::daily(
+                    state,
+                    (shard, &self.facts),
+                    program,
+                    dates,
+                    page,
+                )?)
             }
-            Query::Shadow { program } => Answer::Shadow(reports::shadows(state, shard, program)?),
+            Query::Shadow { program } => {
+                Answer::Shadow(reports::shadows(state, (shard, &self.facts), program)?)
+            }
             Query::ProgramVersion { program, version } => {
                 Answer::ProgramVersion(earlier::program_version(state, shard, program, *version)?)
             }
@@ -222,6 +232,18 @@ impl<'v> Answerer<'v> {
                 query,
                 now_ms,
             )?),
+            Query::Feeds { after, events_max } => Answer::Feed(feed::read_next(
+                state,
+                (shard, &self.facts),
+                after,
+                *events_max as usize,
+                now_ms,
+            )?),
+            // A gateway of an earlier release would skip the last events of the merged shards. The last position only reads the switch.
+            Query::Feed { after, .. } if *after < u64::MAX && self.facts.heritage.is_some() => {
+                let why = "this gateway cannot read the feed of a shard that comes from a merge";
+                return Err(CommandError::new(CommandErrorKind::WrongShard, why).into());
+            }
             Query::Feed { after, events_max } => Answer::Feed(feed::read(
                 state,
                 shard,

@@ -19,7 +19,7 @@ use super::{
     sales::{grant, sale, settle, slip, unconfirmed, void},
     sites::{acceptance, books, deliver, devices, fleet, profile, sessions, stock},
     step::Step,
-    upkeep::{clock, repair, restore, split, sweep},
+    upkeep::{clock, merge, repair, restore, split, sweep},
 };
 use crate::{error::CoreError, keys, state::Overlay};
 
@@ -79,11 +79,15 @@ fn apply_entry(
 }
 
 fn apply_all(mut step: Step<'_, '_>, batch: &Batch) -> Result<Vec<Outcome>, CoreError> {
+    let was_frozen = step.facts.frozen.is_some();
     let mut outcomes = Vec::with_capacity(batch.commands.len());
     for command in &batch.commands {
         outcomes.push(answered(apply(&mut step, command), Outcome::Error)?);
     }
-    step.finish()?;
+    // Not even the clock moves: nodes merge their replicas at different entries, and must get the same state.
+    if !was_frozen || step.facts.frozen.is_none() {
+        step.finish()?;
+    }
     Ok(outcomes)
 }
 
@@ -96,6 +100,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         restore::check_meanwhile(&command.body)?;
     }
     step.facts.check_refilled(Some(&command.body))?;
+    step.facts.check_not_frozen(Some(&command.body))?;
     match &command.body {
         CommandBody::RecordSale(command) => sale::record(step, command),
         CommandBody::RecordSlip(command) => slip::record(step, command, slip::Late::Rejected),
@@ -116,7 +121,10 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
             closed,
         } => profile::suspend(step, site_code, *suspended, *closed),
         CommandBody::DeliverStock(command) => deliver::deliver(step, command),
-        CommandBody::AcknowledgeOutbox { seq } => Ok(deliver::acknowledge(step, *seq)),
+        CommandBody::AcknowledgeOutbox { seq } => Ok(deliver::acknowledge(step, step.shard, *seq)),
+        CommandBody::AcknowledgeInherited { source, seq } => {
+            Ok(deliver::acknowledge(step, *source, *seq))
+        }
         CommandBody::CountSession(command) => sessions::count(step, command),
         CommandBody::ForgetSessions { site_code } => sessions::forget(step, site_code),
         CommandBody::SetClockBack(command) => Ok(clock::set_back(step, command)?),
@@ -131,6 +139,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::Refill(command) => repair::refill(step, command),
         CommandBody::RewindOutbox { repairs } => Ok(repair::rewind_outbox(step, *repairs)?),
         CommandBody::Split(command) => split::split(step, *command),
+        CommandBody::Freeze(command) => merge::freeze(step, command),
         CommandBody::FollowPeppers(peppers) => pepper::follow(step, *peppers),
         CommandBody::CopyRecord(command) => pepper::copy(step, command),
         CommandBody::CountChecks(denied) => {

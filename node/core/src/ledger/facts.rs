@@ -5,21 +5,28 @@ use quorate_proto::{
     audit::AuditEntry,
     backup::BackupId,
     counts::ShardTotals,
-    encoding::DecodeError,
-    ids::{ClusterVersion, Epoch, RingPosition},
+    encoding::{DecodeError, added_list},
+    ids::{ClusterVersion, Epoch, RingPosition, ShardId},
+    merge::Merge,
     pepper::Peppers,
     ring::RingRange,
 };
 
-use super::upkeep::{erasure::Erasure, repair::RepairFacts};
-use crate::codec::{Stored, check};
+use super::upkeep::{erasure::Erasure, heritage::Heritage, repair::RepairFacts};
+use crate::{
+    codec::{Stored, check},
+    keys,
+};
 
 /// Rows of a source shard's outbox up to and including `seq` have been applied here.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct Watermark {
     /// Sequence number, from 1.
     #[n(0)]
     pub seq: u64,
+    /// Parts of the ring that had a higher number when they were merged into this shard, each with that number.
+    #[cbor(n(1), with = "added_list", has_nil)]
+    pub ahead: Vec<(RingRange, u64)>,
 }
 
 /// What a shard stores about itself. Earlier releases decode it for their backups, so it gets no new field that is usually set.
@@ -74,6 +81,12 @@ pub struct ShardFacts {
     /// `None` until a shard of the cluster is repaired.
     #[n(15)]
     pub repairs: Option<RepairFacts>,
+    /// The merge for which the shard is frozen. Its state then changes no more.
+    #[n(16)]
+    pub frozen: Option<Merge>,
+    /// `None` unless a merge has started the shard.
+    #[n(17)]
+    pub heritage: Option<Heritage>,
 }
 
 /// The backup that a shard was filled from.
@@ -108,7 +121,28 @@ pub struct ClockCorrection {
     pub reason: String,
 }
 
+impl Watermark {
+    /// Up to which sequence number the rows for a site at this position have been applied.
+    #[must_use]
+    pub fn at(&self, position: RingPosition) -> u64 {
+        let parts = self.ahead.iter().filter(|(it, _)| it.contains(position));
+        parts.map(|(_, seq)| *seq).fold(self.seq, u64::max)
+    }
+
+    /// Raises it for the whole shard.
+    pub(crate) fn raise(&mut self, seq: u64) {
+        self.seq = self.seq.max(seq);
+        self.ahead.retain(|(_, ahead)| *ahead > seq);
+    }
+}
+
 impl ShardFacts {
+    /// The `[first, end)` key ranges of the shard that has these facts, in key order.
+    #[must_use]
+    pub fn key_ranges(&self, shard: ShardId) -> Vec<(Vec<u8>, Vec<u8>)> {
+        keys::ranges_with(shard, self.range, self.predecessors())
+    }
+
     /// Whether this shard owns the position.
     #[must_use]
     pub fn owns(&self, position: RingPosition) -> bool {

@@ -14,9 +14,11 @@ pub(super) mod desk;
 pub(super) mod feed;
 pub(super) mod tallies;
 
+use std::collections::BTreeMap;
+
 use quorate_proto::{
     command::RecordSlip,
-    counts::{DayCounts, DayKey, ShadowRow},
+    counts::{DayCounts, DayKey, ShadowCounts, ShadowRow},
     encoding::DecodeError,
     ids::{ClusterVersion, ProgramId, ShardId, SiteKey},
     query::{Page, PageRequest, TimeRange},
@@ -31,7 +33,12 @@ use super::{
     rows::{self, Row},
     sales::kept_slip::UnconfirmedSlip,
 };
-use crate::{codec, error::CoreError, keys, limits, state::StateReader};
+use crate::{
+    codec::{self, Stored},
+    error::CoreError,
+    keys, limits,
+    state::StateReader,
+};
 
 /// Each line with its site, if that was imported.
 type FlaggedPage = Page<(Option<SiteProfile>, ListedSale)>;
@@ -39,33 +46,69 @@ type FlaggedPage = Page<(Option<SiteProfile>, ListedSale)>;
 /// Sales and denials by day, between two local dates as yyyymmdd, both inclusive.
 pub(super) fn daily(
     state: &dyn StateReader,
-    shard: ShardId,
+    shard: (ShardId, &ShardFacts),
     program: &ProgramId,
     (first_date, last_date): (u32, u32),
     page: &PageRequest,
 ) -> Result<Page<(DayKey, DayCounts)>, CoreError> {
-    let range = keys::day_counts_between(shard, program, first_date, last_date);
-    read_page(state, range, page, |key, value| {
-        let day = keys::day_of(key, program);
-        let day = day.ok_or_else(|| DecodeError::invalid("key", "does not name a day"))?;
-        Ok((day, codec::decode(value)?))
-    })
+    let range_of = |shard| keys::day_counts_between(shard, program, first_date, last_date);
+    let name = |key: &[u8]| keys::day_of(key, program);
+    read_counts(state, shard, range_of, page, name, DayCounts::add)
 }
 
 /// Every shadow rule of a program that was counted.
 pub(super) fn shadows(
     state: &dyn StateReader,
-    shard: ShardId,
+    shard: (ShardId, &ShardFacts),
     program: &ProgramId,
 ) -> Result<Vec<ShadowRow>, CoreError> {
-    let range = keys::shadow_counts_of(shard, program);
-    rows::read(state, &range, usize::MAX, |key, value| {
-        let rule = keys::rule_of_shadow(key, program);
-        Ok(ShadowRow {
-            rule: rule.ok_or_else(|| DecodeError::invalid("key", "does not name a rule"))?,
-            counts: codec::decode(value)?,
-        })
-    })
+    let range_of = |shard| keys::shadow_counts_of(shard, program);
+    let all = PageRequest {
+        after: Vec::new(),
+        rows_max: u32::MAX,
+    };
+    let name = |key: &[u8]| keys::rule_of_shadow(key, program);
+    let counted = read_counts(state, shard, range_of, &all, name, ShadowCounts::add)?;
+    let rows = counted.rows.into_iter();
+    Ok(rows
+        .map(|(rule, counts)| ShadowRow { rule, counts })
+        .collect())
+}
+
+/// One page of counts, with those of the predecessors that the sweep has not moved yet. `name` says what a key counts.
+fn read_counts<Name, Counts: Stored + Default>(
+    state: &dyn StateReader,
+    (shard, facts): (ShardId, &ShardFacts),
+    range_of: impl Fn(ShardId) -> (Vec<u8>, Vec<u8>),
+    page: &PageRequest,
+    name: impl Fn(&[u8]) -> Option<Name>,
+    add: fn(&mut Counts, &Counts),
+) -> Result<Page<(Name, Counts)>, CoreError> {
+    let rows_max = page.rows_max as usize;
+    let own = continue_after(range_of(shard).0, &page.after).min(range_of(shard).1);
+    // By the keys that they have once they are moved, so a page may follow one from before that.
+    let mut sums: BTreeMap<Vec<u8>, Counts> = BTreeMap::new();
+    let mut has_more = false;
+    let key_in = |shard, key: &[u8]| keys::fact_of(shard, key).expect("counts are facts");
+    for source in facts.predecessors().chain([shard]) {
+        let (found, more) =
+            rows::page(state, &key_in(source, &own), &range_of(source).1, rows_max)?;
+        has_more |= more;
+        for (key, value) in found {
+            let counts = codec::decode(&value).map_err(|fault| rows::damaged(&key, fault))?;
+            add(sums.entry(key_in(shard, &key)).or_default(), &counts);
+        }
+    }
+    has_more |= sums.len() > rows_max;
+    let (mut rows, mut next) = (Vec::new(), Vec::new());
+    for (key, counts) in sums.into_iter().take(rows_max) {
+        let malformed = || rows::damaged(&key, DecodeError::invalid("key", "names nothing"));
+        rows.push((name(&key).ok_or_else(malformed)?, counts));
+        if has_more {
+            next = key;
+        }
+    }
+    Ok(Page { rows, next })
 }
 
 /// What a person bought: their last sales, then the older ones, then slips that are not confirmed. Nearly everybody has a single

@@ -201,14 +201,13 @@ pub(super) fn load_stocks(
     })
 }
 
-/// Up to which sequence number the outbox of another shard has been applied here; 0: nothing was.
+/// How far the outbox of another shard has been applied here.
 pub(super) fn load_watermark(
     state: &dyn StateReader,
     shard: ShardId,
     source: ShardId,
-) -> Result<u64, CoreError> {
-    let watermark: Option<Watermark> = load(state, &keys::watermark(shard, source))?;
-    Ok(watermark.map_or(0, |watermark| watermark.seq))
+) -> Result<Watermark, CoreError> {
+    Ok(load(state, &keys::watermark(shard, source))?.unwrap_or_default())
 }
 
 /// A key and its value.

@@ -68,6 +68,8 @@ pub(super) fn first_view(
         chosen_default: None,
         desk_guards: None,
         trust: None,
+        merging: None,
+        merged: Vec::new(),
         goal: None,
         last_repair: None,
         sales_abandoned_before_ms: None,

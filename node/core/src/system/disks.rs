@@ -4,7 +4,7 @@
 //! the other shards of the node wait for. A disk that returns before then has its replicas back, so a volume that was not mounted
 //! for one start costs nothing.
 //!
-//! Invariants: a replica id is used on one disk only; a shard refills one replica at a time, and none during a split; if a disk has
+//! Invariants: a replica id is used on one disk only; a shard refills one replica at a time, and none during a split or a merge; if a disk has
 //! an absent replica, each of its replicas that a group may still count on is listed.
 
 use quorate_proto::{
@@ -59,10 +59,12 @@ pub(super) fn exchange(view: &mut ClusterView, node: NodeId, before: u64, now: u
 /// Gives a new id to each absent replica whose shard can refill it now. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
     for absent in &view.absent {
+        let is_merging = view.merge_of(absent.shard).is_some();
         let info = view.shards.iter_mut().find(|it| it.shard == absent.shard);
         if let Some(info) = info
             && info.node_of(absent.replica).is_some()
             && info.splitting.is_none()
+            && !is_merging
             && info.refilling_elsewhere(absent.node).is_none()
         {
             let new = new_id(info);

@@ -1,4 +1,4 @@
-//! Operations, and the moves and splits that they consist of.
+//! Operations, and the moves, splits and merges that they consist of.
 //!
 //! A move has three steps, and an interrupted one is continued by the next leader of the shard. A new replica joins the
 //! shard without a vote. Once it has the data, it takes the place of the old one in the cluster view. The group then
@@ -8,7 +8,7 @@
 //! the group changes its voters, and its leader reports that.
 //!
 //! A split has two: the view tells the shard to split, and the new shard reports when it works. An operation splits one shard at
-//! a time, and only while its replicas are complete.
+//! a time, and only while its replicas are complete. A merge has the same two steps, after the moves that `merges` plans.
 //!
 //! Only so many moves and operations run at once. Those that cannot make progress, because a shard lacks its majority or a node
 //! does not answer, are not counted, so a lost shard holds up no other.
@@ -25,8 +25,11 @@ use quorate_proto::{
     },
 };
 
-use super::{Decided, goal, leaders, planner, splits};
+use super::{Decided, goal, leaders, merges, planner, splits};
 use crate::{ledger::versions, limits};
+
+/// Stands in the place of the operator, with the number of the shard, in a split that the cluster has started itself.
+const GROWTH: &str = "growth of shard";
 
 /// The steps that a command would start; none for other commands.
 pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Plan {
@@ -34,14 +37,18 @@ pub(super) fn plan(view: &ClusterView, command: &SystemCommand) -> Plan {
         SystemCommand::ChangeSetting(SettingChange::StartOperation { kind, .. })
             if is_needed(view, kind) == Ok(true) || has_started(view, kind) =>
         {
+            if kind.is_merge() {
+                return merges::plan(view, *kind);
+            }
             Plan {
                 moves: planner::moves(view, kind, &[]),
                 splits: splits::plan(view, kind),
+                ..Plan::default()
             }
         }
         SystemCommand::ChangeSetting(SettingChange::ChangeGoal { change, .. }) => Plan {
             moves: goal::plan(view, change),
-            splits: Vec::new(),
+            ..Plan::default()
         },
         _ => Plan::default(),
     }
@@ -88,7 +95,9 @@ pub(super) fn start(
         | OperationKind::TransferLeader { .. }
         | OperationKind::Balance
         | OperationKind::SplitShard(_)
-        | OperationKind::SplitUntil { .. } => {}
+        | OperationKind::SplitUntil { .. }
+        | OperationKind::MergeShard { .. }
+        | OperationKind::MergeUntil { .. } => {}
     }
     add(&mut view, kind, operator);
     Ok(Some(view))
@@ -129,7 +138,7 @@ fn add(view: &mut ClusterView, kind: OperationKind, started_by: &str) {
 }
 
 /// Ends an operation. Replicas that have joined are given up; one that has taken the place of another stays. A split
-/// that has begun is finished.
+/// or a merge that has begun is finished.
 pub(super) fn cancel(mut view: ClusterView, number: u64) -> Decided {
     let mut operations = view.operations.iter();
     let operation = operations.find(|operation| operation.number == number);
@@ -254,9 +263,10 @@ pub(super) fn node_answers(mut view: ClusterView, node: NodeId) -> Decided {
     Ok(returned.or(Some(view)))
 }
 
-/// Replaces a shard by its two parts. A late or repeated report changes nothing.
+/// Replaces a shard by its two parts, or two shards by the one into which they were merged. A late or repeated report changes nothing.
 pub(super) fn split_finished(mut view: ClusterView, new_shard: ShardId) -> Decided {
-    Ok(view.finish_split(new_shard).then_some(view))
+    let is_finished = view.finish_split(new_shard) || view.finish_merge(new_shard);
+    Ok(is_finished.then_some(view))
 }
 
 /// Splits a shard in the middle, unless its range has changed, the cluster is busy with an operation, or its nodes are full. The
@@ -272,31 +282,24 @@ pub(super) fn shard_outgrown(view: ClusterView, shard: ShardId, epoch: Epoch) ->
         shard,
         at: range.middle(),
     });
-    start(view, kind, &format!("growth of shard {shard}"), false)
+    start(view, kind, &format!("{GROWTH} {shard}"), false)
 }
 
 /// Takes every step that is possible now. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
-    let mut order: Vec<usize> = (0..view.operations.len()).collect();
-    if versions::keeps_placement_goal(view) {
-        // A balance may try the same shard for ever, so it gets only the shards that the other operations leave.
-        order.sort_by_key(|at| view.operations[*at].kind == OperationKind::Balance);
-    }
-    for at in order {
-        if is_under_way(&view.operations[at]) {
-            let mut operation = view.operations[at].clone();
-            let result = match operation.kind {
-                OperationKind::SplitShard(_) | OperationKind::SplitUntil { .. } => {
-                    split_next(view, &mut operation)
-                }
-                _ => move_next(view, &mut operation),
-            };
-            let number = operation.number;
-            view.operations[at] = operation;
-            if let Some(result) = result {
-                end(view, number, result);
-            }
-        }
+    let has_goal = versions::keeps_placement_goal(view);
+    advance_each(view, |kind| kind != OperationKind::Balance || !has_goal);
+    // A balance may try the same shard for ever, so it gets only the shards that the other operations leave.
+    advance_each(view, |kind| kind == OperationKind::Balance && has_goal);
+    // A merge waits for all other operations, and one of them may have ended just now.
+    if view
+        .operations
+        .iter()
+        .any(|it| it.kind.is_merge() && is_under_way(it))
+    {
+        advance_each(view, |kind| {
+            kind.is_merge() || kind == OperationKind::Balance
+        });
     }
     let ended = view.operations.iter().filter(|it| !is_under_way(it));
     let mut surplus = ended.count().saturating_sub(limits::OPERATIONS_KEPT_MAX);
@@ -307,6 +310,29 @@ pub(super) fn advance(view: &mut ClusterView) {
     });
 }
 
+/// Takes the steps of these operations, also of one that another one starts meanwhile.
+fn advance_each(view: &mut ClusterView, is_due: impl Fn(OperationKind) -> bool) {
+    let mut at = 0;
+    while let Some(operation) = view.operations.get(at) {
+        if is_under_way(operation) && is_due(operation.kind) {
+            let mut operation = operation.clone();
+            let result = match operation.kind {
+                OperationKind::SplitShard(_) | OperationKind::SplitUntil { .. } => {
+                    split_next(view, &mut operation)
+                }
+                kind if kind.is_merge() => merges::merge_next(view, &mut operation),
+                _ => move_next(view, &mut operation),
+            };
+            let number = operation.number;
+            view.operations[at] = operation;
+            if let Some(result) = result {
+                end(view, number, result);
+            }
+        }
+        at += 1;
+    }
+}
+
 /// Starts the next split of an operation if the last one is finished. Returns its result if it has ended.
 fn split_next(view: &mut ClusterView, operation: &mut Operation) -> Option<OperationResult> {
     let is_finished =
@@ -315,7 +341,7 @@ fn split_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Opera
     let planned = splits::plan(view, &operation.kind);
     operation.left = (planned.len() + operation.changing.len()) as u32;
     let is_ready = |next: &&ShardSplit| {
-        shard_info(view, next.shard).is_ok_and(|info| state(info).is_none())
+        shard_info(view, next.shard).is_ok_and(|info| state(view, info).is_none())
             && !is_stalled(view, next.shard)
     };
     if operation.changing.iter().all(|it| is_stalled(view, *it))
@@ -381,13 +407,27 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
         }),
         _ => {
             let planned = moves.iter().map(|next| next.shard);
-            waiting(view, operation.changing.iter().copied().chain(planned))
+            let own = operation.changing.iter().copied().chain(planned);
+            waiting(view, own.chain(still_hosted(view, operation.kind)))
         }
     };
     operation.waits.is_none().then_some(OperationResult::Done)
 }
 
-fn begin_move(view: &mut ClusterView, next: ReplicaMove, operation: u64) {
+/// For a drain, the shards whose replicas another operation is moving off its node. That one may still be cancelled.
+fn still_hosted(view: &ClusterView, kind: OperationKind) -> impl Iterator<Item = ShardId> {
+    let is_left = move |joining: JoiningReplica| {
+        let node = joining.replaces;
+        kind == OperationKind::DrainNode { node } && versions::keeps_placement_goal(view)
+    };
+    let left = view
+        .shards
+        .iter()
+        .filter(move |it| it.joining.is_some_and(is_left));
+    left.map(|info| info.shard)
+}
+
+pub(super) fn begin_move(view: &mut ClusterView, next: ReplicaMove, operation: u64) {
     let ReplicaMove { shard, from, to } = next;
     for info in view.shards.iter_mut().filter(|info| info.shard == shard) {
         info.joining = Some(JoiningReplica {
@@ -427,7 +467,7 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     }
     operation.changing.clear();
     operation.waits = None;
-    let kind = operation.kind;
+    let (kind, is_for_growth) = (operation.kind, operation.started_by.starts_with(GROWTH));
     if let OperationKind::DrainNode { node } = kind
         && result != OperationResult::Done
     {
@@ -443,6 +483,12 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
         }
         OperationKind::TransferLeader { .. } | OperationKind::MoveReplica(_) => {}
         _ => leaders::spread(view),
+    }
+    // Merges gather replicas on fewer nodes. A split leaves the new shard on the nodes of the old one, which were too busy.
+    let is_uneven = kind.is_merge()
+        || (is_for_growth && versions::keeps_placement_goal(view) && view.has_idle_node());
+    if is_uneven && !planner::moves(view, &OperationKind::Balance, &[]).is_empty() {
+        balance(view, &format!("operation {number}"));
     }
     if let Some(operation) = find(view, number) {
         operation.result = Some(result);
@@ -530,6 +576,9 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
             splits::is_needed(view, shard_info(view, split.shard)?, split)
         }
         OperationKind::SplitUntil { shards } => splits::needs_more(view, shards as usize),
+        OperationKind::MergeShard { .. } | OperationKind::MergeUntil { .. } => {
+            merges::is_needed(view, *kind)
+        }
     }
 }
 
@@ -603,7 +652,7 @@ fn check_vacated(view: &ClusterView, node: NodeId) -> Result<(), String> {
     let changing = view
         .shards
         .iter()
-        .find_map(|info| Some((info.shard, state(info)?)));
+        .find_map(|info| Some((info.shard, state(view, info)?)));
     match changing {
         None => Ok(()),
         Some((shard, state)) => Err(format!(
@@ -613,7 +662,7 @@ fn check_vacated(view: &ClusterView, node: NodeId) -> Result<(), String> {
 }
 
 /// What a shard waits for before its replicas are complete; `None` if they are.
-fn state(info: &ShardInfo) -> Option<String> {
+pub(super) fn state(view: &ClusterView, info: &ShardInfo) -> Option<String> {
     let refilling = info.refilling.first().and_then(|id| info.node_of(*id));
     let receiving = refilling.or(info.joining.map(|joining| joining.node));
     match (info.forming, receiving) {
@@ -622,22 +671,27 @@ fn state(info: &ShardInfo) -> Option<String> {
         (None, None) if info.leaving.is_some() => {
             Some("a replica is giving up its vote".to_owned())
         }
-        (None, None) => info.splitting.map(|split| {
-            format!(
-                "a majority of its replicas has yet to start shard {}",
-                split.new_shard
-            )
-        }),
+        (None, None) => {
+            let merged = view.merge_of(info.shard).map(|merge| merge.new_shard);
+            let new_shard = info.splitting.map(|split| split.new_shard).or(merged)?;
+            Some(format!(
+                "a majority of its replicas has yet to start shard {new_shard}"
+            ))
+        }
     }
 }
 
 /// What an operation waits for: the first of these shards that can make progress, or else the first.
-fn waiting(view: &ClusterView, shards: impl Iterator<Item = ShardId>) -> Option<Waiting> {
+pub(super) fn waiting(
+    view: &ClusterView,
+    shards: impl Iterator<Item = ShardId>,
+) -> Option<Waiting> {
     let shard = shards.min_by_key(|shard| is_stalled(view, *shard))?;
     let reason = if is_stalled(view, shard) {
         "it has no majority".to_owned()
     } else {
-        let state = shard_info(view, shard).ok().and_then(state);
+        let info = shard_info(view, shard).ok();
+        let state = info.and_then(|info| state(view, info));
         state.unwrap_or_else(|| "other shards come first".to_owned())
     };
     Some(Waiting { shard, reason })
@@ -657,7 +711,7 @@ fn progressing(view: &ClusterView) -> impl Iterator<Item = &Operation> {
 }
 
 /// Whether a planned move is possible now. It may depend on an earlier one of the same shard.
-fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
+pub(super) fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
     let to_node = moving(view).filter(|joining| joining.node == next.to);
     // The plan counts replicas that are still to be added or removed.
     let has_source = |info: &ShardInfo| match (next.from, next.to) {
@@ -667,6 +721,7 @@ fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
     };
     to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
         && !is_stalled(view, next.shard)
+        && view.merge_of(next.shard).is_none()
         && view.shards.iter().any(|info| {
             info.shard == next.shard
                 && info.forming.is_none()

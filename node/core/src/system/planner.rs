@@ -47,7 +47,9 @@ pub(super) fn moves(
         OperationKind::RemoveNode { .. }
         | OperationKind::TransferLeader { .. }
         | OperationKind::SplitShard(_)
-        | OperationKind::SplitUntil { .. } => Vec::new(),
+        | OperationKind::SplitUntil { .. }
+        | OperationKind::MergeShard { .. }
+        | OperationKind::MergeUntil { .. } => Vec::new(),
     }
 }
 

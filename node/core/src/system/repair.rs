@@ -51,11 +51,17 @@ pub fn repaired_view(
     Ok(view)
 }
 
-/// Starts data shards again. A split that is under way counts as finished: the source is split when it is reopened.
+/// Starts data shards again. A split or a merge that is under way counts as finished: the source catches up on it when it is reopened.
 pub(super) fn repair_shards(mut view: ClusterView, repair: &DataRepair, at_ms: i64) -> Decided {
     check_possible(&view, repair.repairs_before)?;
     finish_splits(&mut view, &repair.shards)?;
     for repaired in &repair.shards {
+        view.finish_merge(repaired.shard);
+    }
+    for repaired in &repair.shards {
+        if view.merge_of(repaired.shard).is_some() {
+            return Err("a merge has begun meanwhile: plan the repair again".to_owned());
+        }
         let RepairedShard {
             shard,
             range,

@@ -20,6 +20,9 @@ pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
                     .to_owned(),
             );
         }
+        None if is_merging(&view) => {
+            return Err("shards are being merged: restore the backup afterwards".to_owned());
+        }
         None if view.all_programs().next().is_none() => {}
         _ => {
             return Err(
@@ -34,6 +37,11 @@ pub(super) fn begin(mut view: ClusterView, backup: BackupId) -> Decided {
         complete: false,
     });
     Ok(Some(view))
+}
+
+fn is_merging(view: &ClusterView) -> bool {
+    let mut operations = view.operations.iter();
+    view.merging.is_some() || operations.any(|it| it.kind.is_merge() && it.result.is_none())
 }
 
 /// Completes the restore. Repeating it changes nothing.

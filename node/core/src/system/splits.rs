@@ -113,8 +113,11 @@ fn ranges(view: &ClusterView) -> impl Iterator<Item = (ShardId, RingRange)> {
     parts.flatten()
 }
 
-fn next_shard(view: &ClusterView) -> ShardId {
-    let last = ranges(view).map(|(shard, _)| shard.get()).max();
+/// The id of the next new shard.
+pub(super) fn next_shard(view: &ClusterView) -> ShardId {
+    let merged = view.merging.as_ref().map(|merge| merge.new_shard);
+    let shards = ranges(view).map(|(shard, _)| shard).chain(merged);
+    let last = shards.map(ShardId::get).max();
     ShardId(last.unwrap_or(0) + 1).max(repair::first_free_shard(view))
 }
 

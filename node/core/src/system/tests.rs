@@ -4,6 +4,7 @@ mod aging;
 mod default_program;
 mod goal;
 mod lost;
+mod merges;
 mod operations;
 mod pepper;
 mod removal;

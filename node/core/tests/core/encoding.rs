@@ -247,6 +247,7 @@ fn every_command() -> Vec<CommandBody> {
         .into_iter()
         .chain(later)
         .chain(stories().into_iter().flat_map(|it| it.commands))
+        .chain(crate::merge_samples::commands())
         .collect()
 }
 
@@ -280,6 +281,8 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::CountChecks(_)
                 | CommandBody::Reopen(_)
                 | CommandBody::RewindOutbox { .. }
+                | CommandBody::Freeze(_)
+                | CommandBody::AcknowledgeInherited { .. }
         );
         let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));
         match sent {
@@ -302,7 +305,9 @@ fn stored_values_are_decoded_strictly() {
     check_stored(&samples::shadow_counts());
     check_stored(&samples::sold_units());
     check_stored(&samples::shard_facts());
-    check_stored(&samples::watermark());
+    check_stored(&crate::merge_samples::watermark());
+    check_stored(&crate::merge_samples::facts());
+    check_stored(&crate::merge_samples::view());
     check_stored(&samples::site_sessions());
     check_stored(&samples::revoked_key());
     check_stored(&samples::program());
@@ -323,6 +328,7 @@ fn queries_answers_and_outcomes_survive_encoding() {
         answers.extend(story.answers);
         outcomes.extend(story.outcomes);
     }
+    queries.push(crate::merge_samples::query());
     check_variants(&queries);
     check_variants(&answers);
     check_variants(&outcomes);

@@ -25,6 +25,7 @@ mod imports;
 mod in_flight;
 mod late_slips;
 mod mending;
+mod merge_samples;
 mod model;
 mod months_later;
 mod ownership;

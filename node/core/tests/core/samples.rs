@@ -786,7 +786,10 @@ pub(crate) fn revoked_key() -> RevokedKey {
 }
 
 pub(crate) fn watermark() -> Watermark {
-    Watermark { seq: 258 }
+    Watermark {
+        seq: 258,
+        ahead: Vec::new(),
+    }
 }
 
 pub(crate) fn shard_facts() -> ShardFacts {
@@ -828,6 +831,8 @@ pub(crate) fn shard_facts() -> ShardFacts {
         deleting_after: Some(vec![1].into()),
         erasure: None,
         repairs: None,
+        frozen: None,
+        heritage: None,
     }
 }
 
@@ -1171,6 +1176,7 @@ fn repair_batches() -> [(&'static str, Batch); 3] {
             value: vec![3],
         }],
         facts: Some(vec![4].into()),
+        predecessors: Vec::new(),
     });
     let rewind = CommandBody::RewindOutbox { repairs: 1 };
     let batch = |body| Batch {
@@ -1580,6 +1586,7 @@ pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
             plan: Plan {
                 moves: vec![replica_move()],
                 splits: vec![SHARD_SPLIT],
+                merges: Vec::new(),
             },
             log_index: 9,
         });
@@ -1641,6 +1648,8 @@ fn stock_audit() -> StockAudit {
         sold: [((common::site_code(1), product()), sold_units())].into(),
         rows: delivery().rows,
         range: None,
+        watermarks_ahead: Vec::new(),
+        inherited_rows: Vec::new(),
     }
 }
 

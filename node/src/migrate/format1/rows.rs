@@ -44,9 +44,12 @@ impl RowConverter {
                 Ok(program)
             })?,
             StateKind::ClusterView => recode(value, shard::view)?,
-            StateKind::Watermark => {
-                recode(value, |stored::Watermark { seq }| Ok(Watermark { seq }))?
-            }
+            StateKind::Watermark => recode(value, |stored::Watermark { seq }| {
+                Ok(Watermark {
+                    seq,
+                    ahead: Vec::new(),
+                })
+            })?,
             StateKind::DayCounts => recode(value, shard::day_counts)?,
             StateKind::ShadowCounts => recode(value, shard::shadow_counts)?,
             StateKind::Retired => recode(value, |stored::RetiredUnits { sold, voided }| {

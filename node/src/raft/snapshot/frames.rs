@@ -126,8 +126,8 @@ pub(crate) struct RowCheck {
     group: ShardId,
     /// The key ranges of the group. Only those that every group has until the row with the shard's range was read.
     owned: Vec<KeyRange>,
-    /// Index of the range that contains the last row.
-    range: usize,
+    /// The merged shards whose rows the group owns. Their rows come before its facts, which must then name them.
+    pub(crate) predecessors: Vec<ShardId>,
     last_key: Option<Vec<u8>>,
     rows_total: u64,
     /// The epoch of the shard's range; 0 if it has none.
@@ -150,7 +150,7 @@ impl RowCheck {
         Self {
             group,
             owned: keys::ranges(group, None),
-            range: 0,
+            predecessors: Vec::new(),
             last_key: None,
             rows_total: 0,
             epoch: Epoch(0),
@@ -167,27 +167,38 @@ impl RowCheck {
         if self.last_key.as_deref().is_some_and(|last| last >= key) {
             return Err(SnapshotRefused::Row("its keys are out of order"));
         }
-        let owns = |(first, end): &KeyRange| first.as_slice() <= key && key < end.as_slice();
-        let Some(range) = self.owned.iter().position(owns) else {
-            return Err(SnapshotRefused::Row("it contains a row of another group"));
+        let before_facts = key < keys::facts(self.group).as_slice();
+        if let Some(shard) = keys::shard_of_inheritable(key).filter(|_| before_facts)
+            && !self.predecessors.contains(&shard)
+        {
+            self.predecessors.push(shard);
+            self.owned = keys::ranges_with(self.group, None, self.predecessors.iter().copied());
+        }
+        let foreign = SnapshotRefused::Row("it contains a row of another group");
+        let owns = |(first, end): &&KeyRange| first.as_slice() <= key && key < end.as_slice();
+        let Some((range_start, _)) = self.owned.iter().find(owns) else {
+            return Err(foreign);
+        };
+        let position = match &self.last_key {
+            Some(last) if last < range_start => Range::Another,
+            _ => Range::Same,
         };
         if key == keys::facts(self.group) && self.group != ShardId::SYSTEM {
             let facts: ShardFacts = codec::decode(value)?;
+            let named: Vec<ShardId> = facts.predecessors().collect();
+            let is_named = |shard| named.contains(shard);
+            if !self.predecessors.iter().all(is_named) || named.last() >= Some(&self.group) {
+                return Err(foreign);
+            }
             self.epoch = facts.epoch;
-            // The range that contains the facts stays the first one.
-            self.owned = keys::ranges(self.group, facts.range);
+            self.owned = facts.key_ranges(self.group);
+            self.predecessors = named;
         } else if key == keys::last_split(self.group) {
             self.last_split = Some(log_id_from_proto(&codec::open(
                 "last split",
                 value.to_vec(),
             )?));
         }
-        let is_first = self.last_key.is_none();
-        let position = match range == self.range || is_first {
-            true => Range::Same,
-            false => Range::Another,
-        };
-        self.range = range;
         let last_key = self.last_key.get_or_insert_default();
         last_key.clear();
         last_key.extend_from_slice(key);
@@ -202,6 +213,10 @@ impl RowCheck {
     pub(crate) fn is_complete(&self, rows_total: Option<u64>) -> Result<bool, SnapshotRefused> {
         match rows_total {
             None => Ok(false),
+            // No facts have named them.
+            Some(_) if self.epoch == Epoch(0) && !self.predecessors.is_empty() => {
+                Err(SnapshotRefused::Row("it contains a row of another group"))
+            }
             Some(total) if total == self.rows_total => Ok(true),
             Some(_) => Err(SnapshotRefused::Incomplete),
         }

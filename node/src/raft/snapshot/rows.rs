@@ -79,12 +79,11 @@ pub(crate) fn owned_ranges(
     view: &dyn StateReader,
     group: ShardId,
 ) -> Result<Vec<KeyRange>, ReadError> {
-    let range = if group == ShardId::SYSTEM {
-        None
-    } else {
-        ledger::facts(view, group).map_err(ReadError::new)?.range
-    };
-    Ok(keys::ranges(group, range))
+    if group == ShardId::SYSTEM {
+        return Ok(keys::ranges(group, None));
+    }
+    let facts = ledger::facts(view, group).map_err(ReadError::new)?;
+    Ok(facts.key_ranges(group))
 }
 
 #[cfg(test)]

@@ -5,11 +5,13 @@
 //! a new leader starts after the last acknowledged row, and receiving shards skip rows that they have. Each row is
 //! therefore applied exactly once.
 //!
-//! Rows written within [`limits::OUTBOX_GATHER_TIME`] are delivered together, at the same moment as those of the node's other
+//! Rows written within [`limits::OUTBOX_GATHER_TIME_MIN`] or more are delivered together, at the same moment as those of the node's other
 //! shards. A shard that does not answer delays only its own rows: they are dropped from memory, and read again from the outbox
 //! for each new attempt.
 //!
 //! After a repair of any shard, the outbox is delivered again from its oldest row: the repaired shard may have lost some.
+//!
+//! The outboxes of shards that were merged into this one are delivered in the same way, each under the id of its shard.
 
 mod deliveries;
 mod queues;
@@ -17,7 +19,7 @@ mod queues;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, select_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_core::CoreError;
@@ -27,9 +29,10 @@ use quorate_proto::encoding;
 use quorate_proto::ids::{Epoch, NodeId, ShardId, SiteKey};
 use quorate_proto::internal::shard_reply;
 use quorate_proto::outcome::Outcome;
+use quorate_proto::ring::RingRange;
 use quorate_proto::shard_map::{ShardInfo, ShardMap};
 use quorate_proto::stock::DeliveredRow;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use self::deliveries::DeliveryQueues;
 use self::queues::{MissingRows, NextDelivery, RelayQueues};
@@ -37,7 +40,7 @@ use super::replica_set::ReplicaSet;
 use super::request_queue::{PendingCommand, ReplyTo};
 use crate::limits;
 use crate::metrics::Metrics;
-use crate::raft::Group;
+use crate::raft::{Group, OutboxBounds};
 
 /// Rows for one shard.
 #[derive(Clone, Debug)]
@@ -50,11 +53,13 @@ pub(crate) struct ShardDelivery {
 /// Starts an outbox relay for each data replica of this node, including replicas created later.
 pub(crate) async fn run_outbox_relays(replicas: Arc<ReplicaSet>, metrics: Arc<Metrics>) {
     let remote = Arc::new(DeliveryQueues::new(Arc::clone(&replicas.system)));
-    let start = |group| {
+    let start = |group: Arc<Group>| {
         let relay = OutboxRelay {
             replicas: Arc::clone(&replicas),
             remote: Arc::clone(&remote),
             metrics: Arc::clone(&metrics),
+            source: group.shard(),
+            inherited: None,
             group,
         };
         replicas.system.env.spawn("outbox relay", relay.run());
@@ -100,11 +105,17 @@ pub(super) async fn apply(
     }
 }
 
+/// Delivers one outbox.
+#[derive(Clone)]
 struct OutboxRelay {
     replicas: Arc<ReplicaSet>,
     remote: Arc<DeliveryQueues>,
     metrics: Arc<Metrics>,
     group: Arc<Group>,
+    /// The shard that has written the outbox: that of the group, or one that was merged into it.
+    source: ShardId,
+    /// The bounds of an inherited outbox. Only the acknowledgements of this relay change them.
+    inherited: Option<watch::Sender<OutboxBounds>>,
 }
 
 /// The end of something that ran in the background.
@@ -133,7 +144,7 @@ enum Ended {
     Deposed,
     /// The ranges or epochs of the shards have changed, or the outbox was rewound.
     NewRanges,
-    /// The replica has stopped, or a repair has given it up.
+    /// The replica has stopped, or a repair has given it up, or its shard was merged.
     Stopped,
 }
 
@@ -157,7 +168,7 @@ impl OutboxRelay {
                 continue;
             }
             confirmed_term = Some(term);
-            match self.relay().await {
+            match self.relay_all().await {
                 Ok(Ended::Deposed | Ended::NewRanges) => {}
                 Ok(Ended::Stopped) => return,
                 Err(error) => {
@@ -169,10 +180,8 @@ impl OutboxRelay {
         }
     }
 
-    /// Delivers rows while this replica leads and the ranges of the shards stay the same.
-    async fn relay(&self) -> Result<Ended, CoreError> {
-        let env = &self.replicas.system.env;
-        let mut leadership = self.group.leadership();
+    /// Delivers the rows of all outboxes while this replica leads and the ranges of the shards stay the same.
+    async fn relay_all(&self) -> Result<Ended, CoreError> {
         let mut view = self.replicas.system.views.subscribe();
         let Ok(Some(map)) = view
             .wait_for(Option::is_some)
@@ -185,16 +194,47 @@ impl OutboxRelay {
             return Ok(Ended::Deposed);
         };
         // Its rows would count as those from after the repair, and a site would count them again when the repair is mended.
-        let owner = || map.shard_at(facts.range?.first());
-        let info = map.shard(self.group.shard()).or_else(owner);
-        if info.is_some_and(|it| it.has_given_up(self.group.replica())) {
+        let (shard, first) = (self.group.shard(), facts.range.map(RingRange::first));
+        let info = map.shard(shard).or_else(|| map.shard_at(first?));
+        if info.is_some_and(|it| it.has_given_up(self.group.replica()))
+            || first.is_some_and(|first| map.successor_of(shard, first).is_some())
+        {
             return Ok(Ended::Stopped);
         }
         if facts.rewound_for() < map.view().repairs() {
             self.rewind(map.view().repairs()).await;
             return Ok(Ended::NewRanges);
         }
-        let mut outbox = self.group.state().stats().outbox();
+        let inherited = facts.heritage.iter().flat_map(|it| &it.predecessors);
+        let inherited = inherited.filter(|(_, it)| it.outbox_trimmed < it.outbox_rows);
+        let inherited = inherited.map(|(source, facts)| {
+            let relay = Self {
+                source: *source,
+                inherited: Some(watch::Sender::new(facts.into())),
+                ..self.clone()
+            };
+            (relay, facts)
+        });
+        let relays: Vec<_> = inherited.chain([(self.clone(), &facts)]).collect();
+        let running = relays.iter();
+        let running = running.map(|(relay, facts)| relay.relay(&map, view.clone(), facts).boxed());
+        let running: Vec<_> = running.collect();
+        select_all(running).await.0
+    }
+
+    /// Delivers the rows of one outbox. `view` has seen `map`.
+    async fn relay(
+        &self,
+        map: &ShardMap,
+        mut view: watch::Receiver<Option<Arc<ShardMap>>>,
+        facts: &ShardFacts,
+    ) -> Result<Ended, CoreError> {
+        let env = &self.replicas.system.env;
+        let mut leadership = self.group.leadership();
+        let mut outbox = match &self.inherited {
+            Some(bounds) => bounds.subscribe(),
+            None => self.group.state().stats().outbox(),
+        };
         let mut queues = RelayQueues::new(outbox.borrow().acknowledged);
         // The last row that was acknowledged, or is being acknowledged.
         let mut acknowledged = queues.applied_through();
@@ -207,7 +247,7 @@ impl OutboxRelay {
             let bounds = *outbox.borrow_and_update();
             if !gathering && bounds.newest > queues.read_through() && queues.room() > 0 {
                 gathering = true;
-                let gathered = env.sleep(until_next_reading(env.monotonic()));
+                let gathered = env.sleep(until_next_reading(map, env.monotonic()));
                 running.push(gathered.map(|()| Event::Gathered).boxed());
             }
             if !acknowledging && queues.applied_through() > acknowledged {
@@ -232,20 +272,20 @@ impl OutboxRelay {
                     let now = view.borrow_and_update().clone();
                     match now {
                         _ if changed.is_err() => return Ok(Ended::Stopped),
-                        Some(now) if !now.has_same_ranges(&map) => return Ok(Ended::NewRanges),
+                        Some(now) if !now.has_same_ranges(map) => return Ok(Ended::NewRanges),
                         _ => continue,
                     }
                 }
                 Some(event) = running.next(), if !running.is_empty() => match event {
                     Event::Gathered => {
                         gathering = false;
-                        let Some(rows) = self.rows(&map, queues.read_through(), queues.room())? else {
+                        let Some(rows) = self.rows(map, queues.read_through(), queues.room())? else {
                             return Ok(Ended::Deposed);
                         };
                         rows.into_iter().for_each(|(row, target)| queues.push(row, target));
                     }
                     Event::ReadAgain(missing) => {
-                        let Some(rows) = self.rows(&map, missing.after, missing.max)? else {
+                        let Some(rows) = self.rows(map, missing.after, missing.max)? else {
                             return Ok(Ended::Deposed);
                         };
                         if rows.is_empty() {
@@ -290,7 +330,7 @@ impl OutboxRelay {
             }
             for next in queues.deliveries() {
                 let epoch = map.shard(next.target).map(|info| info.epoch);
-                running.push(self.deliver(epoch, next, &facts).boxed());
+                running.push(self.deliver(epoch, next, facts).boxed());
             }
         }
     }
@@ -339,7 +379,7 @@ impl OutboxRelay {
         max: usize,
     ) -> Result<Option<Vec<(DeliveredRow, ShardId)>>, CoreError> {
         let rows = self.group.state().read(|state, _| {
-            let rows = ledger::outbox_rows(state, self.group.shard(), after, max)?;
+            let rows = ledger::outbox_rows(state, self.source, after, max)?;
             let with_target = |row| target(map, &row).map(|target| (row, target));
             rows.into_iter().map(with_target).collect()
         });
@@ -386,7 +426,7 @@ impl OutboxRelay {
             shard: info.shard,
             epoch,
             delivery: DeliverStock {
-                source: self.group.shard(),
+                source: self.source,
                 through: next.through,
                 rows: next.rows,
                 repairs: facts.repairs_of_deliveries(),
@@ -418,11 +458,22 @@ impl OutboxRelay {
         let env = &self.replicas.system.env;
         let started = env.monotonic();
         let age = self.group.state().stats().lag(started);
+        let source = self.source;
         let command = Command {
             epoch: Epoch(0),
-            body: CommandBody::AcknowledgeOutbox { seq },
+            body: match self.inherited {
+                Some(_) => CommandBody::AcknowledgeInherited { source, seq },
+                None => CommandBody::AcknowledgeOutbox { seq },
+            },
         };
         let applied = apply(&self.replicas, self.group.shard(), command, 0).await;
+        if let Some(bounds) = &self.inherited
+            && let Ok(Some(facts)) = self.facts()
+        {
+            // A sweep forgets the outbox once it is empty.
+            let now = facts.inherited_outbox(source).map(OutboxBounds::from);
+            bounds.send_replace(now.unwrap_or_default());
+        }
         if !applied {
             env.sleep(limits::DELIVERY_PAUSE_MIN).await;
         }
@@ -448,9 +499,14 @@ fn lost_row(row: u64) -> CoreError {
     ))
 }
 
-/// The time until the relays of this node read new rows. They do so whenever [`limits::OUTBOX_GATHER_TIME`] has passed.
-fn until_next_reading(now: Duration) -> Duration {
-    let interval = limits::OUTBOX_GATHER_TIME.as_millis() as u64;
+/// The time until the relays of this node read new rows. Every shard delivers to every other, so they do so less often in a large cluster.
+fn until_next_reading(map: &ShardMap, now: Duration) -> Duration {
+    let interval = limits::OUTBOX_GATHER_TIME_PER_SHARD * map.shards().len() as u32;
+    let interval = interval.clamp(
+        limits::OUTBOX_GATHER_TIME_MIN,
+        limits::OUTBOX_GATHER_TIME_MAX,
+    );
+    let interval = interval.as_millis() as u64;
     Duration::from_millis(interval - now.as_millis() as u64 % interval)
 }
 

@@ -207,7 +207,7 @@ fn monotonic_time(placed: &[Placed<'_>], in_doubt: &HashSet<u64>, found: &mut Ve
     }
 }
 
-/// A citizen is in one shard at a time. A split moves citizens to a shard with a higher id, whose log continues the indexes.
+/// A citizen is in one shard at a time. A split or a merge moves citizens to a shard with a higher id, whose log continues the indexes.
 pub(crate) fn one_shard<R: Positioned>(
     citizen: u64,
     records: &[(usize, &R)],

@@ -90,7 +90,7 @@ struct Options {
     #[arg(long)]
     alone: bool,
 
-    /// Split shards, move replicas and transfer leaderships during the faults, in a cluster with one more node
+    /// Split and merge shards, move replicas and transfer leaderships during the faults, in a cluster with one more node
     #[arg(long)]
     operations: bool,
 

@@ -1,4 +1,4 @@
-//! An operator who splits shards, moves replicas and transfers leaderships, one after the other, for as long as a step's faults last.
+//! An operator who splits and merges shards, moves replicas and transfers leaderships, one after the other, for as long as a step's faults last.
 //!
 //! A call may fail meanwhile, and an operation may be refused or fail. But once the faults are healed, every operation must end.
 
@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// The first fault follows the first call after at most this time: about as long as a split takes.
 const HEAD_START_MAX: Duration = Duration::from_millis(150);
 
-/// Shards cannot be merged, and more would only slow the machine down.
+/// More would only slow the machine down.
 const SHARDS_MAX: usize = 64;
 
 /// The operations of one step.
@@ -33,6 +33,7 @@ pub(crate) struct Operations {
     env: Env,
     rng: StdRng,
     has_split: bool,
+    has_merged: bool,
     /// Their numbers.
     started: BTreeSet<u64>,
 }
@@ -44,6 +45,7 @@ impl Operations {
             env: cluster.env.clone(),
             rng: StdRng::seed_from_u64(seed),
             has_split: false,
+            has_merged: false,
             started: BTreeSet::new(),
         })
     }
@@ -134,6 +136,11 @@ impl Operations {
             let at = chosen.range()?.middle();
             self.has_split = true;
             return Some(OperationKind::SplitShard(ShardSplit { shard, at }));
+        }
+        // With two shards or more, some sales still cross from one to another.
+        if !self.has_merged && status.shards.len() > 1 + 2 && self.rng.random_bool(0.6) {
+            self.has_merged = true;
+            return Some(OperationKind::MergeShard { shard });
         }
         if self.rng.random_bool(0.25) {
             return Some(OperationKind::TransferLeader {

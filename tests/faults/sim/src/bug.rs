@@ -18,8 +18,9 @@ use quorate_node::seams::{
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
-    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotReply,
+    AwaitMergeRequest, AwaitMergeResponse, CallBackResponse, ClusterEvent, CompareSalesRequest,
+    CompareSalesResponse, DeliverStockRequest, DeliverStockResponse, NodeProcess, PeerFrame,
+    SnapshotFrame, SnapshotReply,
 };
 
 /// A deliberate bug.
@@ -230,6 +231,14 @@ impl Calls for BuggyCalls {
         node: NodeId,
     ) -> BoxFuture<'static, Result<BoxStream<'static, ClusterEvent>, SystemError>> {
         self.calls.watch(node)
+    }
+
+    fn await_merge(
+        &self,
+        node: NodeId,
+        request: AwaitMergeRequest,
+    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
+        self.calls.await_merge(node, request)
     }
 
     fn compare_sales(

@@ -385,6 +385,9 @@ impl Cluster {
                 seen.shard
             ));
         }
+        if let Some(merge) = &view.merging {
+            return Some(format!("shards {:?} are being merged", merge.parts));
+        }
         let mut shards = view.shards.iter();
         let incomplete = shards.find_map(|shard| missing_in(shard, &replicas));
         incomplete.or_else(|| placement::missed_goal(view))
@@ -400,7 +403,7 @@ impl Cluster {
             let pending: Vec<String> = self
                 .replicas()
                 .iter()
-                .filter(|(_, seen)| seen.leads && seen.outbox.acknowledged < seen.outbox.newest)
+                .filter(|(_, seen)| seen.leads && seen.outbox.pending() > 0)
                 .map(|(_, seen)| format!("shard {}: {:?}", seen.shard, seen.outbox))
                 .collect();
             if pending.is_empty() {
@@ -411,6 +414,14 @@ impl Cluster {
             }
             self.parts.env.sleep(Duration::from_millis(100)).await;
         }
+    }
+
+    /// The last shards that were merged, as they were at their ends.
+    #[must_use]
+    pub fn merged_shards(&self) -> Vec<ShardInfo> {
+        let state = self.lock();
+        let merged = state.view.iter().flat_map(|view| &view.merged);
+        merged.map(|it| it.info.clone()).collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

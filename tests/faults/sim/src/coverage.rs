@@ -24,6 +24,8 @@ pub enum Event {
     ReplicaMoved,
     /// A shard was split.
     ShardSplit,
+    /// Two shards were merged.
+    ShardsMerged,
     /// A call ended with an unknown outcome.
     UnknownOutcome,
     /// A node stopped by itself, because its storage failed.
@@ -82,13 +84,14 @@ pub enum Event {
 
 impl Event {
     /// Every event.
-    pub const ALL: [Event; 33] = [
+    pub const ALL: [Event; 34] = [
         Event::Election,
         Event::SnapshotInstalled,
         Event::Purged,
         Event::ReplicaReplaced,
         Event::ReplicaMoved,
         Event::ShardSplit,
+        Event::ShardsMerged,
         Event::UnknownOutcome,
         Event::NodeStopped,
         Event::OverQuota,

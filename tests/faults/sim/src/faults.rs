@@ -99,13 +99,15 @@ pub enum FaultKind {
     TransferLeader,
     /// An operator splits a shard, or several.
     Split,
+    /// An operator merges two shards, or several.
+    Merge,
     /// An operator changes the number of replicas, the leading zones, or both.
     ChangeGoal,
 }
 
 impl FaultKind {
     /// Every kind.
-    pub const ALL: [FaultKind; 37] = [
+    pub const ALL: [FaultKind; 38] = [
         FaultKind::Kill,
         FaultKind::PowerCutOne,
         FaultKind::PowerCutMinority,
@@ -139,6 +141,7 @@ impl FaultKind {
         FaultKind::MissingVolume,
         FaultKind::SlowDisk,
         FaultKind::Split,
+        FaultKind::Merge,
         FaultKind::ChangeGoal,
         FaultKind::DrainNode,
         FaultKind::MoveReplica,
@@ -152,7 +155,7 @@ impl FaultKind {
     pub const OUTAGES: &[FaultKind] = Self::COMMON.split_at(21).1;
 
     /// What operators do with more nodes than a shard has replicas.
-    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(34).1;
+    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(35).1;
 }
 
 /// Injects faults.
@@ -229,7 +232,8 @@ impl FaultInjector {
             FaultKind::DrainNode
             | FaultKind::MoveReplica
             | FaultKind::TransferLeader
-            | FaultKind::Split => self.operate(victim, fault).await,
+            | FaultKind::Split
+            | FaultKind::Merge => self.operate(victim, fault).await,
             FaultKind::ChangeGoal => self.change_goal(fault).await,
             FaultKind::ClockJump => {
                 let jump_ms = clock_jump_ms(fault.choice);

@@ -69,7 +69,7 @@ pub struct Plan {
     pub upkeep: Upkeep,
     /// How long a node may be silent before it is replaced; `None`: it never is.
     pub node_silence_max: Option<Duration>,
-    /// Time between two splits or moves.
+    /// Time between two splits, merges or moves.
     pub step_pause: Duration,
     /// When shards are split without an operator.
     pub shard_limits: ShardLimits,
@@ -234,7 +234,8 @@ impl Plan {
                 let mut faults = faults(&mut prng, lasts, brevity);
                 faults.extend(slow_disk(seed, lasts));
                 faults.extend(operations(seed, nodes, lasts));
-                faults.extend(splits(seed, &faults));
+                faults.extend(near_others(seed, "splits", FaultKind::Split, &faults));
+                faults.extend(near_others(seed, "merges", FaultKind::Merge, &faults));
                 faults.extend(goal_changes(seed, nodes, lasts));
                 faults.sort_by_key(|fault| fault.at);
                 faults
@@ -418,11 +419,16 @@ fn shard_limits(seed: u64) -> ShardLimits {
     }
 }
 
-/// In half of the runs, operators split shards. A split is short, so it starts just before another fault, or during it.
-fn splits(seed: u64, others: &[PlannedFault]) -> Vec<PlannedFault> {
-    let mut prng = Prng::new(seed).fork("splits");
+/// In half of the runs, operators split shards, and in half they merge some. Either is short, so it starts just before another fault, or during it.
+fn near_others(
+    seed: u64,
+    name: &str,
+    kind: FaultKind,
+    others: &[PlannedFault],
+) -> Vec<PlannedFault> {
+    let mut prng = Prng::new(seed).fork(name);
     let count = prng.below(4).saturating_sub(1);
-    let split = |_| {
+    let operation = |_| {
         let other = *prng.pick(others);
         let at = match prng.one_in(2) {
             true => other
@@ -433,11 +439,11 @@ fn splits(seed: u64, others: &[PlannedFault]) -> Vec<PlannedFault> {
         PlannedFault {
             at,
             lasts: other.lasts / 2,
-            kind: FaultKind::Split,
+            kind,
             choice: prng.u64(),
         }
     };
-    (0..count).map(split).collect()
+    (0..count).map(operation).collect()
 }
 
 /// A fault of one of these kinds, at any time.
@@ -451,7 +457,7 @@ fn planned(prng: &mut Prng, lasts: Duration, kinds: &[FaultKind]) -> PlannedFaul
     }
 }
 
-/// All faults except those of [`slow_disk`], [`operations`], [`goal_changes`], [`splits`] and [`outage`]. A short run has fewer.
+/// All faults except those of [`slow_disk`], [`operations`], [`goal_changes`], [`near_others`] and [`outage`]. A short run has fewer.
 fn faults(prng: &mut Prng, lasts: Duration, brevity: u64) -> Vec<PlannedFault> {
     let count = prng.between(2, 8).div_ceil(brevity);
     // Only a few kinds per run, because overlapping faults of the same kind find other bugs.

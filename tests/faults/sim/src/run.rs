@@ -20,6 +20,7 @@ use quorate_check::check_on;
 use quorate_check::facts::{Fact, Shelf, Totals};
 use quorate_check::history::{Call, Reply};
 use quorate_core::keys;
+use quorate_core::ledger::ShardFacts;
 use quorate_link::Env;
 use quorate_link::env::with_current_env;
 use quorate_proto::cluster::SettingChange;
@@ -211,6 +212,9 @@ fn prepare(plan: Plan, bug: Option<Bug>, sink: Option<LogSink>) -> (Executor, Dr
 /// The durable content of disks, for the invariants.
 struct DiskViews(BTreeMap<ProcessId, Arc<SimDisk>>);
 
+/// No run starts more shards.
+const LATER_SHARDS_MAX: u32 = 100;
+
 impl Disks for DiskViews {
     fn entry(&self, node: ProcessId, shard: ShardId, index: u64) -> OnDisk {
         let Some(disk) = self.0.get(&node) else {
@@ -228,6 +232,7 @@ impl Disks for DiskViews {
         });
         match purged {
             Some(purged) if purged >= index => OnDisk::Purged,
+            _ if has_merged(disk, shard) => OnDisk::Purged,
             _ => OnDisk::Missing,
         }
     }
@@ -261,6 +266,14 @@ impl Disks for DiskViews {
         };
         Some(point.log_id?.index)
     }
+}
+
+/// Whether the flushed state has a shard into which this one was merged, and so all that its log has done.
+fn has_merged(disk: &SimDisk, shard: ShardId) -> bool {
+    let later = (shard.get() + 1..=shard.get() + LATER_SHARDS_MAX).map(ShardId);
+    let rows = later.filter_map(|it| disk.flushed_state(&keys::facts(it)));
+    let mut facts = rows.filter_map(|row| quorate_core::codec::decode::<ShardFacts>(&row).ok());
+    facts.any(|it| it.predecessors().any(|part| part == shard))
 }
 
 /// Runs the phases.

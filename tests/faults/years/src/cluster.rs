@@ -17,6 +17,7 @@ use quorate_proto::{
     cluster::{ClusterView, NodeInfo, SettingChange, SystemCommand},
     command::{Batch, Command, CommandBody, Split},
     ids::{ClusterVersion, Epoch, NodeId, RingPosition, ShardId},
+    merge::Merge,
     outcome::Outcome,
     pepper::PepperName,
     query::{Answer, Page, PageRequest, Query},
@@ -162,10 +163,7 @@ impl Cluster {
 
     /// Splits a shard in the middle, and returns the new one.
     pub(crate) fn split(&mut self, id: ShardId) -> Checked<ShardId> {
-        let (range, new_shard) = (
-            self.shards[&id].range,
-            ShardId(self.shards.len() as u32 + 1),
-        );
+        let (range, new_shard) = (self.shards[&id].range, self.next_shard());
         let at = range.middle();
         let (lower, upper) = range.split_at(at).expect("the range is wide");
         self.run(id, CommandBody::Split(Split { at, new_shard }))?;
@@ -180,6 +178,44 @@ impl Cluster {
         let rows = old.rows.extract_if(.., is_moved).collect();
         self.add_shard(new_shard, upper, rows);
         Ok(new_shard)
+    }
+
+    /// Freezes two neighbours, and replaces them by a new shard.
+    pub(crate) fn merge(&mut self, parts: [ShardId; 2]) -> Checked {
+        let (new_shard, mut rows) = (self.next_shard(), Rows::new());
+        let [lower, upper] = parts.map(|id| self.shards[&id].range);
+        let swept_ms = parts.map(|id| self.shards[&id].swept_ms);
+        for id in parts {
+            let merge = Merge {
+                parts,
+                new_shard,
+                replicas: Vec::new(),
+            };
+            self.run(id, CommandBody::Freeze(merge))?;
+            rows.extend(self.shards.remove(&id).expect("it was listed").rows);
+        }
+        let mut overlay = Overlay::new(&rows);
+        ledger::merge(&mut overlay, &parts, new_shard, None).map_err(failed)?;
+        let writes = overlay.into_writes();
+        write(&mut rows, writes);
+        let shard = Shard {
+            rows,
+            range: lower.hull(upper),
+            swept_ms: swept_ms[0].max(swept_ms[1]),
+        };
+        self.shards.insert(new_shard, shard);
+        Ok(())
+    }
+
+    /// Every pair of neighbours.
+    pub(crate) fn neighbours(&self) -> Vec<[ShardId; 2]> {
+        let mut ids = self.ids();
+        ids.sort_by_key(|id| self.shards[id].range);
+        ids.array_windows().copied().collect()
+    }
+
+    fn next_shard(&self) -> ShardId {
+        ShardId(self.shards.keys().next_back().map_or(0, |id| id.get()) + 1)
     }
 
     pub(crate) fn ids(&self) -> Vec<ShardId> {

@@ -54,6 +54,8 @@ pub enum Intent {
     Pepper,
     /// A shard is split.
     Split,
+    /// Two shards are merged.
+    Merge,
     /// A backup is restored into a new cluster.
     Restore,
     /// The same with a backup that lacks the last day or two.
@@ -164,6 +166,13 @@ impl Script {
                 steps.insert(at + delay.unwrap_or(0), step);
             }
         }
+        // Splits outnumber merges, because a repair among few shards leaves little that can be compared.
+        for _ in 0..random.random_range(0..=4) * years {
+            for intent in [Intent::Split, Intent::Split, Intent::Merge] {
+                let seed = random.random();
+                steps.insert(random.random_range(0..steps.len()), Step { intent, seed });
+            }
+        }
         Self { seed, steps }
     }
 
@@ -189,7 +198,11 @@ impl Script {
             }
             is_better
         };
-        for (intent, _) in PER_YEAR {
+        for intent in PER_YEAR
+            .map(|(intent, _)| intent)
+            .into_iter()
+            .chain([Intent::Merge])
+        {
             try_without(&mut self, &|_, step| step.intent == intent);
         }
         // Waits stay at first: without one, everything after it happens on other days.

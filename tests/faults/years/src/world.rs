@@ -155,6 +155,7 @@ impl World {
             Intent::ReadFeed => self.read_feed(),
             Intent::Pepper => self.pepper(),
             Intent::Split => self.split(),
+            Intent::Merge => self.merge(),
             Intent::Restore => self.restore(),
             Intent::RestoreOlder => self.restore_older_backup(),
             Intent::WrongClock => self.set_clocks_ahead_and_back(),

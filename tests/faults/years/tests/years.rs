@@ -37,6 +37,7 @@ fn the_ledger_agrees_with_the_model_for_years() {
         "grants",
         "restores",
         "splits",
+        "merges",
         "new peppers",
         "updates of the time zone",
         "upgrades",

@@ -1,12 +1,11 @@
 //! What limits a cluster: fixed shares of processor time ([`cgroups`]), and a [`slow_disk`].
 
-mod cgroups;
 mod slow_disk;
 
 use std::{fmt, ops::Range, time::Duration};
 
 use clap::{Args, ValueEnum};
-use quorate_harness::cluster::Process;
+use quorate_harness::{cgroups, cluster::Process};
 use serde::{Deserialize, Serialize};
 
 use crate::stage::Stage;

@@ -28,6 +28,8 @@ pub(super) struct Received {
     collector: Collector,
     /// The shards of the cluster, and when the last watermark of each arrived, by the monotonic clock.
     complete_at: BTreeMap<ShardId, Option<Duration>>,
+    /// The last shards that were merged. Their logs have an end, and no more watermarks.
+    merged: BTreeSet<ShardId>,
 }
 
 impl Received {
@@ -35,6 +37,7 @@ impl Received {
         Self {
             collector,
             complete_at: BTreeMap::new(),
+            merged: BTreeSet::new(),
         }
     }
 
@@ -61,7 +64,9 @@ impl Received {
     fn set_cluster(&mut self, cluster: &FollowedCluster) -> Result<(), DecodeError> {
         let shards: BTreeSet<_> = cluster.shards.iter().copied().map(ShardId).collect();
         let settings = encoding::decode("settings", &cluster.settings)?;
-        self.collector.set_cluster(&shards, settings);
+        self.merged = cluster.merged_shards.iter().copied().map(ShardId).collect();
+        self.collector
+            .set_cluster(&(&shards | &self.merged), settings);
         let known = |shard: ShardId| (shard, self.complete_at.get(&shard).copied().flatten());
         self.complete_at = shards.into_iter().map(known).collect();
         Ok(())
@@ -69,10 +74,11 @@ impl Received {
 
     fn add(&mut self, run: LogRun, now: Duration) {
         let shard = run.shard;
-        let Some(complete_at) = self.complete_at.get_mut(&shard) else {
-            return;
-        };
-        *complete_at = run.watermark.map(|_| now).or(*complete_at);
+        match self.complete_at.get_mut(&shard) {
+            Some(complete_at) => *complete_at = run.watermark.map(|_| now).or(*complete_at),
+            None if self.merged.contains(&shard) => {}
+            None => return,
+        }
         if !self.collector.add(run) {
             tracing::error!(%shard, "the archived log has a gap: no node has the next entries any more");
         }

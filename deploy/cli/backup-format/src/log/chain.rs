@@ -42,6 +42,11 @@ impl Chain {
         chain
     }
 
+    /// Whether it reaches the end of a shard that was merged.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.entries.last().is_some_and(|it| it.id == EntryId::END)
+    }
+
     /// The entries with commands. One that this build cannot apply is an error.
     pub(crate) fn batches(&self) -> impl Iterator<Item = Result<Committed, CoreError>> {
         let entries = self.entries.iter();

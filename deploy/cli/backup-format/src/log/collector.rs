@@ -44,15 +44,7 @@ impl Collector {
     /// Continues the log where a segment ends.
     #[must_use]
     pub fn after(segment: &Segment) -> Self {
-        let position = |run: &LogRun| {
-            let empty = LogRun {
-                shard: run.shard,
-                after: run.last(),
-                entries: Vec::new(),
-                watermark: None,
-            };
-            (run.shard, vec![empty])
-        };
+        let position = |run: &LogRun| (run.shard, vec![LogRun::empty(run.shard, run.last())]);
         Self {
             runs: segment.runs.iter().map(position).collect(),
             last_gap: segment.last_gap,
@@ -98,13 +90,15 @@ impl Collector {
         is_first
     }
 
-    /// Notes the shards and the settings that the cluster has now.
+    /// Notes the settings that the cluster has now, and its shards with the last merged ones.
     pub fn set_cluster(&mut self, shards: &BTreeSet<ShardId>, settings: ClusterSettings) {
         self.settings = Some(settings);
         (self.has_news, self.has_changes) = (true, true);
-        let known = self.runs.len();
-        self.runs.retain(|shard, _| shards.contains(shard));
-        if self.runs.len() < known {
+        let gone = self.runs.extract_if(.., |shard, _| !shards.contains(shard));
+        let gone: Vec<(ShardId, Vec<LogRun>)> = gone.collect();
+        // A merged shard may be forgotten once its last entries are in a segment.
+        let is_stored = |run: &LogRun| run.after == EntryId::END;
+        if !gone.iter().flat_map(|(_, runs)| runs).all(is_stored) {
             self.last_gap = Some(self.number);
         }
     }

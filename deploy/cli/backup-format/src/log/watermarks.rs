@@ -3,7 +3,7 @@
 use quorate_proto::{ids::RingPosition, log::LogWatermark};
 
 /// The latest instant that the watermarks cover at every ring position, Unix milliseconds; `None`: some position has none.
-/// Ranges overlap where a shard was split.
+/// Ranges overlap where shards were split or merged.
 pub(crate) fn complete_until_ms(marks: &[LogWatermark]) -> Option<i64> {
     let latest_at = |position: u64| {
         let covering = marks

@@ -3,8 +3,9 @@
 use quorate_core::{
     codec,
     keys::{self, StateKind},
+    ledger::ShardFacts,
 };
-use quorate_proto::{log::EntryId, storage::AppliedPoint};
+use quorate_proto::{log::EntryId, merge::Merge, storage::AppliedPoint};
 
 use crate::{archive::Archive, error::BackupError, manifest::ShardCopy, verify::row_error};
 
@@ -14,6 +15,8 @@ pub(super) struct Head {
     /// The last log entry in it.
     pub(super) applied: Option<EntryId>,
     pub(super) has_programs: bool,
+    /// The merge for which the shard was frozen.
+    pub(super) frozen: Option<Merge>,
 }
 
 impl Head {
@@ -29,6 +32,11 @@ impl Head {
                         let point = codec::open::<AppliedPoint>("applied point", row.value);
                         let point = point.map_err(|fault| row_error(copy.shard)(fault.into()))?;
                         head.applied = point.log_id.map(EntryId::from);
+                    }
+                    Some(StateKind::Facts) => {
+                        let facts = codec::decode::<ShardFacts>(&row.value);
+                        let facts = facts.map_err(|fault| row_error(copy.shard)(fault.into()))?;
+                        head.frozen = facts.frozen;
                     }
                     _ => {}
                 }

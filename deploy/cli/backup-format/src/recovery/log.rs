@@ -8,6 +8,8 @@ use quorate_proto::{
     command::CommandBody,
     ids::ShardId,
     log::{EntryId, LogWatermark},
+    merge::Merge,
+    ring::RingRange,
 };
 
 use super::head::Head;
@@ -24,6 +26,10 @@ pub(super) struct ArchivedLog {
     spool: Spool,
     /// The last entry in the copy of each shard.
     pub(super) starts: BTreeMap<ShardId, EntryId>,
+    /// The shards that merges have started, if the logs of both parts are complete. Each with the entry before its log, if it has one.
+    pub(super) merged: BTreeMap<ShardId, Option<EntryId>>,
+    /// For each of those merges, the ranges of the copies from which it comes, together.
+    pub(super) spans: Vec<RingRange>,
     /// The last entry to replay, of the shards that have any.
     pub(super) last_indexes: BTreeMap<ShardId, u64>,
     /// Up to when each shard is complete, Unix milliseconds.
@@ -50,6 +56,8 @@ impl ArchivedLog {
         let mut log = Self {
             spool: Spool::new(limits::SPOOL_MEMORY_BYTES_MAX),
             starts: BTreeMap::new(),
+            merged: BTreeMap::new(),
+            spans: Vec::new(),
             last_indexes: BTreeMap::new(),
             ends_ms: BTreeMap::new(),
             complete_until_ms: 0,
@@ -123,7 +131,7 @@ impl ArchivedLog {
         Ok(())
     }
 
-    /// Decodes the entries of every shard and of those that were split off, and notes the last one that is not after `to_ms`.
+    /// Decodes the entries of every shard and of those that splits and merges have started, and notes the last one that is not after `to_ms`.
     /// Returns up to when all are complete.
     async fn survey(
         &mut self,
@@ -131,18 +139,31 @@ impl ArchivedLog {
         base: &Backup,
         to_ms: i64,
     ) -> Result<i64, BackupError> {
-        let mut marks = Vec::new();
+        let (mut marks, mut left) = (Vec::new(), Vec::new());
         for copy in &base.manifest.shards {
             marks.push(LogWatermark {
                 range: copy.range,
                 until_ms: copy.clock_ms,
             });
             self.ends_ms.insert(copy.shard, copy.clock_ms);
-            let applied = Head::read(archive, copy).await?.applied;
+            let Head {
+                applied, frozen, ..
+            } = Head::read(archive, copy).await?;
             self.starts.extend(applied.map(|id| (copy.shard, id)));
+            left.extend(applied.map(|start| Unread {
+                frozen,
+                ..Unread::new(copy.shard, start, copy.range)
+            }));
         }
-        let mut shards: Vec<_> = self.starts.clone().into_iter().collect();
-        while let Some((shard, start)) = shards.pop() {
+        // By the new shard: the span of the part that has ended first.
+        let mut halves: BTreeMap<ShardId, RingRange> = BTreeMap::new();
+        while let Some(Unread {
+            shard,
+            start,
+            span,
+            mut frozen,
+        }) = left.pop()
+        {
             let chain = self.chain(archive, shard, start)?;
             let mut replayed = 0;
             for (count, committed) in (1..).zip(chain.batches()) {
@@ -153,11 +174,21 @@ impl ArchivedLog {
                     replayed = count;
                 }
                 // No log begins at a split that was refused, so its chain is empty.
-                for command in &committed.batch.commands {
-                    if let CommandBody::Split(split) = command.body {
-                        shards.push((split.new_shard, EntryId::after_split(committed.index)));
+                for command in committed.batch.commands {
+                    match command.body {
+                        CommandBody::Split(split) => {
+                            let start = EntryId::after_split(committed.index);
+                            left.push(Unread::new(split.new_shard, start, span));
+                        }
+                        CommandBody::Freeze(merge) => frozen = Some(merge),
+                        _ => {}
                     }
                 }
+            }
+            if let Some(Merge { new_shard, .. }) = frozen.filter(|_| chain.has_ended())
+                && let Some(other) = halves.insert(new_shard, span)
+            {
+                left.extend(self.note_merge(archive, new_shard, span.hull(other))?);
             }
             self.entries += replayed;
             if let Some(last) = chain.watermarks.last() {
@@ -167,5 +198,43 @@ impl ArchivedLog {
         }
         let until_ms = complete_until_ms(&marks).expect("the copies cover the ring");
         Ok(until_ms.min(to_ms))
+    }
+
+    /// Notes a shard whose two parts have ended. Returns its log, if the archive has the beginning.
+    fn note_merge(
+        &mut self,
+        archive: &Archive,
+        shard: ShardId,
+        span: RingRange,
+    ) -> Result<Option<Unread>, BackupError> {
+        let runs = self.spool.runs(shard, &archive.key)?;
+        let start = runs
+            .iter()
+            .map(|run| run.after)
+            .find(|id| id.is_after_split());
+        self.merged.insert(shard, start);
+        self.spans.push(span);
+        Ok(start.map(|start| Unread::new(shard, start, span)))
+    }
+}
+
+/// A log that has yet to be surveyed.
+struct Unread {
+    shard: ShardId,
+    start: EntryId,
+    /// The ranges of the copies from which the shard comes, together.
+    span: RingRange,
+    /// The merge for which it is frozen at `start`.
+    frozen: Option<Merge>,
+}
+
+impl Unread {
+    const fn new(shard: ShardId, start: EntryId, span: RingRange) -> Self {
+        Self {
+            shard,
+            start,
+            span,
+            frozen: None,
+        }
     }
 }

@@ -14,9 +14,15 @@ pub(super) struct Rows {
 }
 
 impl Rows {
-    /// Adds rows of the copy, which sort after those before.
+    /// Adds rows of a copy. If there are several copies, [`Self::sort`] must follow.
     pub(super) fn extend(&mut self, rows: Vec<StoredRow>) {
         self.copied.extend(rows);
+    }
+
+    /// Interleaves the rows of several copies.
+    pub(super) fn sort(&mut self) {
+        self.copied
+            .sort_unstable_by(|one, other| one.key.cmp(&other.key));
     }
 
     pub(super) fn write(&mut self, writes: Writes) {

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod later;
+mod merges;
 mod proofs;
 mod tenants;
 
@@ -17,7 +18,7 @@ use quorate_backup_format::{
     Archive, BackupError, Collector, Directory, LogStart, Manifest, Recovery, RecoveryTarget,
 };
 use quorate_core::{
-    Overlay,
+    Overlay, Writes,
     checkpoint::Summarizer,
     codec,
     keys::{self, StateKind},
@@ -48,6 +49,8 @@ struct Scene {
     rows: Rows,
     /// What each shard has committed since it was last read.
     unread: BTreeMap<ShardId, LogRun>,
+    /// The same for merged shards.
+    ended: Vec<LogRun>,
     collector: Collector,
     now_ms: i64,
     term: u64,
@@ -71,6 +74,7 @@ impl Scene {
             dir,
             rows: Rows::new(),
             unread: [(FIRST, run_after(FIRST, EntryId::after_split(0)))].into(),
+            ended: Vec::new(),
             collector: Collector::new(FOUNDING, 0),
             now_ms: START_MS,
             term: 1,
@@ -95,10 +99,7 @@ impl Scene {
         };
         let mut overlay = Overlay::new(&self.rows);
         ledger::apply_batch(&mut overlay, shard, version, &batch).unwrap();
-        for (key, value) in overlay.into_writes() {
-            self.rows.remove(&key);
-            self.rows.extend(value.map(|value| (key, value)));
-        }
+        self.write(overlay.into_writes());
         let run = self.unread.get_mut(&shard).unwrap();
         let log_id = LogId {
             term: self.term,
@@ -116,6 +117,17 @@ impl Scene {
         };
         self.rows.insert(keys::applied(shard), codec::seal(&point));
         log_id.index
+    }
+
+    fn write(&mut self, writes: Writes) {
+        for (key, value) in writes {
+            self.rows.remove(&key);
+            self.rows.extend(value.map(|value| (key, value)));
+        }
+    }
+
+    fn next_shard(&self) -> ShardId {
+        ShardId(self.unread.keys().next_back().unwrap().get() + 1)
     }
 
     fn add_site(&mut self) {
@@ -147,7 +159,7 @@ impl Scene {
     }
 
     fn split(&mut self, shard: ShardId) {
-        let new_shard = ShardId(self.unread.len() as u32 + 1);
+        let new_shard = self.next_shard();
         let at = self.range(shard).middle();
         let split = CommandBody::Split(Split { at, new_shard });
         let index = self.commit(shard, split.clone());
@@ -167,7 +179,9 @@ impl Scene {
                 ..self.unread.insert(shard, next).unwrap()
             }
         };
-        shards.into_iter().map(read).collect()
+        let mut runs: Vec<LogRun> = shards.into_iter().map(read).collect();
+        runs.append(&mut self.ended);
+        runs
     }
 
     /// Returns the segment's `last_gap`.
@@ -192,7 +206,10 @@ impl Scene {
         let copy = |shard: &ShardId| {
             let mut writer = archive.copy_shard(*shard);
             let mut rows = 0;
-            for (first, end) in keys::ranges(*shard, Some(self.range(*shard))) {
+            for (first, end) in ledger::facts(&self.rows, *shard)
+                .unwrap()
+                .key_ranges(*shard)
+            {
                 for (key, value) in self.rows.range(first..end) {
                     let (key, value) = (key.clone(), value.clone());
                     block_on(writer.add(StoredRow { key, value })).unwrap();
@@ -229,8 +246,8 @@ impl Scene {
     fn restored(&self, to_ms: Option<i64>) -> Rows {
         let recovery = self.recover(to_ms).unwrap();
         let mut rows = Rows::new();
-        for copy in &recovery.base().manifest.shards {
-            let replayed = block_on(recovery.replay(&self.archive, copy)).unwrap();
+        for copies in recovery.groups() {
+            let replayed = block_on(recovery.replay_all(&self.archive, copies)).unwrap();
             let all = replayed
                 .shards()
                 .iter()

@@ -52,6 +52,12 @@ pub(super) async fn run(
         shards.push(copy);
     }
     bar.finish_and_clear();
+    // A node that has missed a merge still has the old shards. The one that took their place has a higher id.
+    let copied: Vec<_> = shards.iter().map(|it| (it.shard, it.range)).collect();
+    shards.retain(|old| {
+        let mut others = copied.iter();
+        !others.any(|(shard, range)| *shard > old.shard && range.contains(old.range.first()))
+    });
     let manifest = Manifest {
         cluster_id,
         // The shards know their programs.

@@ -1,4 +1,4 @@
-//! Reads lost shards from the archive, and sends their rows to the repaired ones. One shard is in memory at a time.
+//! Reads lost shards from the archive, and sends their rows to the repaired ones. One shard is in memory at a time, with those that were merged with it.
 
 use jiff::Timestamp;
 use quorate_archive::{place, restore::report};
@@ -143,26 +143,21 @@ impl ArchivedShards {
     /// Replays the archived shard that has the range of a lost one, and notes in `lost` where it ends.
     async fn read(&self, lost: &mut LostShard) -> Result<(Replayed, ReplayedShard), Failure> {
         let range = range_of(lost)?;
-        let includes =
-            |outer: RingRange| outer.contains(range.first()) && outer.contains(range.last());
-        let foreign = || {
+        let groups = self.recovery.groups();
+        let needed = groups.filter(|group| group.iter().any(|copy| copy.range.overlaps(range)));
+        let copies: Vec<_> = needed.flatten().cloned().collect();
+        let replayed = self.recovery.replay_all(&self.archive, &copies).await;
+        let mut replayed = replayed.map_err(place::failure)?;
+        let merged = replayed.merge(range, ShardId(lost.shard));
+        let whole = replayed.shards().iter().find(|it| it.range.includes(range));
+        let archived = merged.map_err(place::failure)?.or(whole.copied());
+        let archived = archived.ok_or_else(|| {
             Failure::usage(format!(
                 "no shard in the archive has the range of shard {}",
                 lost.shard
             ))
-            .next("name the archive of this cluster")
-        };
-        let mut copies = self.recovery.base().manifest.shards.iter();
-        let copy = copies
-            .find(|copy| includes(copy.range))
-            .ok_or_else(foreign)?;
-        let replayed = self
-            .recovery
-            .replay(&self.archive, copy)
-            .await
-            .map_err(place::failure)?;
-        let found = replayed.shards().iter().find(|it| includes(it.range));
-        let archived = *found.ok_or_else(foreign)?;
+            .next("name the archive of this cluster; if it ends before a merge and a split of this range, restore it into a new cluster")
+        })?;
         lost.last_entry = archived.log_index;
         lost.last_entry_at = Some(timestamp(archived.complete_until_ms));
         Ok((replayed, archived))

@@ -146,6 +146,7 @@ fn status(sighting: &GatewaySighting, own_process: Option<u64>) -> GatewayStatus
             status.detail.clone_from(&summary.not_ready);
             status.recent = summary.recent.as_ref().map(CallTally::counts);
             status.admission.clone_from(&summary.admission);
+            status.processor_percent = summary.processor_percent;
             status.trust.clone_from(&summary.trust);
             status.key_files.clone_from(&summary.key_files);
         }

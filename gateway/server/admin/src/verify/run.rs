@@ -2,7 +2,7 @@
 //!
 //! It reads the sites of all shards, then each shard's citizens and the digests of its replicas. All of that is from the
 //! checkpoints, so later sales, splits and elections change nothing. A replica that has lost its checkpoint is compared at
-//! a new one in the end. If all replicas of a shard have lost it, the verification starts again.
+//! a new one in the end. If all replicas of a shard have lost it, as in a merge, the verification starts again.
 
 use std::{sync::Arc, time::Duration};
 
@@ -45,6 +45,16 @@ struct NotRead {
     why: String,
     /// Whether new checkpoints may help.
     is_lost: bool,
+}
+
+impl NotRead {
+    fn merged(shard: ShardId) -> Self {
+        Self {
+            shard,
+            why: "it was merged meanwhile".to_owned(),
+            is_lost: true,
+        }
+    }
 }
 
 impl<'a> Run<'a> {
@@ -165,6 +175,9 @@ impl<'a> Run<'a> {
                     tokio::task::yield_now().await;
                 }
             }
+            if may_restart && compared.verification.totals.is_none() && self.is_merged(source) {
+                return Err(NotRead::merged(source));
+            }
             verification.stock.end_citizens(source);
             verification.shards[place].compared = Some(compared);
             reporter.report(verification).await;
@@ -215,7 +228,7 @@ impl<'a> Run<'a> {
             checkpoints::release(shared, vec![written], self.time_left()).await;
             if info.shard != shard.id && found.health() == Health::Bad {
                 found.detail = format!(
-                    "shard {}, split off meanwhile: {}",
+                    "shard {}, split off or merged meanwhile: {}",
                     info.shard, found.detail
                 );
             }
@@ -258,6 +271,7 @@ impl<'a> Run<'a> {
                     return Ok(audit);
                 }
                 Ok(_) => return Err(not_read("it was split at its checkpoint".to_owned(), true)),
+                Err(_) if self.is_merged(shard.id) => return Err(NotRead::merged(shard.id)),
                 Err(failed) => failed,
             };
             let any = |is: fn(&NodeCallError) -> bool| errors.iter().any(is);
@@ -297,6 +311,12 @@ impl<'a> Run<'a> {
             }
         }
         Err((why, errors))
+    }
+
+    /// Whether a shard was merged, or is being merged.
+    fn is_merged(self, shard: ShardId) -> bool {
+        let map = self.shared.shards.directory.view();
+        map.is_some_and(|it| it.shard(shard).is_none() || it.view().merge_of(shard).is_some())
     }
 
     /// The shard in the newest cluster view.

@@ -13,6 +13,7 @@ use quorate_proto::{
     admin::{self, Health, StockDifference, StockVerification},
     counts::StockAudit,
     ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
+    ring::RingRange,
     stock::StockOffset,
 };
 
@@ -25,6 +26,8 @@ pub(super) struct Comparison {
     entries: BTreeMap<(SiteKey, ProductId), Entry>,
     /// By source; each list ascends by target.
     watermarks: BTreeMap<ShardId, Vec<(ShardId, u64)>>,
+    /// By source: parts of the ring where its outbox was applied beyond the watermark of their shard.
+    ahead: BTreeMap<ShardId, Vec<(RingRange, u64)>>,
     /// When the first shard's sites were read, Unix milliseconds.
     sites_at_ms: Option<i64>,
     /// When the last shard's citizens were read, Unix milliseconds.
@@ -69,6 +72,9 @@ pub(super) enum Part {
         #[n(2)]
         missing: Vec<String>,
     },
+    /// Those of one source.
+    #[n(3)]
+    Ahead(#[n(0)] ShardId, #[n(1)] Vec<(RingRange, u64)>),
 }
 
 impl Comparison {
@@ -80,6 +86,14 @@ impl Comparison {
             let targets = self.watermarks.entry(source).or_default();
             let place = targets.partition_point(|(target, _)| *target < shard);
             targets.insert(place, (shard, seq));
+        }
+        for (source, range, seq) in audit.watermarks_ahead {
+            // A split copies them whole.
+            let own = audit.range.and_then(|own| own.intersection(range));
+            self.ahead
+                .entry(source)
+                .or_default()
+                .extend(own.map(|it| (it, seq)));
         }
         for audited in audit.stock {
             let (stock, accepted) = (&audited.stock, audited.stock.accepted.unwrap_or_default());
@@ -109,10 +123,14 @@ impl Comparison {
             entry.sold = entry.sold.wrapping_sub_unsigned(units.sold);
             entry.voided = entry.voided.wrapping_sub_unsigned(units.voided);
         }
-        for delivered in audit.rows {
+        let own = audit.rows.into_iter().map(|row| (source, row));
+        for (source, delivered) in own.chain(audit.inherited_rows) {
             let row = delivered.row;
-            let target = owner(SiteKey::of(&row.site_code).position());
-            let applied = target.and_then(|target| self.watermark(source, target));
+            let position = SiteKey::of(&row.site_code).position();
+            let ahead = self.ahead.get(&source).into_iter().flatten();
+            let ahead = ahead.filter_map(|(range, seq)| range.contains(position).then_some(*seq));
+            let watermark = owner(position).and_then(|target| self.watermark(source, target));
+            let applied = ahead.chain(watermark).max();
             if applied.is_some_and(|applied| delivered.seq <= applied) {
                 continue;
             }
@@ -148,7 +166,9 @@ impl Comparison {
         });
         let watermarks = self.watermarks.iter();
         let watermarks = watermarks.map(|(source, all)| Part::Watermarks(*source, all.clone()));
-        entries.chain(watermarks).chain([Part::Rest {
+        let ahead = self.ahead.iter();
+        let ahead = ahead.map(|(source, all)| Part::Ahead(*source, all.clone()));
+        entries.chain(watermarks).chain(ahead).chain([Part::Rest {
             sites_at_ms: self.sites_at_ms,
             citizens_at_ms: self.citizens_at_ms,
             missing: self.missing.clone(),
@@ -161,6 +181,9 @@ impl Comparison {
             Part::Entries(entries) => self.entries.extend(entries),
             Part::Watermarks(source, targets) => {
                 self.watermarks.insert(source, targets);
+            }
+            Part::Ahead(source, ranges) => {
+                self.ahead.insert(source, ranges);
             }
             Part::Rest {
                 sites_at_ms,

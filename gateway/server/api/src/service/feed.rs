@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_gateway_access::{admission, errors};
+use quorate_gateway_view::versions::Feature;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     feed::{FeedCursor, FeedPage},
@@ -96,39 +97,48 @@ impl<'m> Reading<'m> {
         let share = limits::FEED_EVENTS_PER_CALL / u32::try_from(shards.len()).unwrap_or(u32::MAX);
         let events_max = share.clamp(1, PAGE_ROWS_MAX);
         let next = |info: &ShardInfo| {
-            let after = self.cursor.positions.get(&info.shard).copied().unwrap_or(0);
-            (info.shard, after, view.lacks_majority(info))
+            let query = self.query(info.shard, events_max);
+            (
+                info.shard,
+                Some(query).filter(|_| !view.lacks_majority(info)),
+            )
         };
         let wanted: Vec<_> = shards.iter().map(next).collect();
-        let read = |(shard, after, is_lost): (ShardId, u64, bool)| async move {
-            if is_lost {
-                return (shard, after, None);
-            }
+        let read = |(shard, query): (ShardId, Option<Query>)| async move {
+            let Some(query) = query else {
+                return (shard, None);
+            };
             let deadline = deadline.min(shared.env().monotonic() + limits::FEED_READ_TIMEOUT);
-            let query = Query::Feed { after, events_max };
             let page = shared
                 .shards
                 .read::<FeedPage>(shard, &query, deadline)
                 .await;
-            (shard, after, page.ok().map(|it| it.answer))
+            (shard, page.ok().map(|it| it.answer))
         };
         let mut pages = stream::iter(wanted)
             .map(read)
             .buffer_unordered(limits::FEED_SHARDS_AT_ONCE);
         let mut complete_ms = Some(i64::MAX);
-        while let Some((shard, after, page)) = pages.next().await {
+        let mut predecessors = Vec::new();
+        while let Some((shard, page)) = pages.next().await {
             complete_ms = complete_ms.min(
                 page.as_ref()
                     .filter(|it| !it.has_more)
                     .and_then(|it| it.now_ms),
             );
             match page {
-                Some(page) => self.add(shard, after, &page),
+                Some(page) => {
+                    self.add(page.predecessor.unwrap_or(shard), &page);
+                    predecessors.extend(page.predecessors);
+                }
                 None => self.response.shards_unavailable.push(shard.get()),
             }
         }
         if let Some(at_ms) = complete_ms {
             self.cursor.set_complete(at_ms);
+        }
+        if self.response.shards_unavailable.is_empty() {
+            self.forget_erased_shards(&predecessors);
         }
         self.response.shards_unavailable.sort_unstable();
         ReadFeedResponse {
@@ -137,7 +147,32 @@ impl<'m> Reading<'m> {
         }
     }
 
-    fn add(&mut self, shard: ShardId, after: u64, page: &FeedPage) {
+    fn query(&self, shard: ShardId, events_max: u32) -> Query {
+        let positions = &self.cursor.positions;
+        if !Feature::Merges.is_on(self.map) {
+            let after = positions.get(&shard).copied().unwrap_or(0);
+            return Query::Feed { after, events_max };
+        }
+        let may_have = |(it, _): &(&ShardId, &u64)| **it == shard || self.map.shard(**it).is_none();
+        let after = positions.iter().filter(may_have);
+        Query::Feeds {
+            after: after.map(|(shard, after)| (*shard, *after)).collect(),
+            events_max,
+        }
+    }
+
+    /// Takes the merged shards out of the cursor whose feeds no shard has any more. A gateway with a newer view may have added later ones.
+    fn forget_erased_shards(&mut self, predecessors: &[ShardId]) {
+        let newest = self.map.shards().iter().map(|it| it.shard).max();
+        self.cursor.positions.retain(|shard, _| {
+            self.map.shard(*shard).is_some()
+                || predecessors.contains(shard)
+                || Some(*shard) > newest
+        });
+    }
+
+    fn add(&mut self, shard: ShardId, page: &FeedPage) {
+        let after = self.cursor.positions.get(&shard).copied().unwrap_or(0);
         let response = &mut self.response;
         if let Some(erased_ms) = self.cursor.gap_before(shard, page).filter(|_| !self.is_new) {
             let gap = events::gap(&self.cursor, (shard, after), erased_ms);

@@ -18,15 +18,16 @@ use quorate_proto::{
     encoding::{decode, encode},
     ids::{FoundingId, NodeId, ProductId, RuleId, SiteCode, SiteType},
     internal::{
-        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse, ClusterEvent,
-        CommandFrame, CompareSalesRequest, CompareSalesResponse, CopyShardRequest,
-        DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, GatewayReport,
-        InventoryRequest, InventoryResponse, KeepCheckpointsRequest, KeepCheckpointsResponse,
-        KeptSalesRequest, KeptSalesResponse, Leadership, ProposeForNodeRequest,
-        ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal, RepairSystemRequest,
-        RepairSystemResponse, ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply,
-        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
-        WriteReply, cluster_server, refusal::Kind, shard_command, shard_reply, shard_server,
+        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse,
+        AwaitMergeRequest, AwaitMergeResponse, ClusterEvent, CommandFrame, CompareSalesRequest,
+        CompareSalesResponse, CopyShardRequest, DeliverStockRequest, DeliverStockResponse,
+        DigestRequest, DigestResponse, GatewayReport, InventoryRequest, InventoryResponse,
+        KeepCheckpointsRequest, KeepCheckpointsResponse, KeptSalesRequest, KeptSalesResponse,
+        Leadership, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, QueryReply,
+        Refusal, RepairSystemRequest, RepairSystemResponse, ReplyFrame, ReportActivityResponse,
+        ShardCommand, ShardReply, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
+        WatchRequest, WatchSitesRequest, WriteReply, cluster_server, refusal::Kind, shard_command,
+        shard_reply, shard_server,
     },
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
@@ -265,7 +266,7 @@ fn answer_to(query: &Query) -> Answer {
         Query::Statements(_) => Answer::Statements(last_page(Vec::new())),
         Query::Unsettled { .. } => Answer::Unsettled(last_page(Vec::new())),
         Query::DeskDays { .. } => Answer::DeskDays(last_page(Vec::new())),
-        Query::Feed { .. } => Answer::Feed(Default::default()),
+        Query::Feed { .. } | Query::Feeds { .. } => Answer::Feed(Default::default()),
         Query::Imports(_) => Answer::Imports(Default::default()),
         Query::ScanRegister(_) => Answer::Scanned(Default::default()),
         Query::PlanRows(_) => {
@@ -742,6 +743,13 @@ impl cluster_server::Cluster for State {
         _: Request<InventoryRequest>,
     ) -> Result<Response<InventoryResponse>, Status> {
         Err(not_scripted())
+    }
+
+    async fn await_merge(
+        &self,
+        _: Request<AwaitMergeRequest>,
+    ) -> Result<Response<AwaitMergeResponse>, Status> {
+        Err(Status::unimplemented("only nodes call this"))
     }
 
     async fn compare_sales(

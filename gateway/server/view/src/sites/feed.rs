@@ -2,7 +2,7 @@
 //!
 //! The feed of a new leader starts with a snapshot of all its sites. Frames of older terms are ignored, and so are
 //! frames of a newer term before its snapshot. Sites that are missing in a complete snapshot were removed, unless
-//! a split has given them to another shard. That one has a higher id, and its reports are the newer ones.
+//! a split or a merge has given them to another shard. That one has a higher id, and its reports are the newer ones.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,11 @@
 //!
 //! The events of a batch are one row, which is written with them. Rows are erased by age alone, so readers cost the shard nothing.
 //!
+//! A shard also has the feeds of the shards that were merged into it, each with its own positions.
+//!
 //! Invariants: positions ascend, also across a repair, so none is used twice; a reader whose next events are erased is told so.
+
+use std::collections::BTreeMap;
 
 use minicbor::{Decode, Encode};
 use quorate_proto::{
@@ -17,10 +21,13 @@ use crate::{
     codec::{self, ENTRY_BYTES, Stored},
     error::CoreError,
     keys,
-    ledger::{errors::Undecided, rows, step::Step},
+    ledger::{errors::Undecided, facts::ShardFacts, rows, step::Step},
     limits,
     state::StateReader,
 };
+
+/// In a shard that comes from a merge, this position stands for the events of the predecessors that it has forgotten.
+const FORGOTTEN: u64 = 1;
 
 /// The events of one batch. The key has the position of the last one.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
@@ -115,6 +122,9 @@ pub(crate) fn write(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
     // A repair may have lost events that were read. Its epoch begins beyond their positions.
     let epoch = step.facts.epoch.get();
     bounds.newest = bounds.newest.max(epoch - epoch % limits::REPAIR_STEP);
+    if step.facts.heritage.is_some() {
+        bounds.newest = bounds.newest.max(FORGOTTEN);
+    }
     let row = FeedRow {
         shard: step.shard,
         first: bounds.newest + 1,
@@ -123,19 +133,64 @@ pub(crate) fn write(step: &mut Step<'_, '_>) -> Result<(), CoreError> {
     };
     let key = keys::feed_row(step.shard, bounds.append(&row));
     rows::store(step.overlay, key, &row);
-    erase_rows(step, &mut bounds)?;
+    erase_rows(step, step.shard, &mut bounds)?;
     rows::store(step.overlay, keys::feed_bounds(step.shard), &bounds);
     Ok(())
 }
 
-/// Erases the oldest rows if they are due. Returns whether more are.
-pub(crate) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
-    let mut bounds = bounds(&*step.overlay, step.shard)?;
+/// Erases the oldest rows of this shard or of a predecessor, if they are due. Returns whether more are.
+pub(crate) fn erase(step: &mut Step<'_, '_>, shard: ShardId) -> Result<bool, CoreError> {
+    let mut bounds = bounds(&*step.overlay, shard)?;
     if is_due(step, bounds.next_ms) {
-        erase_rows(step, &mut bounds)?;
-        rows::store(step.overlay, keys::feed_bounds(step.shard), &bounds);
+        erase_rows(step, shard, &mut bounds)?;
+        rows::store(step.overlay, keys::feed_bounds(shard), &bounds);
     }
     Ok(is_due(step, bounds.next_ms))
+}
+
+/// Deletes what is left of a predecessor's feed once it is erased. Returns false if it still has events.
+pub(crate) fn forget(step: &mut Step<'_, '_>, predecessor: ShardId) -> Result<bool, CoreError> {
+    let old = bounds(&*step.overlay, predecessor)?;
+    if old.next_ms.is_none() && old.erased > 0 {
+        step.overlay.delete(keys::feed_bounds(predecessor));
+        let key = keys::feed_bounds(step.shard);
+        rows::update(step.overlay, key, |own: &mut FeedBounds| {
+            own.newest = own.newest.max(FORGOTTEN);
+            own.erased = own.erased.max(FORGOTTEN);
+            own.erased_ms = own.erased_ms.max(old.erased_ms);
+        })?;
+    }
+    Ok(old.next_ms.is_none())
+}
+
+/// The next events for a reader: those of the first predecessor that it has not read to the end, or else the shard's own. So the
+/// events of a holder keep their order across a merge.
+pub(crate) fn read_next(
+    state: &dyn StateReader,
+    (shard, facts): (ShardId, &ShardFacts),
+    positions: &BTreeMap<ShardId, u64>,
+    events_max: usize,
+    now_ms: i64,
+) -> Result<FeedPage, CoreError> {
+    let after = |shard| positions.get(&shard).copied().unwrap_or(0);
+    let mut unread = None;
+    for predecessor in facts.predecessors() {
+        if after(predecessor) < bounds(state, predecessor)?.newest {
+            unread = Some(predecessor);
+            break;
+        }
+    }
+    let source = unread.unwrap_or(shard);
+    let mut page = read(state, source, after(source), events_max, Some(now_ms))?;
+    if unread.is_some() {
+        page.switch = rows::load(state, &keys::feed_switch(shard))?;
+        page.has_more = true;
+    } else if facts.heritage.is_some() {
+        page.through = page.through.max(FORGOTTEN);
+    }
+    page.predecessor = unread;
+    page.predecessors = facts.predecessors().collect();
+    Ok(page)
 }
 
 /// The events after a position, at most `events_max`.
@@ -180,19 +235,23 @@ pub(crate) fn read(
     Ok(page)
 }
 
-fn erase_rows(step: &mut Step<'_, '_>, bounds: &mut FeedBounds) -> Result<(), CoreError> {
+fn erase_rows(
+    step: &mut Step<'_, '_>,
+    shard: ShardId,
+    bounds: &mut FeedBounds,
+) -> Result<(), CoreError> {
     if !is_due(step, bounds.next_ms) {
         return Ok(());
     }
     let most = limits::FEED_ROWS_READ_MAX;
-    let oldest = rows_after(&*step.overlay, step.shard, bounds.erased, most + 1)?;
+    let oldest = rows_after(&*step.overlay, shard, bounds.erased, most + 1)?;
     bounds.next_ms = None;
     for (index, (last, row)) in oldest.into_iter().enumerate() {
         if index == most || !is_due(step, Some(row.at_ms)) {
             bounds.next_ms = Some(row.at_ms);
             break;
         }
-        step.overlay.delete(keys::feed_row(step.shard, last));
+        step.overlay.delete(keys::feed_row(shard, last));
         (bounds.erased, bounds.erased_ms) = (last, bounds.erased_ms.max(row.at_ms));
     }
     Ok(())

@@ -30,7 +30,6 @@ use crate::{
     keys,
     ledger::{
         errors::{Undecided, check_site},
-        facts::Watermark,
         legacy, rows,
         step::Step,
     },
@@ -46,12 +45,13 @@ pub(crate) fn deliver(
     let sites = delivery.rows.iter();
     let sites = sites.map(|it| check_site(&step.facts, &it.row.site_code));
     let sites: Vec<SiteKey> = sites.collect::<Result<_, _>>()?;
-    let watermark = rows::load_watermark(&*step.overlay, step.shard, delivery.source)?;
+    let mut watermark = rows::load_watermark(&*step.overlay, step.shard, delivery.source)?;
     let mut stocks: BTreeMap<(SiteKey, ProductId), StockRecord> = BTreeMap::new();
     let notes = step.book_notes()?;
     let repairs = delivery.repairs.unwrap_or(0);
     let rows = delivery.rows.iter().zip(sites);
-    for (DeliveredRow { seq, row }, site) in rows.filter(|(it, _)| it.seq > watermark) {
+    let is_new = |(it, site): &(&DeliveredRow, SiteKey)| it.seq > watermark.at(site.position());
+    for (DeliveredRow { seq, row }, site) in rows.filter(is_new) {
         let Some(effect) = effect_of(step, &site, (*seq, row), repairs)? else {
             continue;
         };
@@ -79,10 +79,10 @@ pub(crate) fn deliver(
     for ((site, product), stock) in &stocks {
         rows::store(step.overlay, keys::stock(site, product), stock);
     }
-    if delivery.through > watermark {
+    if delivery.through > watermark.seq {
+        watermark.raise(delivery.through);
         let key = keys::watermark(step.shard, delivery.source);
-        let seq = delivery.through;
-        rows::store(step.overlay, key, &Watermark { seq });
+        rows::store(step.overlay, key, &watermark);
     }
     Ok(Outcome::Done)
 }
@@ -151,9 +151,17 @@ fn hour(time_ms: i64) -> i64 {
     time_ms / (60 * 60 * 1000)
 }
 
-/// Notes that rows were applied by the shards of their sites, and deletes rows that were acknowledged a while ago.
-pub(crate) fn acknowledge(step: &mut Step<'_, '_>, seq: u64) -> Outcome {
-    let facts = &mut step.facts;
+/// Notes that rows of an outbox were applied by the shards of their sites, and deletes rows that were acknowledged a while ago.
+/// `source`: this shard, or one that was merged into it.
+pub(crate) fn acknowledge(step: &mut Step<'_, '_>, source: ShardId, seq: u64) -> Outcome {
+    let facts = if source == step.shard {
+        Some(&mut step.facts)
+    } else {
+        step.facts.inherited_outbox_mut(source)
+    };
+    let Some(facts) = facts else {
+        return Outcome::Done;
+    };
     let acknowledged = facts.outbox_acknowledged.max(seq.min(facts.outbox_rows));
     facts.outbox_acknowledged = acknowledged;
     let waited_ms = step.now_ms.saturating_sub(facts.outbox_trim_since_ms);
@@ -164,7 +172,7 @@ pub(crate) fn acknowledge(step: &mut Step<'_, '_>, seq: u64) -> Outcome {
             .min(facts.outbox_trimmed + limits::OUTBOX_TRIMMED_MAX);
         facts.outbox_trimmed = last;
         for row in first..=last {
-            step.overlay.delete(keys::outbox(step.shard, row));
+            step.overlay.delete(keys::outbox(source, row));
         }
     }
     if facts.outbox_trimmed == facts.outbox_trim_next && acknowledged > facts.outbox_trim_next {

@@ -25,7 +25,7 @@ pub(crate) fn set_back(
         let facts = &mut step.facts;
         facts.clock_ms = now_ms;
         // Otherwise no acknowledged outbox row would be deleted until the old time is reached again.
-        facts.outbox_trim_since_ms = facts.outbox_trim_since_ms.min(now_ms);
+        facts.for_each_outbox(|it| it.outbox_trim_since_ms = it.outbox_trim_since_ms.min(now_ms));
         facts.clock_corrections.push(ClockCorrection {
             before_ms,
             now_ms,

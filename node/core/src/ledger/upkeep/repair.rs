@@ -3,6 +3,8 @@
 //! Invariants: no outbox row is delivered under a number that a lost row may have had; a shard that is being refilled decides and
 //! answers nothing else.
 
+use std::collections::BTreeSet;
+
 use minicbor::{Decode, Encode};
 use quorate_proto::{
     backup::StoredRow,
@@ -93,6 +95,7 @@ pub(crate) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome
     let facts = &mut step.facts;
     facts.range = facts.range.or(Some(reopen.range));
     facts.epoch = reopen.epoch;
+    facts.frozen = None;
     match reopen.outbox_rows {
         Some(committed) => {
             facts.renumber_outbox(committed);
@@ -105,13 +108,15 @@ pub(crate) fn reopen(step: &mut Step<'_, '_>, reopen: &Reopen) -> Result<Outcome
     Ok(Outcome::Done)
 }
 
-/// Has the relay deliver again what the outbox still holds. Shards that have these rows skip them.
+/// Has the relay deliver again what the outboxes still hold. Shards that have these rows skip them.
 pub(crate) fn rewind_outbox(step: &mut Step<'_, '_>, repairs: u64) -> Result<Outcome, CoreError> {
     let facts = &mut step.facts;
     if facts.rewound_for() < repairs {
-        facts.repairs.get_or_insert_default().rewound_for = repairs;
-        facts.outbox_acknowledged = facts.outbox_trimmed;
-        facts.outbox_trim_next = facts.outbox_trimmed;
+        facts.for_each_outbox(|outbox| {
+            outbox.repairs.get_or_insert_default().rewound_for = repairs;
+            outbox.outbox_acknowledged = outbox.outbox_trimmed;
+            outbox.outbox_trim_next = outbox.outbox_trimmed;
+        });
         // The repaired shard may have lost sales that were on their way to the sites of this one.
         notes::repaired(step, step.now_ms)?;
     }
@@ -126,11 +131,14 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
     if !step.facts.is_refilling() {
         return Ok(Outcome::Done);
     }
+    if refill.predecessors.iter().any(|it| *it >= step.shard) {
+        return Err(refused("it names a later shard as merged into this one").into());
+    }
     let owned = keys::ranges(step.shard, step.facts.range);
     refill
         .rows
         .iter()
-        .try_for_each(|row| check_row(&owned, row))?;
+        .try_for_each(|row| check_row(&owned, &refill.predecessors, row))?;
     let archived = refill
         .facts
         .as_ref()
@@ -141,6 +149,11 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
         .is_some_and(|it| it.is_refilling() || it.is_being_restored())
     {
         return Err(refused("it was copied before it had all its rows").into());
+    }
+    // Listed at once, so that their rows are deleted with the replica if the repair is given up.
+    for predecessor in &refill.predecessors {
+        let heritage = step.facts.heritage.get_or_insert_default();
+        heritage.predecessors.entry(*predecessor).or_default();
     }
     for StoredRow { key, value } in &refill.rows {
         // The programs of the cluster view are at least as new.
@@ -157,6 +170,7 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
             epoch: own.epoch,
             clock_ms: own.clock_ms.max(archived.clock_ms),
             version: own.version.max(archived.version),
+            frozen: None,
             ..archived
         };
         step.facts.renumber_outbox(step.facts.outbox_rows);
@@ -166,11 +180,16 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
 }
 
 /// Refuses a row that the shard could not have written itself.
-fn check_row(owned: &[(Vec<u8>, Vec<u8>)], row: &StoredRow) -> Result<(), CommandError> {
+fn check_row(
+    owned: &[(Vec<u8>, Vec<u8>)],
+    predecessors: &[ShardId],
+    row: &StoredRow,
+) -> Result<(), CommandError> {
     let kind = StateKind::of(&row.key);
     let is_owned = owned
         .iter()
-        .any(|(first, end)| (first..end).contains(&&row.key));
+        .any(|(first, end)| (first..end).contains(&&row.key))
+        || keys::shard_of_inheritable(&row.key).is_some_and(|it| predecessors.contains(&it));
     let refused = |why: String| refused(format!("{}: {why}", keys::describe(&row.key)));
     if !is_owned || is_about_replica(kind) {
         return Err(refused("does not belong in this shard".to_owned()));
@@ -234,8 +253,13 @@ impl RefillPlan {
     /// The step that adds these rows.
     #[must_use]
     pub fn step(&self, rows: Vec<StoredRow>) -> Refill {
+        let shards = rows
+            .iter()
+            .filter_map(|it| keys::shard_of_inheritable(&it.key));
+        let predecessors: BTreeSet<ShardId> = shards.filter(|it| *it != self.shard).collect();
         Refill {
             epoch: self.epoch,
+            predecessors: predecessors.into_iter().collect(),
             rows,
             facts: None,
         }

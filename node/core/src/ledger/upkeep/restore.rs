@@ -73,7 +73,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
     let mut log = Vec::new();
     // The last entry of the log is stored twice.
     let rows_max = limits::RESTORE_ACTIONS_MAX + 1;
-    for (first, end) in keys::ranges(step.shard, step.facts.range) {
+    for (first, end) in step.facts.key_ranges(step.shard) {
         let (rows, more) = rows::page(&*step.overlay, &first, &end, rows_max)?;
         if more {
             return Err(not_empty(step).into());

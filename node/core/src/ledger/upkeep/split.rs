@@ -2,7 +2,7 @@
 //!
 //! Rows of citizens and sites are keyed by ring position, so they stay where they are. The new shard gets a copy of everything
 //! else that decisions depend on: the clock, the version, the programs, the watermarks, the switch of the feed and the state of erasure.
-//! What was counted, the outbox and the events of the feed stay with the old shard; reports add up all shards.
+//! What was counted, the outbox, the events of the feed and the heritage of merges stay with the old shard; reports add up all shards.
 
 use quorate_proto::{
     command::Split,
@@ -64,6 +64,8 @@ impl ShardFacts {
             totals: ShardTotals::default(),
             restored: None,
             repairs: None,
+            frozen: None,
+            heritage: None,
             ..self.clone()
         }
     }

@@ -12,6 +12,7 @@ use quorate_proto::{
     stock::SiteSale,
 };
 
+use super::heritage;
 use crate::{
     codec::{self, Stored},
     error::CoreError,
@@ -43,8 +44,12 @@ pub(crate) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
     let Some((after, range)) = erasure.sweeping_after.clone().zip(step.facts.range) else {
         return Ok(Outcome::Done);
     };
-    // The audit log, the feed and the work of the help desk come first, and may take several steps.
-    if after.is_empty() && (audit::erase_people(step)? || feed::erase(step)? || desk::erase(step)?)
+    // The audit log, the feed, the work of the help desk and the rows of merged shards come first, and may take several steps.
+    if after.is_empty()
+        && (audit::erase_people(step)?
+            || feed::erase(step, step.shard)?
+            || desk::erase(step)?
+            || heritage::tidy(step)?)
     {
         return Ok(Outcome::Done);
     }

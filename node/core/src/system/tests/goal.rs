@@ -22,7 +22,7 @@ fn change(replicas: Option<u32>, zones: Option<&[&str]>, dry_run: bool) -> Syste
     })
 }
 
-fn replicas(count: u32) -> SystemCommand {
+pub(super) fn replicas(count: u32) -> SystemCommand {
     change(Some(count), None, false)
 }
 
@@ -30,14 +30,14 @@ fn leading(zones: &[&str]) -> SystemCommand {
     change(None, Some(zones), false)
 }
 
-fn unresponsive(nodes: &[u64]) -> SystemCommand {
+pub(super) fn unresponsive(nodes: &[u64]) -> SystemCommand {
     let nodes = nodes.iter().copied().map(NodeId).collect();
     SystemCommand::NodesUnresponsive { nodes }
 }
 
 impl Cluster {
     /// A cluster of this build with one node for each letter, which names its zone.
-    fn with_zones(shards: u32, zones: &str) -> Self {
+    pub(super) fn with_zones(shards: u32, zones: &str) -> Self {
         let mut cluster = Self::of_first_version(shards, zones);
         cluster.upgrade_nodes();
         cluster
@@ -60,7 +60,7 @@ impl Cluster {
     }
 
     /// For each shard, the zones of its replicas in alphabetical order.
-    fn zones(&self) -> Vec<String> {
+    pub(super) fn zones(&self) -> Vec<String> {
         let view = self.view().unwrap();
         let zones = |info: &ShardInfo| {
             let hosts = view
@@ -83,7 +83,7 @@ impl Cluster {
         leaders
     }
 
-    fn is_at_rest(&self) -> bool {
+    pub(super) fn is_at_rest(&self) -> bool {
         self.view()
             .unwrap()
             .operations
@@ -323,6 +323,26 @@ fn leaders_that_an_operator_chose_last_until_an_operator_balances() {
 }
 
 #[test]
+fn only_an_automatic_split_gives_replicas_to_nodes_that_have_none() {
+    let mut cluster = Cluster::with_zones(1, "abcabcabc");
+    let split = OperationKind::SplitUntil { shards: 3 };
+    cluster.start(split).unwrap();
+    cluster.complete();
+    assert_eq!(cluster.nodes_of(3), cluster.nodes_of(1));
+    let (shard, epoch) = (ShardId(1), cluster.info(1).epoch);
+    let outgrown = SystemCommand::ShardOutgrown { shard, epoch };
+    cluster.apply(outgrown).unwrap();
+    cluster.complete();
+    let view = cluster.view().unwrap();
+    let is_used = |node: &NodeInfo| {
+        view.shards
+            .iter()
+            .any(|it| it.replica_on(node.id).is_some())
+    };
+    assert!(view.nodes.iter().all(is_used));
+}
+
+#[test]
 fn a_move_by_an_operator_is_not_undone() {
     let mut cluster = Cluster::with_zones(1, "abca");
     cluster.start(relocate(1, 1, 4)).unwrap();
@@ -330,6 +350,18 @@ fn a_move_by_an_operator_is_not_undone() {
     assert_eq!(cluster.result(1), Some(OperationResult::Done));
     assert_eq!(cluster.nodes_of(1), [2, 3, 4].into());
     assert_eq!(cluster.view().unwrap().operations.len(), 1);
+}
+
+#[test]
+fn a_drain_outlasts_a_move_from_its_node_that_is_cancelled() {
+    let mut cluster = Cluster::with_zones(1, "abca");
+    cluster.start(relocate(1, 1, 4)).unwrap();
+    cluster.start(drain(1)).unwrap();
+    while cluster.report_except(&[ShardId(1)]) {}
+    assert_eq!(cluster.result(2), None);
+    cluster.apply(super::operations::cancel(1)).unwrap();
+    cluster.complete();
+    assert_eq!(cluster.nodes_of(1), [2, 3, 4].into());
 }
 
 #[test]

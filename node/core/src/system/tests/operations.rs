@@ -54,7 +54,7 @@ fn split(shard: u32, at: u64) -> OperationKind {
     })
 }
 
-fn start(kind: OperationKind, dry_run: bool) -> SystemCommand {
+pub(super) fn start(kind: OperationKind, dry_run: bool) -> SystemCommand {
     SystemCommand::ChangeSetting(SettingChange::StartOperation {
         kind,
         operator: "kim".to_owned(),
@@ -138,6 +138,10 @@ impl Cluster {
                 new_shard: split.new_shard,
             }));
         }
+        let merge = self.view().unwrap().merging;
+        reports.extend(merge.map(|it| SystemCommand::SplitFinished {
+            new_shard: it.new_shard,
+        }));
         let any = !reports.is_empty();
         for report in reports {
             self.apply(report).unwrap();

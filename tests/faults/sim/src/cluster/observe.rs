@@ -96,6 +96,10 @@ impl Cluster {
                         view.shards.len().saturating_sub(known.shards.len()),
                     ),
                     (
+                        Event::ShardsMerged,
+                        known.shards.len().saturating_sub(view.shards.len()),
+                    ),
+                    (
                         Event::VersionRose,
                         usize::from(
                             view.cluster_version

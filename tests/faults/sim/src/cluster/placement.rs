@@ -18,8 +18,8 @@ pub(super) fn missed_goal(view: &ClusterView) -> Option<String> {
     view.shards.iter().find_map(|info| {
         let what = flaw(view, info, &zone_of)?;
         Some(format!(
-            "shard {} {what}: {info:?} {:?}",
-            info.shard, view.goal
+            "shard {} {what}: {info:?} {:?} {:?}",
+            info.shard, view.goal, view.operations
         ))
     })
 }

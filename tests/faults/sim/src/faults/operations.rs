@@ -112,6 +112,15 @@ impl FaultInjector {
                 },
             });
         }
+        if kind == FaultKind::Merge {
+            return Some(match info.range {
+                Some(_) => OperationKind::MergeShard { shard },
+                // Two fewer.
+                None => OperationKind::MergeUntil {
+                    shards: (shards.len() as u32).saturating_sub(3).max(1),
+                },
+            });
+        }
         let hosts: Vec<NodeId> = info.replicas.iter().map(|(_, node)| *node).collect();
         let from = *prng.pick(&hosts);
         let others = self.cluster.plan().node_ids().map(NodeId::new);

@@ -11,9 +11,9 @@ use quorate_node::seams::{
 use quorate_proto::cluster::{SystemCommand, SystemOutcome};
 use quorate_proto::ids::NodeId;
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, CompareSalesRequest, CompareSalesResponse, DeliverStockRequest,
-    DeliverStockResponse, NodeProcess, PeerFrame, SnapshotFrame, SnapshotHeader, SnapshotReply,
-    WatchRequest, envelope,
+    AwaitMergeRequest, AwaitMergeResponse, CallBackResponse, ClusterEvent, CompareSalesRequest,
+    CompareSalesResponse, DeliverStockRequest, DeliverStockResponse, NodeProcess, PeerFrame,
+    SnapshotFrame, SnapshotHeader, SnapshotReply, WatchRequest, envelope,
 };
 
 use super::address::node_of;
@@ -207,6 +207,16 @@ impl Calls for NodeCalls {
             network.open(connection, asked, handler).await.map_err(lost)
         }
         .boxed()
+    }
+
+    fn await_merge(
+        &self,
+        node: NodeId,
+        request: AwaitMergeRequest,
+    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
+        self.call(node, move |node| {
+            async move { node.await_merge(request).await }.boxed()
+        })
     }
 
     fn compare_sales(

@@ -1,12 +1,12 @@
 //! Turns the feed on before the first sale, and checks at the end that it has every sale and void once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_check::facts::Totals;
 use quorate_proto::command::GatewayCommand;
 use quorate_proto::feed::{FeedEntry, FeedPage};
-use quorate_proto::ids::RingPosition;
+use quorate_proto::ids::{RingPosition, ShardId};
 use quorate_proto::query::{Answer, Query};
 use quorate_proto::stock::{OutboxKind, OutboxRow};
 
@@ -68,10 +68,11 @@ impl Driver {
         let deadline = self.env.monotonic() + HEAL_TIME_MAX;
         let (mut events, mut done) = (Vec::new(), BTreeSet::new());
         while let Some(shard) = self.first_shard_not_in(&done) {
-            let mut next = Some(0);
-            while let Some(after) = next {
-                let page = self.page(shard, after, deadline).await?;
-                next = page.has_more.then_some(page.through);
+            let (mut positions, mut has_more) = (BTreeMap::new(), true);
+            while has_more {
+                let (page, answered_by) = self.page(shard, &positions, deadline).await?;
+                positions.insert(page.predecessor.unwrap_or(answered_by), page.through);
+                has_more = page.has_more;
                 for event in page.events {
                     let FeedEntry::Sale { lines, .. } = event.entry else {
                         return Err(format!("the feed has a gap: {event:?}"));
@@ -87,18 +88,19 @@ impl Driver {
     async fn page(
         &self,
         shard: RingPosition,
-        after: u64,
+        positions: &BTreeMap<ShardId, u64>,
         deadline: Duration,
-    ) -> Result<FeedPage, String> {
-        let query = Query::Feed {
-            after,
+    ) -> Result<(FeedPage, ShardId), String> {
+        let query = Query::Feeds {
+            after: positions.clone(),
             events_max: PAGE_EVENTS,
         };
         loop {
-            let (gateway, env) = self.cluster.gateway(after).ok_or("no gateway runs")?;
+            let turn = positions.values().sum();
+            let (gateway, env) = self.cluster.gateway(turn).ok_or("no gateway runs")?;
             let call_deadline = env.monotonic() + self.plan.load.call_time_max;
             match gateway.read(shard, &query, call_deadline).await {
-                Ok((Answer::Feed(page), _)) => return Ok(page),
+                Ok((Answer::Feed(page), at)) => return Ok((page, ShardId(at.shard))),
                 other => self.wait(deadline, &format!("no page: {other:?}")).await?,
             }
         }

@@ -12,6 +12,8 @@ use futures_util::future::join;
 use quorate_check::facts::Shelf;
 use quorate_check::history::{Call, Position, Record, Reply};
 use quorate_proto::admin::{LostShard, lost_shard::Source};
+use quorate_proto::cluster::ShardInfo;
+use quorate_proto::ring::RingRange;
 
 use super::{Driver, HEAL_TIME_MAX};
 use crate::cluster::StopKind;
@@ -63,7 +65,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Silences all nodes of a shard but one, often during a split or a move, and while that one is behind.
+    /// Silences all nodes of a shard but one, often during a split, a merge or a move, and while that one is behind.
     async fn lose_majority(&self, prng: &mut Prng) -> Outage {
         let (injector, shards) = (self.injector(), self.cluster.shards());
         let hosts = prng.pick(&shards).replicas.iter();
@@ -74,7 +76,13 @@ impl Driver {
             at: (BEHIND_MAX + behind)
                 .saturating_sub(prng.tailed(Duration::from_millis(100), BEHIND_MAX)),
             lasts: Duration::ZERO,
-            kind: *prng.pick(&[FaultKind::Split, FaultKind::Split, FaultKind::MoveReplica]),
+            kind: *prng.pick(&[
+                FaultKind::Split,
+                FaultKind::Merge,
+                FaultKind::Split,
+                FaultKind::Merge,
+                FaultKind::MoveReplica,
+            ]),
             choice: prng.u64(),
         };
         let operations = prng.one_in(2).then_some(operation).into_iter().collect();
@@ -113,6 +121,7 @@ impl Driver {
                 .map_err(|error| error.to_string())?;
             self.log.write(format_args!("planned: {planned:?}"));
             if planned.is_empty() {
+                self.log.write(format_args!("kept: {kept:?}"));
                 self.lose_answers(&kept);
                 return Ok(true);
             }
@@ -123,8 +132,9 @@ impl Driver {
                     .ok_or(format!("a source is gone: {planned:?}"));
             }
             for lost in &planned {
-                kept.entry(lost.shard)
-                    .or_insert_with(|| self.last_entry(lost));
+                if !kept.contains_key(&lost.shard) {
+                    kept.extend(self.last_entries(lost));
+                }
             }
             let repair = gateway.repair(&planned, env.monotonic() + REPAIR_TIME_MAX);
             let (repaired, ()) = join(repair, self.crash(crash.take())).await;
@@ -144,23 +154,43 @@ impl Driver {
         }
     }
 
-    /// The term and index of the last entry that the source of a shard has of it.
-    fn last_entry(&self, lost: &LostShard) -> (u64, u64) {
+    /// The term and index of the last entry that the source of a shard has of it, and of the shards whose merge it has missed.
+    fn last_entries(&self, lost: &LostShard) -> Kept {
         let source = self
             .cluster
             .running()
             .into_iter()
             .filter(|(node, _)| *node == lost.source_node);
-        let mut held = source
+        let held: Vec<_> = source
             .filter_map(|(_, node)| node.inventory())
-            .flat_map(|it| it.replicas);
-        let held = held.find(|held| held.shard.get() == lost.shard);
-        held.map_or((0, 0), |held| (held.last_term, held.last_index))
+            .flat_map(|it| it.replicas)
+            .collect();
+        let last_of = |shard: u32| {
+            let held = held.iter().find(|held| held.shard.get() == shard);
+            (
+                shard,
+                held.map_or((0, 0), |it| (it.last_term, it.last_index)),
+            )
+        };
+        // The source has all of a shard that ended before its own began.
+        let is_missed = |info: &ShardInfo| {
+            let first = info.range.map(RingRange::first);
+            let in_range =
+                first.filter(|it| (lost.range_first..=lost.range_last).contains(&it.get()));
+            in_range.is_some_and(|first| {
+                let mut older = held.iter().filter(|it| it.shard <= info.shard);
+                lost.shard != 0 && older.any(|it| it.range.is_some_and(|own| own.contains(first)))
+            })
+        };
+        let known = [self.cluster.shards(), self.cluster.merged_shards()].concat();
+        let missed = known.into_iter().filter(is_missed);
+        let shards = missed.map(|info| info.shard.get()).chain([lost.shard]);
+        shards.map(last_of).collect()
     }
 
     /// An entry that was committed is in a log if it is not after the log's end, neither by its term nor by its index.
     fn lose_answers(&self, kept: &Kept) {
-        let shards = self.cluster.shards();
+        let shards = [self.cluster.shards(), self.cluster.merged_shards()].concat();
         let is_lost = |at: Position| match kept.get(&at.shard) {
             Some((term, index)) => at.term > *term || at.index > *index,
             None => shards.iter().all(|info| info.shard.get() != at.shard),
@@ -195,17 +225,18 @@ impl Driver {
         let of_site = records.iter().filter(|it| Load::site_of(it.client) == site);
         let mut sold = of_site.filter_map(|record| match (&record.call, &record.reply) {
             (Call::Sell { request, .. }, Reply::Verdict(verdict)) => {
-                verdict.granted().then_some(request)
+                verdict.granted().then_some((request, record))
             }
             (Call::Slip { request, .. }, Reply::HandedIn(slip)) => {
-                slip.recorded().then_some(request)
+                slip.recorded().then_some((request, record))
             }
             _ => None,
         });
-        if let Some(request) = sold.find(|it| shelf.listed.iter().all(|sale| sale.request != **it))
-        {
-            self.invariants
-                .report("stock", format!("site {site} lacks the sale {request}"));
+        let is_listed = |request| shelf.listed.iter().any(|sale| sale.request == request);
+        if let Some((request, record)) = sold.find(|(request, _)| !is_listed(**request)) {
+            let at = record.reply.position();
+            let detail = format!("site {site} lacks the sale {request}, decided at {at:?}");
+            self.invariants.report("stock", detail);
         }
         let received = self.cluster.shelves().received(site);
         if shelf.received != received {

@@ -79,16 +79,17 @@ pub(crate) fn write(command: &CommandBody) -> shard_command::Body {
     shard_command::Body::Write(encoding::encode(command).into())
 }
 
-/// Sends commands and queries to [`SOURCE`] until none is refused, and returns the answers in order.
+/// Sends commands and queries to [`SOURCE`], or to the shard into which it was merged, until none is refused, and returns the answers in order.
 pub(crate) fn ask(
     cluster: &mut Cluster,
     nodes: &Nodes,
     bodies: &[shard_command::Body],
 ) -> Vec<shard_reply::Body> {
+    let shard = nodes[0].shards()[1];
     for _ in 0..1_000 {
         let commands = (0..).zip(bodies).map(|(correlation, body)| ShardCommand {
             correlation,
-            shard: SOURCE.get(),
+            shard: shard.get(),
             epoch: 0,
             time_left_ms: 10_000,
             body: Some(body.clone()),
@@ -102,7 +103,7 @@ pub(crate) fn ask(
             cannot_sell: false,
         };
         let frames = stream::once(std::future::ready(frame)).boxed();
-        let leader = leader(nodes, SOURCE).expect("the shard has a leader");
+        let leader = leader(nodes, shard).expect("the shard has a leader");
         let replies = leader.serve_gateway(frames);
         let (done, mut answered) = oneshot::channel();
         let env = cluster.executor.tasks().env(DRIVER);

@@ -13,6 +13,7 @@ mod handover;
 mod late_state;
 mod lone_node;
 mod lost_log;
+mod merges;
 mod pace;
 mod seeds;
 mod silent_node;

@@ -11,6 +11,7 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 93: a node that has refused a snapshot must take replicas again as soon as it has room.
 /// * 188, 215: a group stays without a leader because of a wrong clock. After three seconds without one, a replica
 ///   must be allowed to lead whatever its clock shows, and then hand over.
+/// * 196: a repair that merges two logs must apply the entries of every version that its node supports.
 /// * 213: after a replica has moved, the outbox relays of other shards must look for the leader on the new nodes.
 /// * 991: a leader must not hand over to a node that has just died.
 /// * 1597: a follower must not be read while a snapshot replaces its state.
@@ -21,15 +22,16 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 4687: a node stops just after a split. The times of the new shard's entries must be checked then, not at its next start.
 /// * 5932: a follower acknowledges an entry, which is then damaged. The check for a quorum must read the disk first.
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
-const REGRESSIONS: [u64; 15] = [
-    93, 161, 188, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
+const REGRESSIONS: [u64; 16] = [
+    93, 161, 188, 196, 213, 215, 991, 1597, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
 ];
 
 /// The same for runs with an extended program:
 ///
 /// * 278: a leader that a repair has given up must not deliver its outbox again, or a mended sale moves the stock twice.
+/// * 955: a drain must not end while its last replica is moved by another operation, which may be cancelled.
 /// * 1171: on slow disks, a node with a wrong clock must stay out of the first election, or the shard needs a second one.
-const EXTENDED_REGRESSIONS: [u64; 2] = [278, 1171];
+const EXTENDED_REGRESSIONS: [u64; 3] = [278, 955, 1171];
 
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];
@@ -51,7 +53,7 @@ const RARE: [&str; 8] = [
 #[test]
 fn fixed_seeds_pass_and_have_all_frequent_events() {
     let share = |of: u64| {
-        let mut counts = Counts::default();
+        let (mut counts, mut unpicked) = (Counts::default(), Counts::default());
         let seeds = SEEDS
             .chain(REGRESSIONS)
             .chain(EXTENDED_REGRESSIONS)
@@ -63,17 +65,24 @@ fn fixed_seeds_pass_and_have_all_frequent_events() {
                 "{outcome}\nreplay with: make sim SEED={seed}"
             );
             counts.add(&outcome.counts);
+            // The others were picked for their troubles, so they say nothing about how much a run skips.
+            if SEEDS.contains(&seed) {
+                unpicked.add(&outcome.counts);
+            }
         }
-        counts
+        (counts, unpicked)
     };
-    let mut sum = Counts::default();
+    let (mut sum, mut sample) = (Counts::default(), Counts::default());
     std::thread::scope(|scope| {
         let shares: Vec<_> = (0..THREADS)
             .map(|of| scope.spawn(move || share(of)))
             .collect();
         for share in shares {
             match share.join() {
-                Ok(counts) => sum.add(&counts),
+                Ok((counts, unpicked)) => {
+                    sum.add(&counts);
+                    sample.add(&unpicked);
+                }
                 Err(panicked) => std::panic::resume_unwind(panicked),
             }
         }
@@ -81,9 +90,9 @@ fn fixed_seeds_pass_and_have_all_frequent_events() {
     let mut missing = sum.missing();
     missing.retain(|kind| !RARE.contains(&kind.as_str()));
     assert_eq!(missing, Vec::<String>::new(), "in {sum:?}");
-    println!("skipped:\n{}", sum.skipped.lines().join("\n"));
+    println!("skipped:\n{}", sample.skipped.lines().join("\n"));
     assert_eq!(
-        sum.skipped.above(excuses::PERCENTS_MAX),
+        sample.skipped.above(excuses::PERCENTS_MAX),
         [""; 0],
         "skipped too often"
     );

@@ -20,19 +20,19 @@ const OLD: ShardId = ShardId::new(1);
 const NEW: ShardId = ShardId::new(2);
 
 /// The citizens of [`sell`] from number 100 on go to the new shard.
-const SPLIT: OperationKind = OperationKind::SplitShard(ShardSplit {
+pub(crate) const SPLIT: OperationKind = OperationKind::SplitShard(ShardSplit {
     shard: OLD,
     at: RingPosition(100 << 40),
 });
 
 /// Long enough for elections, purges and snapshots.
-const SETTLED: Duration = Duration::from_secs(8);
+pub(crate) const SETTLED: Duration = Duration::from_secs(8);
 
 /// Shorter than a message or a sync.
 const STEP: Duration = Duration::from_micros(50);
 
 /// Three nodes with one shard, which node 1 leads, and with sales on both sides of the split.
-fn with_sales() -> (Cluster, Nodes) {
+pub(crate) fn with_sales() -> (Cluster, Nodes) {
     let mut cluster = Cluster::new(1);
     let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
     cluster.run(SETTLED / 2);
@@ -42,7 +42,7 @@ fn with_sales() -> (Cluster, Nodes) {
     (cluster, nodes)
 }
 
-fn start(cluster: &Cluster, nodes: &Nodes, kind: OperationKind) {
+pub(crate) fn start(cluster: &Cluster, nodes: &Nodes, kind: OperationKind) {
     let leader = Arc::clone(leader(nodes, ShardId::SYSTEM).unwrap());
     let change = SettingChange::StartOperation {
         kind,
@@ -59,7 +59,7 @@ fn start(cluster: &Cluster, nodes: &Nodes, kind: OperationKind) {
         });
 }
 
-fn run_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
+pub(crate) fn run_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
     let deadline = cluster.executor.now() + SETTLED;
     while !holds(cluster) {
         assert!(cluster.executor.now() < deadline, "it did not happen");
@@ -68,7 +68,7 @@ fn run_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
 }
 
 /// Every node has both shards with the same rows, and on its disk the records of the citizens that were split off.
-fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
+pub(crate) fn assert_split(cluster: &mut Cluster, nodes: &Nodes) {
     cluster.run(SETTLED);
     for shard in [OLD, NEW] {
         let led = leader(nodes, shard).unwrap().observe_state(shard).unwrap();

@@ -12,17 +12,30 @@ use super::{Cluster, failed};
 use crate::failure::Checked;
 
 impl Cluster {
-    /// Delivers the next rows of an outbox, at most `rows_max`, and returns their number. Unless they are `acknowledged`, they are
-    /// delivered again the next time.
+    /// Delivers the next rows of each outbox that a shard has, at most `rows_max` of one, and returns their number. Unless they are
+    /// `acknowledged`, they are delivered again the next time.
     pub(crate) fn deliver(
         &mut self,
-        source: ShardId,
+        shard: ShardId,
         rows_max: usize,
         acknowledged: bool,
     ) -> Checked<usize> {
-        let facts = self.facts(source)?;
+        let sources: Vec<ShardId> = self.facts(shard)?.predecessors().chain([shard]).collect();
+        let deliver = |source| self.deliver_outbox((shard, source), rows_max, acknowledged);
+        sources.into_iter().map(deliver).sum()
+    }
+
+    /// `source`: the shard itself, or one that was merged into it.
+    fn deliver_outbox(
+        &mut self,
+        (shard, source): (ShardId, ShardId),
+        rows_max: usize,
+        acknowledged: bool,
+    ) -> Checked<usize> {
+        let own = self.facts(shard)?;
+        let facts = own.inherited_outbox(source).unwrap_or(&own);
         let rows = ledger::outbox_rows(
-            &self.shards[&source].rows,
+            &self.shards[&shard].rows,
             source,
             facts.outbox_acknowledged,
             rows_max,
@@ -48,7 +61,12 @@ impl Cluster {
             self.run(target, CommandBody::DeliverStock(delivery))?;
         }
         if acknowledged && facts.outbox_trimmed < seq {
-            self.run(source, CommandBody::AcknowledgeOutbox { seq })?;
+            let command = if source == shard {
+                CommandBody::AcknowledgeOutbox { seq }
+            } else {
+                CommandBody::AcknowledgeInherited { source, seq }
+            };
+            self.run(shard, command)?;
         }
         Ok(count)
     }

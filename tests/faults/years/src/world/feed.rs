@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use quorate_proto::{
     command::CommandBody,
     feed::{FeedCursor, FeedEntry, FeedEvent, FeedPage},
-    ids::{ProductId, ShardId, SiteCode},
+    ids::{ClusterVersion, ProductId, ShardId, SiteCode},
     query::Query,
     stock::{OutboxKind, OutboxRow},
 };
@@ -98,9 +98,14 @@ impl World {
 
     /// Returns whether more follows.
     fn read_page(&mut self, shard: ShardId) -> Checked<bool> {
-        let query = Query::Feed {
-            after: self.feed.cursor.positions.get(&shard).copied().unwrap_or(0),
-            events_max: self.random.random_range(1..60),
+        let (positions, events_max) =
+            (&self.feed.cursor.positions, self.random.random_range(1..60));
+        let query = if self.cluster.view.cluster_version >= ClusterVersion::EIGHTH {
+            let after = positions.clone();
+            Query::Feeds { after, events_max }
+        } else {
+            let after = positions.get(&shard).copied().unwrap_or(0);
+            Query::Feed { after, events_max }
         };
         let page =
             FeedPage::try_from(self.cluster.answer(shard, &query)?).map_err(Failure::unexpected)?;
@@ -111,6 +116,7 @@ impl World {
             is_on,
             Ok(self.feed.is_on),
         )?;
+        let shard = page.predecessor.unwrap_or(shard);
         if let Some(erased_ms) = self.feed.cursor.gap_before(shard, &page) {
             self.happen("gaps in the feed");
             let is_due = erased_ms <= self.now_ms() - KEPT_MS

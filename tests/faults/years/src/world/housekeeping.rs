@@ -1,10 +1,11 @@
-//! What must change no answer: time and sweeps, deliveries, peppers, splits, restores, rebuilds and upgrades. Updates of the time
+//! What must change no answer: time and sweeps, deliveries, peppers, splits, merges, restores, rebuilds and upgrades. Updates of the time
 //! zone change only the days of later sales.
 
 use quorate_core::{codec, keys, ledger::CitizenRecord};
 use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
     command::{CommandBody, RecordSlip},
+    ids::ClusterVersion,
     outcome::CommandErrorKind,
     pepper::PepperName,
     query::{Answer, Query},
@@ -211,6 +212,24 @@ impl World {
             if let Some(loss) = self.loss.as_mut().filter(|it| it.shards.contains(old)) {
                 loss.shards.push(new);
             }
+        }
+        Ok(())
+    }
+
+    /// Leaves out a shard that is losing writes, because the model cannot lose half of one. The simulation repairs shards during a merge.
+    pub(super) fn merge(&mut self) -> Checked {
+        let mut pairs = self.cluster.neighbours();
+        let losing = self.loss.as_ref().map_or(&[][..], |it| &it.shards);
+        pairs.retain(|pair| pair.iter().all(|shard| !losing.contains(shard)));
+        let can_merge = self.cluster.view.cluster_version >= ClusterVersion::EIGHTH;
+        if let Some(&parts) = pairs.choose(&mut self.random).filter(|_| can_merge) {
+            self.happen("merges");
+            // Some rows have then reached the sites of one part only, and will be delivered again.
+            for shard in self.cluster.ids() {
+                let rows_max = self.random.random_range(0..8);
+                self.cluster.deliver(shard, rows_max, false)?;
+            }
+            self.cluster.merge(parts)?;
         }
         Ok(())
     }

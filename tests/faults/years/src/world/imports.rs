@@ -202,7 +202,7 @@ impl World {
         Ok(())
     }
 
-    /// Walks the ring as a gateway does. Some pages are sent twice, and some are followed by a split or by a holder's return.
+    /// Walks the ring as a gateway does. Some pages are sent twice, and some are followed by a split and a merge, or by a holder's return.
     fn scan(&mut self, program: usize, mut import: Import, job: Job) -> Checked {
         while let State::Ending(cursor) | State::Undoing(cursor) = import.state {
             let scan = Scan {
@@ -222,6 +222,7 @@ impl World {
             }
             if self.chance(0.02) {
                 self.split()?;
+                self.merge()?;
             }
             if self.chance(0.5) {
                 let who = (program, self.random.random_range(0..HOLDERS));

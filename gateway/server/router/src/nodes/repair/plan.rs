@@ -1,6 +1,7 @@
 //! Decides which shards are lost, and from what each can start again. Pure.
 
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     fmt,
 };
@@ -9,6 +10,7 @@ use quorate_proto::{
     admin::{LostShard, lost_shard},
     cluster::{ClusterView, ShardInfo},
     ids::{NodeId, ReplicaId, ShardId},
+    merge::Merge,
     repair::{HeldReplica, Inventory, RepairSource, RepairedShard},
     ring::RingRange,
     shard_map::ShardMap,
@@ -17,10 +19,12 @@ use quorate_proto::{
 
 /// The cluster view, and what the nodes that answer have.
 pub(super) struct Survey {
-    /// With the splits that are under way as finished: a repair finishes them.
+    /// With the splits and the merge that are under way as finished: a repair finishes them.
     view: ClusterView,
     /// The whole range of each of those splits.
     splitting: Vec<RingRange>,
+    /// That merge.
+    merging: Option<Merge>,
     /// The nodes that answer with the disk that the view has for them.
     inventories: BTreeMap<NodeId, Inventory>,
     /// The nodes that do not answer the gateway, but another node.
@@ -72,11 +76,16 @@ impl Survey {
                 splitting.extend(info.range);
             }
         }
+        let merging = view.merging.clone();
+        if let Some(merge) = &merging {
+            view.finish_merge(merge.new_shard);
+        }
         // A shard has a higher id than the one from which it was split off.
         view.shards.sort_by_key(|info| info.shard);
         (!inventories.is_empty()).then_some(Self {
             view,
             splitting,
+            merging,
             inventories,
             heard,
             from_archive: Vec::new(),
@@ -185,6 +194,8 @@ impl Survey {
                 || self
                     .held(info.shard)
                     .any(|(on, it)| (on, it.replica) == (*node, *replica))
+                // That node creates its replica as soon as it learns of the merge.
+                || info.node_of(*replica) == Some(*node) && self.merged_into(info, *node).next().is_some()
         };
         let lacks_majority = |voters: &Vec<(ReplicaId, NodeId)>| {
             2 * voters.iter().filter(runs).count() <= voters.len()
@@ -194,11 +205,64 @@ impl Survey {
             .filter(|(_, it)| !info.has_given_up(it.replica) && !it.voters.is_empty());
         match current.max_by_key(recency) {
             Some((_, held)) => held.is_refilling || held.voters.iter().any(lacks_majority),
-            // The replicas of a shard that is being split off appear as soon as the old shard has a majority.
-            None => self
-                .split_from(info)
-                .map_or_else(|| lacks_majority(&info.replicas), |old| self.is_lost(old)),
+            // The replicas of a new shard appear as soon as the old shards have a majority.
+            None => match &*self.origins(info) {
+                [] => lacks_majority(&info.replicas),
+                origins => origins.iter().any(|old| self.is_lost(old)),
+            },
         }
+    }
+
+    /// The shards from which this one is being split off or merged.
+    fn origins(&self, info: &ShardInfo) -> Vec<&ShardInfo> {
+        let merge = self.merging.iter().filter(|it| it.new_shard == info.shard);
+        let parts = merge.flat_map(|it| it.parts);
+        let parts = parts.filter_map(|part| Some(&self.view.merged_shard(part)?.info));
+        parts.chain(self.split_from(info)).collect()
+    }
+
+    /// The replicas on a node whose shards were merged into this one.
+    fn merged_into(&self, info: &ShardInfo, node: NodeId) -> impl Iterator<Item = &HeldReplica> {
+        let replicas = self
+            .inventories
+            .get(&node)
+            .into_iter()
+            .flat_map(|it| &it.replicas);
+        replicas.filter(move |held| {
+            let overlaps = held
+                .range
+                .zip(info.range)
+                .is_some_and(|(own, it)| own.overlaps(it));
+            let exists = self.view.shards.iter().any(|it| it.shard == held.shard);
+            overlaps && held.shard < info.shard && !exists
+        })
+    }
+
+    /// The loss if the shard starts from a node that has missed its merge, but has all the parts.
+    fn loss_from_parts(&self, info: &ShardInfo) -> Option<Loss> {
+        let parts_on = |node: &NodeId| (*node, Vec::from_iter(self.merged_into(info, *node)));
+        let whole = self.inventories.keys().map(parts_on).filter(|(_, parts)| {
+            let usable = parts.iter().filter(|it| !it.is_refilling);
+            RingRange::joined(usable.filter_map(|it| it.range)) == info.range
+        });
+        let oldest_ms = |parts: &[&HeldReplica]| parts.iter().map(|it| it.last_time_ms).min();
+        let newest = |parts: &[&HeldReplica]| {
+            let sum = |of: fn(&HeldReplica) -> u64| parts.iter().map(|it| of(it)).sum::<u64>();
+            // Fewer parts have missed fewer merges.
+            (
+                Reverse(parts.len()),
+                sum(|it| it.last_term),
+                sum(|it| it.last_index),
+            )
+        };
+        let (node, parts) = whole.max_by_key(|(_, parts)| newest(parts))?;
+        Some(Loss {
+            source: RepairSource::Replica,
+            source_node: node,
+            last_entry: parts.iter().map(|it| it.last_index).max()?,
+            last_time_ms: oldest_ms(&parts),
+            ..Loss::of(info, node)
+        })
     }
 
     /// Whether a replica follows a leader that runs, but that the gateway cannot ask. Only that leader may hear its majority.
@@ -275,6 +339,9 @@ impl Survey {
                 last_time_ms: Some(held.last_time_ms),
                 ..Loss::of(info, node)
             };
+        }
+        if let Some(loss) = self.loss_from_parts(info).filter(|_| takes_replica) {
+            return loss;
         }
         // A replica that has missed the split still has the rows of both parts.
         let has_rows = |it: &&Loss| {
@@ -409,7 +476,7 @@ fn recency((_, held): &Held<'_>) -> (u64, u64) {
 fn includes(outer: Option<RingRange>, inner: Option<RingRange>) -> bool {
     outer
         .zip(inner)
-        .is_some_and(|(outer, inner)| outer.contains(inner.first()) && outer.contains(inner.last()))
+        .is_some_and(|(outer, inner)| outer.includes(inner))
 }
 
 #[cfg(test)]

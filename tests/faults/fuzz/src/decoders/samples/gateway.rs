@@ -195,6 +195,7 @@ fn reports() -> Vec<Vec<u8>> {
         memory_bytes: 1 << 30,
         faults: vec!["the disk hangs".to_owned()],
         disk_hangs: true,
+        processor_percent: Some(40),
         disk_full: false,
         disk_free_bytes: 1 << 34,
         disk_capacity_bytes: 1 << 36,

@@ -11,6 +11,7 @@ fn outbox(id: u64, applied: u64, rows: (u64, u64, u64)) -> ObservedReplica {
             newest,
             acknowledged,
             trimmed,
+            ..OutboxBounds::default()
         },
         ..replica(id)
     }

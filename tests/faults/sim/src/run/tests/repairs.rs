@@ -149,6 +149,30 @@ fn a_replica_that_has_missed_a_split_is_the_source_of_both_parts() {
     });
 }
 
+/// The operation begins before the node counts as unresponsive, and ends without it.
+#[test]
+fn replicas_that_have_missed_a_merge_are_the_source_of_the_new_shard() {
+    check(lossy(3, 2), |driver| {
+        Box::pin(async {
+            driver.sell_for(SECOND).await;
+            let behind = driver.injector().silence(&[3], false).await;
+            let start = SettingChange::StartOperation {
+                kind: OperationKind::MergeUntil { shards: 1 },
+                operator: "operator".to_owned(),
+                dry_run: false,
+            };
+            assert!(driver.cluster.change_setting(0, &start).await);
+            driver.env.sleep(3 * SECOND).await;
+            driver.sell_for(2 * SECOND).await;
+            assert_eq!(driver.count(Event::ShardsMerged), 1);
+            let outage = driver.injector().silence(&[1, 2], true).await;
+            driver.injector().end(behind).await;
+            driver.repair_and_bring_back(outage).await;
+            assert!(driver.count(Event::WriteLost) > 0 && driver.count(Event::ShardRepaired) > 0);
+        })
+    });
+}
+
 #[test]
 fn a_power_cut_at_any_step_of_a_repair_loses_nothing_more() {
     for (place, after_ms) in [(0, 4), (0, 10), (0, 25), (0, 60), (1, 8), (2, 15)] {

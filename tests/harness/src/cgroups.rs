@@ -33,7 +33,8 @@ const GENERATORS: &str = "generators";
 const REMOVAL_ATTEMPTS: u32 = 100;
 const REMOVAL_PAUSE: Duration = Duration::from_millis(50);
 
-pub(crate) struct Cgroups {
+/// The group of a run, and one below it for each share.
+pub struct Cgroups {
     is_v1: bool,
     root: PathBuf,
     /// The group in which this process was started.
@@ -44,13 +45,19 @@ pub(crate) struct Cgroups {
 
 impl Cgroups {
     /// Makes the group of the run, and moves this process into it.
-    pub(crate) fn enter() -> anyhow::Result<Self> {
+    ///
+    /// # Errors
+    /// The kernel refuses it.
+    pub fn enter() -> anyhow::Result<Self> {
         Self::create()
             .context("shares of processor time need root and the cpu controller of cgroups")
     }
 
     /// Moves a process into a group that has this share. `None`: no limit.
-    pub(super) fn confine(&self, name: &str, pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
+    ///
+    /// # Errors
+    /// The kernel refuses it.
+    pub fn confine(&self, name: &str, pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
         let group = self.root.join(name);
         fs::create_dir_all(&group)?;
         self.weigh(&group, cores.map_or(1, |_| CONFINED_WEIGHT))?;
@@ -60,7 +67,10 @@ impl Cgroups {
     }
 
     /// Gives each confined group as much time as its share needs on a processor of this relative speed.
-    pub(crate) fn compensate(&self, speed: f64) -> anyhow::Result<()> {
+    ///
+    /// # Errors
+    /// The kernel refuses it.
+    pub fn compensate(&self, speed: f64) -> anyhow::Result<()> {
         for (group, cores) in &*self.shares.lock() {
             if let Some(cores) = cores {
                 self.set_quota(group, Some(cores / speed))?;
@@ -106,7 +116,7 @@ impl Cgroups {
         let origin = Path::new(mount).join(own.context("this process is in no group")?);
         // In version 2, only the root may have both processes and groups with a controller.
         let parent = if is_v1 { &origin } else { Path::new(mount) };
-        let root = parent.join(format!("quorate-morning-{}", process::id()));
+        let root = parent.join(format!("quorate-shares-{}", process::id()));
         fs::create_dir(&root)?;
         let groups = Self {
             is_v1,
@@ -155,13 +165,16 @@ impl Drop for Cgroups {
             }
             thread::park_timeout(REMOVAL_PAUSE);
         }
-        eprintln!("morning: {} cannot be removed", self.root.display());
+        eprintln!("{} cannot be removed", self.root.display());
     }
 }
 
 /// Keeps the servers on one processor if all their shares together, `cores`, fit on it. Priorities only order the threads of a
 /// processor, so on another one, a compaction could use up the whole share. That cannot happen on a slow machine.
-pub(super) fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
+///
+/// # Errors
+/// The kernel refuses it.
+pub fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
     let mut processors = sched_getaffinity(None)?;
     if cores.is_some_and(|it| it < 1.0) {
         processors = CpuSet::new();
@@ -171,7 +184,10 @@ pub(super) fn pin(pid: u32, cores: Option<f64>) -> anyhow::Result<()> {
 }
 
 /// Keeps a process off the processor of the [pinned](pin) servers, if there is another one.
-pub(super) fn pin_elsewhere(pid: u32) -> anyhow::Result<()> {
+///
+/// # Errors
+/// The kernel refuses it.
+pub fn pin_elsewhere(pid: u32) -> anyhow::Result<()> {
     let mut processors = sched_getaffinity(None)?;
     if processors.count() > 1 {
         processors.unset(confined_processor()?);
@@ -188,7 +204,10 @@ fn set_processors(pid: u32, processors: &CpuSet) -> anyhow::Result<()> {
 }
 
 /// The processor to which servers are [pinned](pin).
-pub(crate) fn confined_processor() -> anyhow::Result<usize> {
+///
+/// # Errors
+/// The kernel refuses it.
+pub fn confined_processor() -> anyhow::Result<usize> {
     let processors = sched_getaffinity(None)?;
     let last = (0..CpuSet::MAX_CPU).rfind(|it| processors.is_set(*it));
     last.context("no processor")

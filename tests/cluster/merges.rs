@@ -62,6 +62,16 @@ fn admin(cluster: &Cluster, arguments: &str) -> anyhow::Result<Value> {
     cluster.cli().run(0, &arguments)
 }
 
+/// The daily report without its denials. These include checks, which a leader logs only now and then.
+fn daily_sales(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
+    let mut days: Vec<Value> = serde_json::from_value(admin(cluster, "report daily")?)?;
+    ensure!(!days.is_empty());
+    for day in &mut days {
+        (day["denials"], day["denied_checks"]) = (Value::Null, Value::Null);
+    }
+    Ok(days)
+}
+
 #[test]
 fn shards_are_merged_while_each_node_is_killed_and_a_backup_is_made() {
     let options = ClusterOptions {
@@ -151,13 +161,14 @@ fn the_feed_the_reports_and_the_archive_go_on_across_merges() {
         );
         archiver.process.stop(&cluster.env).await?;
 
-        let days = admin(cluster, "report daily")?;
+        let days = daily_sales(cluster)?;
         let mut successor = cluster.successor(3).await?;
         pepper::pass_on(cluster, &mut successor).await?;
         let restored = archiver.restore(&successor, &[])?;
         ensure!(restored["log_entries"].as_u64() > Some(SALES), "{restored}");
+        let restored_days = daily_sales(&successor)?;
+        ensure!(days == restored_days, "{days:?}\n{restored_days:?}");
         compare(&successor, &history, (i64::MAX, i64::MAX)).await?;
-        ensure!(days == admin(&successor, "report daily")?);
         Ok(())
     });
 }

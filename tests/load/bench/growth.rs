@@ -4,7 +4,12 @@
 
 mod output;
 
-use std::{fmt::Write as _, fs, time::Duration};
+use std::{
+    fmt::Write as _,
+    fs,
+    process::{Child, Stdio},
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use clap::Parser;
@@ -12,10 +17,11 @@ use quorate_harness::{
     cgroups::Cgroups,
     chart::{self, Line, Panel, Scale},
     cluster::{Cluster, ClusterOptions},
-    machine, median,
+    http, machine, median,
     targets::Targets,
     with_cluster,
 };
+use quorate_link::Env;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -29,8 +35,11 @@ const SERIES: [(f64, &[u16]); 2] = [(0.06, &[3, 6, 12]), (0.035, &[3, 24])];
 const SHARDS: [u32; 2] = [3, 99];
 const SITES: u32 = 2000;
 const CLIENTS_PER_NODE: u16 = 48;
+const WARM_UP: Duration = Duration::from_secs(3);
+const GRANTED: &str = r#"quorate_gateway_verdicts_total{call="sale",verdict="GRANTED"}"#;
 /// The cluster that grows under load has so many nodes at the end, and as many shards.
 const GROWN: u16 = 12;
+const GROWTH_SECONDS_MAX: f64 = 900.0;
 /// One point of its plot.
 const SLICE: Duration = Duration::from_secs(5);
 
@@ -78,7 +87,7 @@ struct Growth {
     /// Seconds, and the sales a second at that time.
     points: Vec<(f64, f64)>,
     marks: Vec<(f64, String)>,
-    failed_calls: u64,
+    failed_calls: f64,
 }
 
 fn main() -> anyhow::Result<()> {
@@ -96,27 +105,28 @@ fn main() -> anyhow::Result<()> {
         sizes: confined.chain(free).collect(),
         growth: Growth::default(),
     };
-    for _ in 0..options.rounds {
-        for size in &mut report.sizes {
-            with_cluster(options.cluster(size.nodes, size.shards), async |cluster| {
-                write_sites(cluster)?;
-                confine(&cgroups, cluster, size.share)?;
-                let clients = size.share.map_or(512, |_| CLIENTS_PER_NODE * size.nodes);
-                let time = Duration::from_secs(options.seconds);
-                let result = load(cluster, clients, time, Duration::from_secs(3))?;
-                size.sales_per_second.push(rate(&result)?);
-                confine(&cgroups, cluster, None)
-            });
-        }
-    }
     let small = ClusterOptions {
         joining: GROWN - 3,
         ..options.cluster(3, GROWN.into())
     };
     with_cluster(small, async |cluster| {
-        report.growth = grow(&cgroups, cluster)?;
+        report.growth = grow(&cgroups, cluster).await?;
         confine(&cgroups, cluster, None)
     });
+    for _ in 0..options.rounds {
+        for size in &mut report.sizes {
+            with_cluster(options.cluster(size.nodes, size.shards), async |cluster| {
+                let clients = size.share.map_or(512, |_| CLIENTS_PER_NODE * size.nodes);
+                let load = Load::start(cluster, clients).await?;
+                confine(&cgroups, cluster, size.share)?;
+                cluster.env.sleep(WARM_UP).await;
+                let rate = load.rate(Duration::from_secs(options.seconds)).await?;
+                size.sales_per_second.push(rate);
+                println!("{size:?}");
+                confine(&cgroups, cluster, None)
+            });
+        }
+    }
     options
         .output
         .write("growth", &report.to_markdown(), &report)?;
@@ -131,37 +141,47 @@ impl Options {
         ClusterOptions {
             nodes,
             shards,
+            serves_metrics: true,
             ..ClusterOptions::new(&self.program)
         }
     }
 }
 
 /// Adds nodes to a cluster of three under full load, and goes on until they have their replicas and lead their shards.
-fn grow(cgroups: &Cgroups, cluster: &mut Cluster) -> anyhow::Result<Growth> {
+async fn grow(cgroups: &Cgroups, cluster: &mut Cluster) -> anyhow::Result<Growth> {
     let share = Some(SERIES[0].0);
-    write_sites(cluster)?;
+    let load = Load::start(cluster, CLIENTS_PER_NODE * GROWN).await?;
     confine(cgroups, cluster, share)?;
-    let (mut growth, began_at) = (Growth::default(), cluster.env.monotonic());
-    let seconds = |cluster: &Cluster| (cluster.env.monotonic() - began_at).as_secs_f64();
-    let sell = |cluster: &Cluster, growth: &mut Growth| {
-        let result = load(cluster, CLIENTS_PER_NODE * GROWN, SLICE, Duration::ZERO)?;
-        growth.points.push((seconds(cluster), rate(&result)?));
-        growth.failed_calls += failures(&result)?;
+    load.env.sleep(WARM_UP).await;
+    let (mut growth, began_at) = (Growth::default(), load.env.monotonic());
+    let seconds = || (load.env.monotonic() - began_at).as_secs_f64();
+    let measure = async |growth: &mut Growth, slices: u32| {
+        for _ in 0..slices {
+            let rate = load.rate(SLICE).await?;
+            println!("{:.0} s: {rate:.0} a second", seconds());
+            growth.points.push((seconds(), rate));
+        }
         anyhow::Ok(())
     };
-    (0..4).try_for_each(|_| sell(cluster, &mut growth))?;
-    let added = format!("{} nodes join", GROWN - 3);
-    growth.marks.push((seconds(cluster), added));
+    measure(&mut growth, 3).await?;
+    growth
+        .marks
+        .push((seconds(), format!("{} nodes join", GROWN - 3)));
     for node in 4..=GROWN {
         cluster.node(node.into()).start(&[])?;
     }
     confine(cgroups, cluster, share)?;
     while !is_balanced(cluster)? {
-        sell(cluster, &mut growth)?;
+        anyhow::ensure!(
+            seconds() < GROWTH_SECONDS_MAX,
+            "the replicas are still moving"
+        );
+        measure(&mut growth, 1).await?;
     }
-    growth.marks.push((seconds(cluster), "balanced".to_owned()));
+    growth.marks.push((seconds(), "balanced".to_owned()));
     // Leaders follow half a minute after their replicas.
-    (0..10).try_for_each(|_| sell(cluster, &mut growth))?;
+    measure(&mut growth, 11).await?;
+    growth.failed_calls = load.failures()?;
     Ok(growth)
 }
 
@@ -182,44 +202,63 @@ fn confine(cgroups: &Cgroups, cluster: &Cluster, share: Option<f64>) -> anyhow::
     })
 }
 
-/// Writes the file of the sites, and has a short load import it.
-fn write_sites(cluster: &Cluster) -> anyhow::Result<()> {
-    let mut text = "code,name,address,type,latitude,longitude\n".to_owned();
-    for site in 0..SITES {
-        writeln!(
-            text,
-            "S-{site},Shop {site},{site} Example Street,01,37.5,127.0"
-        )?;
+/// A closed loop of sales, which runs until it is dropped. The gateway's metrics say what it sells.
+struct Load {
+    env: Env,
+    process: Child,
+    metrics: String,
+}
+
+impl Load {
+    /// Returns once it has imported its sites, and sells.
+    async fn start(cluster: &Cluster, clients: u16) -> anyhow::Result<Self> {
+        let mut text = "code,name,address,type,latitude,longitude\n".to_owned();
+        for site in 0..SITES {
+            writeln!(
+                text,
+                "S-{site},Shop {site},{site} Example Street,01,37.5,127.0"
+            )?;
+        }
+        let sites = cluster.path("sites.csv");
+        fs::write(&sites, text)?;
+        let line = format!(
+            "load --citizens 30000000 --site-count {SITES} --clients {clients} --duration 20m --sites"
+        );
+        let mut command = cluster.cli().command(&Vec::from_iter(line.split(' ')));
+        let mut load = Self {
+            env: cluster.env.clone(),
+            process: command.arg(sites).stdout(Stdio::null()).spawn()?,
+            metrics: cluster.gateway_metrics_addresses()[0].clone(),
+        };
+        while load.count(GRANTED)? == 0.0 {
+            anyhow::ensure!(load.process.try_wait()?.is_none(), "the load has ended");
+            load.env.sleep(Duration::from_millis(100)).await;
+        }
+        Ok(load)
     }
-    fs::write(cluster.path("sites.csv"), text)?;
-    load(cluster, 8, Duration::from_secs(1), Duration::ZERO).map(drop)
+
+    /// Granted sales a second, over so long a time from now.
+    async fn rate(&self, time: Duration) -> anyhow::Result<f64> {
+        let (before, began_at) = (self.count(GRANTED)?, self.env.monotonic());
+        self.env.sleep(time).await;
+        Ok((self.count(GRANTED)? - before) / (self.env.monotonic() - began_at).as_secs_f64())
+    }
+
+    /// Attempts that were neither decided nor rejected as overload.
+    fn failures(&self) -> anyhow::Result<f64> {
+        let series = |result| format!("quorate_gateway_sales_total{{result=\"{result}\"}}");
+        Ok(self.count(&series("failed"))? + self.count(&series("unknown"))?)
+    }
+
+    fn count(&self, series: &str) -> anyhow::Result<f64> {
+        Ok(http::metric(&self.metrics, series)?.unwrap_or_default())
+    }
 }
 
-fn load(
-    cluster: &Cluster,
-    clients: u16,
-    time: Duration,
-    warm_up: Duration,
-) -> anyhow::Result<Value> {
-    let (sites, seconds, warm_up) = (cluster.path("sites.csv"), time.as_secs(), warm_up.as_secs());
-    let line = format!(
-        "load --citizens 30000000 --site-count {SITES} --clients {clients} --duration {seconds}s --warmup {warm_up}s --sites"
-    );
-    let sites = sites.display().to_string();
-    let arguments: Vec<&str> = line.split(' ').chain([&*sites]).collect();
-    let output = cluster.cli().output(&arguments)?;
-    serde_json::from_slice(&output.stdout).with_context(|| format!("{output:?}"))
-}
-
-fn rate(result: &Value) -> anyhow::Result<f64> {
-    let rate = result["sales"]["per_second"].as_f64();
-    rate.with_context(|| format!("the load reports no rate: {result}"))
-}
-
-fn failures(result: &Value) -> anyhow::Result<u64> {
-    let errors = result["not_answered"].as_object();
-    let errors = errors.with_context(|| format!("the load reports no errors: {result}"))?;
-    Ok(errors.values().filter_map(Value::as_u64).sum())
+impl Drop for Load {
+    fn drop(&mut self) {
+        let _already_ended = self.process.kill().and_then(|()| self.process.wait());
+    }
 }
 
 impl Size {
@@ -278,7 +317,7 @@ impl Report {
         let _ = writeln!(
             page,
             "\nA cluster of 3 nodes with {} cores each and {GROWN} shards got {} more under full load. Moving the replicas took {:.0} s. \
-             It sold {:.0} a second before and {:.0} afterwards, and {failed_calls} calls failed.",
+             It sold {:.0} a second before and {:.0} afterwards, and {failed_calls} attempts failed or had an unknown outcome.",
             SERIES[0].0,
             GROWN - 3,
             marks[1].0 - marks[0].0,

@@ -28,7 +28,7 @@ use crate::{
     grants::Led,
     kind::Kind,
     links::LinkCounts,
-    replicas::Replicas,
+    replicas::{self, Replicas},
     shim::ShimCounts,
     testbed::{Testbed, pick},
 };
@@ -318,8 +318,9 @@ pub async fn after_whole(
     let Some(node) = fault.emptied else {
         return Ok(None);
     };
-    let replicas = Replicas::of(&testbed.cluster.await_whole().await?);
-    let new = replicas.all_new_on(node, &testbed.replicas)?;
+    let status = testbed.cluster.await_whole().await?;
+    let new =
+        Replicas::of(&status).all_new_on(node, &testbed.replicas, replicas::wanted(&status))?;
     Ok(Some(format!("all {new} replicas of node {node} are new")))
 }
 

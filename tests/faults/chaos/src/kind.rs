@@ -77,7 +77,7 @@ pub enum Kind {
     SilentNode,
     /// All nodes of a zone are silent, until other nodes have their replicas.
     SilentZone,
-    /// Two nodes of some shards are dead, until the other shards have new replicas.
+    /// Most nodes of some shards are dead, until the other shards have new replicas.
     LostMajority,
     /// No sync of a node returns.
     HungDisk,
@@ -91,7 +91,7 @@ pub enum Kind {
     WrongAddress,
     /// A node starts without its volume and then with it, while another one is dead.
     MissingVolume,
-    /// Two nodes of some shards are lost, and an operator repairs these shards.
+    /// Most nodes of some shards are lost, and an operator repairs these shards.
     Repair,
     /// A lasting fault of [`Profile::Zones`].
     Lasting(Lasting),
@@ -310,7 +310,7 @@ impl Kind {
                 "all nodes of a zone are silent, until other nodes have their replicas"
             }
             Self::LostMajority => {
-                "two nodes of some shards are dead, until the other shards have new replicas"
+                "most nodes of some shards are dead, until the other shards have new replicas"
             }
             Self::HungDisk => "no sync of a node returns",
             Self::DiskNearlyFull => "a node's disk has less room than its reserve",
@@ -321,7 +321,7 @@ impl Kind {
                 "a node starts without its volume and then with it, while another one is dead"
             }
             Self::Repair => {
-                "two nodes of some shards are lost, and an operator repairs these shards"
+                "most nodes of some shards are lost, and an operator repairs these shards"
             }
             Self::Lasting(kind) => kind.description(),
         }

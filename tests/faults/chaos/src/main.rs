@@ -90,7 +90,8 @@ struct Options {
     #[arg(long)]
     alone: bool,
 
-    /// Split and merge shards, move replicas and transfer leaderships during the faults, in a cluster with one more node
+    /// Split and merge shards, move replicas and leaderships, and change the placement goal during the faults, in a cluster with one
+    /// more node. From five nodes on, the goal alternates between three and five replicas
     #[arg(long)]
     operations: bool,
 

@@ -1,4 +1,5 @@
-//! An operator who splits and merges shards, moves replicas and transfers leaderships, one after the other, for as long as a step's faults last.
+//! An operator who splits and merges shards, moves replicas and leaderships, and changes the placement goal, one after the other, for as
+//! long as a step's faults last.
 //!
 //! A call may fail meanwhile, and an operation may be refused or fail. But once the faults are healed, every operation must end.
 
@@ -10,13 +11,15 @@ use quorate_harness::cluster::Cluster;
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
-        GetStatusRequest, GetStatusResponse, ListOperationsRequest, OperationState, ShardStatus,
-        StartOperationRequest,
+        GetStatusRequest, GetStatusResponse, ListOperationsRequest, OperationState,
+        SetPlacementRequest, ShardStatus, StartOperationRequest,
     },
     ids::{NodeId, ShardId},
     operation::{OperationKind, ReplicaMove, ShardSplit},
 };
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IteratorRandom as _};
+
+use crate::replicas;
 
 const CALL_TIME_MAX: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(100);
@@ -27,11 +30,17 @@ const HEAD_START_MAX: Duration = Duration::from_millis(150);
 /// More would only slow the machine down.
 const SHARDS_MAX: usize = 64;
 
+/// The share of steps that begin with a change of the goal. Reaching it takes longer than most faults last.
+const CHANGES_GOAL: f64 = 0.3;
+
 /// The operations of one step.
 pub(crate) struct Operations {
     operator: Operator,
     env: Env,
     rng: StdRng,
+    is_goal_due: bool,
+    /// The goal that the step has set, as text.
+    goal: String,
     has_split: bool,
     has_merged: bool,
     /// Their numbers.
@@ -40,10 +49,13 @@ pub(crate) struct Operations {
 
 impl Operations {
     pub(crate) fn new(cluster: &Cluster, seed: u64) -> anyhow::Result<Self> {
+        let mut rng = StdRng::seed_from_u64(seed);
         Ok(Self {
             operator: cluster.operator()?,
             env: cluster.env.clone(),
-            rng: StdRng::seed_from_u64(seed),
+            is_goal_due: rng.random_bool(CHANGES_GOAL),
+            goal: String::new(),
+            rng,
             has_split: false,
             has_merged: false,
             started: BTreeSet::new(),
@@ -70,7 +82,8 @@ impl Operations {
             .iter()
             .filter(|operation| operation.state() == OperationState::Done);
         Ok(format!(
-            "{} operations were started; of the last {}, {} are done",
+            "{}{} operations were started; of the last {}, {} are done",
+            self.goal,
             self.started.len(),
             own.len(),
             done.count()
@@ -104,6 +117,9 @@ impl Operations {
         let status = operator
             .call(GetStatusRequest {}, AdminClient::get_status, CALL_TIME_MAX)
             .await?;
+        if self.is_goal_due {
+            return self.change_goal(&status).await;
+        }
         let request = StartOperationRequest {
             kind: Some(self.choose(&status).context("not possible")?.into()),
             dry_run: false,
@@ -111,6 +127,29 @@ impl Operations {
         let answer = operator
             .change(request, AdminClient::start_operation, CALL_TIME_MAX)
             .await?;
+        self.started
+            .extend(answer.operation.map(|operation| operation.number));
+        Ok(())
+    }
+
+    /// Changes the number of replicas if the nodes allow that, and names up to two zones that lead.
+    async fn change_goal(&mut self, status: &GetStatusResponse) -> anyhow::Result<()> {
+        let zones: BTreeSet<&String> = status.nodes.iter().map(|node| &node.zone).collect();
+        let leading = self.rng.random_range(0..3);
+        let can_grow = replicas::wanted(status) < 5 && status.nodes.len() >= 5;
+        let mut request = SetPlacementRequest::default();
+        request.replicas = if can_grow { 5 } else { 3 };
+        request.leader_zones = zones.into_iter().cloned().sample(&mut self.rng, leading);
+        request.all_zones_lead = leading == 0;
+        let goal = format!(
+            "the goal became {} replicas, led from {:?}; ",
+            request.replicas, request.leader_zones
+        );
+        let answer = self
+            .operator
+            .change(request, AdminClient::set_placement, CALL_TIME_MAX)
+            .await?;
+        (self.is_goal_due, self.goal) = (false, goal);
         self.started
             .extend(answer.operation.map(|operation| operation.number));
         Ok(())

@@ -12,6 +12,12 @@ const SYSTEM: u32 = 0;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Replicas(BTreeMap<u32, Vec<(u64, u64)>>);
 
+/// The replicas that each shard should have; 0 if the status does not say.
+pub(crate) fn wanted(status: &GetStatusResponse) -> usize {
+    let goal = status.placement.as_ref();
+    goal.map_or(0, |goal| goal.replicas as usize)
+}
+
 impl Replicas {
     pub(crate) fn of(status: &GetStatusResponse) -> Self {
         let shards = status.shards.iter().map(|shard| {
@@ -50,33 +56,55 @@ impl Replicas {
         pairs.into_iter().collect()
     }
 
+    /// Sets of just enough nodes to take the majority from a data shard. Each of its nodes is the first of one set.
+    pub(crate) fn majorities(&self) -> Vec<Vec<u16>> {
+        let mut all = BTreeSet::new();
+        for shard in self.data_shards() {
+            let mut hosts: Vec<u16> = self.hosts(shard).collect();
+            for _ in 0..hosts.len() {
+                all.insert(hosts[..hosts.len().div_ceil(2)].to_vec());
+                hosts.rotate_left(1);
+            }
+        }
+        all.into_iter().collect()
+    }
+
     fn hosts(&self, shard: u32) -> impl Iterator<Item = u16> {
         let replicas = self.0.get(&shard).into_iter().flatten();
         replicas.filter_map(|(node, _)| u16::try_from(*node).ok())
     }
 
     /// Checks that a node whose disk was emptied after `before` has only replicas with a higher id than any that their
-    /// shard had, and that no shard has fewer replicas. Returns the number of these replicas.
+    /// shard had, and that every shard has the `wanted` replicas. Returns the number of these replicas.
     ///
     /// # Errors
     /// A replica is missing or not new.
-    pub(crate) fn all_new_on(&self, node: u16, before: &Self) -> anyhow::Result<usize> {
+    pub(crate) fn all_new_on(
+        &self,
+        node: u16,
+        before: &Self,
+        wanted: usize,
+    ) -> anyhow::Result<usize> {
         let mut new = 0;
-        for (shard, old) in &before.0 {
+        for (shard, now) in &self.0 {
+            // A split or a merge may have made this shard since.
+            let old = before.0.get(shard).map_or(&[][..], Vec::as_slice);
             let newest = old.iter().map(|(_, id)| *id).max().unwrap_or(0);
-            let now = self.0.get(shard).into_iter().flatten();
             let there: Vec<u64> = now
-                .clone()
+                .iter()
                 .filter(|(at, _)| *at == u64::from(node))
                 .map(|(_, id)| *id)
                 .collect();
             ensure!(
-                now.count() >= old.len() && there.iter().all(|id| *id > newest),
+                now.len() >= wanted && there.iter().all(|id| *id > newest),
                 "node {node} lost its disk and has replicas {there:?} of shard {shard}, which had {old:?}"
             );
             new += there.len();
         }
-        ensure!(!before.0.is_empty(), "the earlier replicas are not known");
+        ensure!(
+            !before.0.is_empty() && !self.0.is_empty(),
+            "the replicas are not known"
+        );
         Ok(new)
     }
 }
@@ -105,6 +133,10 @@ mod tests {
             placed.pairs(),
             [[3, 4], [3, 5], [4, 3], [4, 5], [5, 3], [5, 4]]
         );
+        assert_eq!(placed.majorities(), [[3, 4], [4, 5], [5, 3]]);
+        let five = replicas(&[(1, &[(1, 1), (2, 2), (3, 3), (4, 4), (5, 5)])]);
+        assert!(five.has_majority(1, &[1, 2].into()));
+        assert_eq!(five.majorities()[..2], [[1, 2, 3], [2, 3, 4]]);
     }
 
     #[test]
@@ -117,7 +149,7 @@ mod tests {
         let system = with(&[6]);
         let before = replicas(&[(0, &with(&[3])), (1, &with(&[3]))]);
         let now = replicas(&[(0, &system), (1, &with(&[7]))]);
-        assert_eq!(now.all_new_on(3, &before).unwrap(), 2);
+        assert_eq!(now.all_new_on(3, &before, 3).unwrap(), 2);
         for (wrong, ids) in [
             ("the old one", &[3][..]),
             ("older than another", &[4]),
@@ -125,8 +157,11 @@ mod tests {
             ("none", &[]),
         ] {
             let now = replicas(&[(0, &system), (1, &with(ids))]);
-            assert!(now.all_new_on(3, &before).is_err(), "{wrong}");
+            assert!(now.all_new_on(3, &before, 3).is_err(), "{wrong}");
         }
-        assert!(now.all_new_on(3, &Replicas::default()).is_err());
+        assert!(now.all_new_on(3, &Replicas::default(), 3).is_err());
+        let merged = replicas(&[(0, &system), (2, &with(&[3]))]);
+        assert_eq!(merged.all_new_on(3, &before, 3).unwrap(), 2);
+        assert!(merged.all_new_on(3, &before, 5).is_err());
     }
 }

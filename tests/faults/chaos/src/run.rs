@@ -86,7 +86,7 @@ pub struct RunOptions {
     pub watch: Duration,
     /// Sales made at full speed before the first fault, so that nodes have something to lose, to replay and to send.
     pub fill: u64,
-    /// Whether shards are split and merged, and replicas moved during the faults. The cluster then has one more node.
+    /// Whether shards are split and merged, replicas moved, and the goal changed during the faults. The cluster then has one more node.
     pub operations: bool,
     /// What else happens during the faults.
     pub events: Vec<Event>,

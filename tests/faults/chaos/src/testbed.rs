@@ -23,7 +23,7 @@ use crate::{
     capabilities::Capabilities,
     grants::{Led, Probes},
     links::{Endpoint, Links},
-    replicas::Replicas,
+    replicas::{self, Replicas},
     shim::{self, Shim},
     volume::{self, Volume},
 };
@@ -31,8 +31,6 @@ use crate::{
 /// Number of gateways: one may fail.
 pub const GATEWAYS: u16 = 2;
 
-/// Replicas of each shard, each on another node.
-const REPLICAS: usize = 3;
 /// Time limit for a process to end after SIGTERM.
 const END_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time limit for questions about the leaders. After it, they count as unknown.
@@ -54,6 +52,8 @@ pub struct Testbed {
     pub(crate) power_cuts: usize,
     /// The replicas before the current step.
     pub(crate) replicas: Replicas,
+    /// How many each shard should have had then.
+    pub(crate) replicas_wanted: usize,
     /// The node that is being replaced.
     pub(crate) refilled: Option<u16>,
     /// Number of nodes.
@@ -137,6 +137,7 @@ impl Testbed {
             probes,
             power_cuts: 0,
             replicas: Replicas::default(),
+            replicas_wanted: 0,
             refilled: None,
             nodes,
             gateways,
@@ -168,7 +169,8 @@ impl Testbed {
     /// # Errors
     /// The cluster does not become whole.
     pub async fn note_replicas(&mut self) -> anyhow::Result<()> {
-        self.replicas = Replicas::of(&self.cluster.await_whole().await?);
+        let status = self.cluster.await_whole().await?;
+        (self.replicas, self.replicas_wanted) = (Replicas::of(&status), replicas::wanted(&status));
         Ok(())
     }
 
@@ -254,7 +256,7 @@ impl Testbed {
 
     /// Whether the cluster will give the replicas of these nodes to others.
     pub(crate) fn can_replace(&self, down: &BTreeSet<u16>) -> bool {
-        self.replaces_nodes && usize::from(self.nodes) >= down.len() + REPLICAS
+        self.replaces_nodes && usize::from(self.nodes) >= down.len() + self.replicas_wanted
     }
 
     /// The length of a node's log, in bytes.

@@ -3,13 +3,17 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use quorate_harness::cluster::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
 use quorate_proto::admin::GetStatusResponse;
 use rand::{RngExt as _, rngs::StdRng};
 
 use super::{END_BY_ITSELF_MAX, FROZEN_MAX, InjectedFault, outage, proof};
-use crate::{links::Endpoint, replicas::Replicas, testbed::Testbed};
+use crate::{
+    links::Endpoint,
+    replicas::{self, Replicas},
+    testbed::Testbed,
+};
 
 /// How long a node may run on its empty directory, in milliseconds. Some of its shards are refilled meanwhile.
 const WITHOUT_VOLUME_MS_MAX: u64 = 6_000;
@@ -77,21 +81,28 @@ pub(super) fn correct(testbed: &mut Testbed, fault: &InjectedFault) -> anyhow::R
     restart(testbed, fault.first()?, None)
 }
 
-/// While another node of one of its shards is down, starts a node without its volume, and then with it again. Two whole
-/// copies of that shard run afterwards, so it must sell.
+/// While a minority of one of its shards is down, starts a node without its volume, and then with it again. A majority
+/// with whole copies runs afterwards, so that shard must sell.
 pub(super) async fn start_without_volume(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let [node, other] = outage::pair(testbed, fault, rng)?;
-    testbed.kill(Endpoint::Node(other))?;
+    let majority = outage::majority(testbed, fault, rng)?;
+    let (&node, others) = majority.split_first().context("no node is affected")?;
+    for &other in others {
+        testbed.kill(Endpoint::Node(other))?;
+    }
     restart(testbed, node, Some(Mistake::MissingVolume))?;
     // Without a majority of the system shard, nobody learns of the empty directory.
     if testbed.replicas.system_has_majority(&fault.impaired) {
         let before = &testbed.replicas;
         let has_joined = async |status: &GetStatusResponse| {
-            Replicas::of(status).all_new_on(node, before).is_ok()
+            // The goal may have grown since, but no shard may have lost replicas that it needs.
+            let wanted = replicas::wanted(status).min(testbed.replicas_wanted);
+            Replicas::of(status)
+                .all_new_on(node, before, wanted)
+                .is_ok()
         };
         let what = "the empty directory has new replicas";
         testbed.cluster.await_status(what, has_joined).await?;
@@ -102,19 +113,18 @@ pub(super) async fn start_without_volume(
     restart(testbed, node, None)?;
     fault.recovered.insert(node);
     fault.prove(format!(
-        "node {other} was killed; node {node} started without its volume, and then with it"
+        "nodes {others:?} were killed; node {node} started without its volume, and then with it"
     ));
     Ok(())
 }
 
-/// The old disk must have been taken back. Starts the other node again.
+/// The old disk must have been taken back. Starts the other nodes again.
 pub(super) fn check_old_disk(testbed: &mut Testbed, fault: &InjectedFault) -> anyhow::Result<()> {
-    let [node, other] = fault.nodes[..] else {
-        bail!("two nodes are affected");
-    };
+    let node = fault.first()?;
     let runs = testbed.cluster.node(node.into()).is_running();
     ensure!(runs, "node {node} stopped with its old disk");
-    testbed.start_again(Endpoint::Node(other))
+    let mut others = fault.nodes[1..].iter();
+    others.try_for_each(|other| testbed.start_again(Endpoint::Node(*other)))
 }
 
 fn restart(testbed: &mut Testbed, node: u16, mistake: Option<Mistake>) -> anyhow::Result<()> {

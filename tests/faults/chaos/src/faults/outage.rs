@@ -1,4 +1,4 @@
-//! Long outages of machines: a silent node, a silent zone, and two dead nodes that take the majority from some shards.
+//! Long outages of machines: a silent node, a silent zone, and dead nodes that take the majority from some shards.
 
 use anyhow::Context as _;
 use rand::{RngExt as _, rngs::StdRng, seq::IndexedRandom as _};
@@ -39,8 +39,8 @@ pub(super) fn kill_majority(
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let nodes = pair(testbed, fault, rng)?;
-    for node in nodes {
+    let nodes = majority(testbed, fault, rng)?;
+    for &node in &nodes {
         testbed.kill(Endpoint::Node(node))?;
     }
     let mut lost = testbed.replicas.data_shards();
@@ -51,18 +51,18 @@ pub(super) fn kill_majority(
     Ok(())
 }
 
-/// Makes two nodes of one data shard the targets of a fault. If possible, the system shard keeps its majority without them.
-pub(super) fn pair(
+/// Makes most nodes of one data shard the targets of a fault. If possible, the system shard keeps its majority without them.
+pub(super) fn majority(
     testbed: &Testbed,
     fault: &mut InjectedFault,
     rng: &mut StdRng,
-) -> anyhow::Result<[u16; 2]> {
+) -> anyhow::Result<Vec<u16>> {
     let replicas = &testbed.replicas;
-    let all = replicas.pairs();
+    let all = replicas.majorities();
     let mut sparing = all.clone();
-    sparing.retain(|pair| replicas.system_has_majority(&(*pair).into()));
-    let pair = sparing.choose(rng).or_else(|| all.choose(rng));
-    let pair = *pair.context("no two nodes share a shard")?;
-    fault.hit(&pair);
-    Ok(pair)
+    sparing.retain(|nodes| replicas.system_has_majority(&nodes.iter().copied().collect()));
+    let nodes = sparing.choose(rng).or_else(|| all.choose(rng));
+    let nodes = nodes.context("the replicas are not known")?;
+    fault.hit(nodes);
+    Ok(nodes.clone())
 }

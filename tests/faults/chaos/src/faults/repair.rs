@@ -1,7 +1,7 @@
-//! Two nodes are lost under load, an operator repairs their shards, and the nodes return.
+//! Most nodes of a shard are lost under load, an operator repairs their shards, and the nodes return.
 //!
-//! A repair may lose what only the lost nodes have acknowledged. Here they die one after the other, so the last replica has
-//! acknowledged everything, and the history, the counts and the stock must be as exact as after any other fault.
+//! A repair may lose what only the lost nodes have acknowledged. Here one of them dies after the others, so the remaining
+//! replicas have acknowledged everything, and the history, the counts and the stock must be as exact as after any other fault.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -26,10 +26,13 @@ pub(super) async fn lose_and_repair(
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let [first, second] = outage::pair(testbed, fault, rng)?;
-    testbed.kill(Endpoint::Node(first))?;
+    let lost = outage::majority(testbed, fault, rng)?;
+    let (&last, first) = lost.split_last().context("no node is affected")?;
+    for &node in first {
+        testbed.kill(Endpoint::Node(node))?;
+    }
     await_commits_without(&testbed.cluster, first).await?;
-    testbed.kill(Endpoint::Node(second))?;
+    testbed.kill(Endpoint::Node(last))?;
 
     let cluster = &testbed.cluster;
     let run = |option: &str| shards_of(&cluster.cli().run(0, &[&REPAIR[..], &[option]].concat())?);
@@ -42,9 +45,9 @@ pub(super) async fn lose_and_repair(
     ensure!(left.is_empty(), "shards {left:?} are still lost");
 
     // Every shard must sell again before the nodes return.
-    fault.recovered = [first, second].into();
+    fault.recovered = lost.iter().copied().collect();
     fault.prove(format!(
-        "nodes {first} and {second} were killed, and shards {repaired:?} were repaired"
+        "nodes {lost:?} were killed, and shards {repaired:?} were repaired"
     ));
     Ok(())
 }
@@ -61,15 +64,15 @@ pub(super) fn bring_back(
     process::start_all(testbed, fault)
 }
 
-/// Waits until all other replicas have applied an entry that was proposed after this node had died. A verification writes one in
+/// Waits until all other replicas have applied an entry that was proposed after these nodes had died. A verification writes one in
 /// every shard, and each replica that reaches it answers with a digest.
-async fn await_commits_without(cluster: &Cluster, dead: u16) -> anyhow::Result<()> {
+async fn await_commits_without(cluster: &Cluster, dead: &[u16]) -> anyhow::Result<()> {
     let operator = cluster.operator()?;
     let has_all = |shard: &ShardVerification| {
         let mut others = shard
             .replicas
             .iter()
-            .filter(|it| it.node_id != u64::from(dead));
+            .filter(|it| !dead.iter().any(|node| it.node_id == u64::from(*node)));
         !shard.replicas.is_empty() && others.all(|replica| !replica.digest.is_empty())
     };
     let have_committed = async |status: &GetStatusResponse| {
@@ -77,7 +80,7 @@ async fn await_commits_without(cluster: &Cluster, dead: u16) -> anyhow::Result<(
         let shards = verified.await.map(|it| it.shards).unwrap_or_default();
         shards.len() == status.shards.len() && shards.iter().all(has_all)
     };
-    let what = format!("every shard has committed an entry without node {dead}");
+    let what = format!("every shard has committed an entry without nodes {dead:?}");
     cluster.await_status(&what, have_committed).await.map(drop)
 }
 

@@ -50,6 +50,8 @@ pub(crate) struct Delays {
     pub(crate) round_trip: Duration,
     /// That and the longest sync of a disk that does not hang: the time in which a message is made durable and answered.
     pub(crate) step: Duration,
+    /// The sync of this node's own disk, at most [`limits::DISK_HANG_AFTER`].
+    pub(crate) own_sync: Duration,
 }
 
 impl Delays {
@@ -68,6 +70,7 @@ impl Delays {
             round_trips,
             round_trip,
             step: round_trip + sync.min(limits::DISK_HANG_AFTER),
+            own_sync: own_sync.min(limits::DISK_HANG_AFTER),
         }
     }
 

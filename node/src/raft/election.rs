@@ -44,6 +44,8 @@ pub(super) struct Candidacy {
     round_trip: Duration,
     step: Duration,
     leader_round_trip: Duration,
+    /// An election takes several syncs of each replica that votes. So a replica with a slow disk holds on to its leader for one sync longer.
+    own_sync: Duration,
     /// The durable vote at the last check.
     vote: Option<Vote>,
     is_saving_vote: bool,
@@ -66,6 +68,7 @@ impl Candidacy {
             round_trip: Duration::ZERO,
             step: Duration::ZERO,
             leader_round_trip: Duration::ZERO,
+            own_sync: Duration::ZERO,
             vote,
             is_saving_vote: false,
             election_at: Some(env.monotonic()),
@@ -78,12 +81,14 @@ impl Candidacy {
     /// How long the leader may be silent before this replica campaigns.
     fn silence_max(&self) -> Duration {
         let usual = limits::ELECTION_MAX + limits::ELECTION_MIN;
-        usual.max(self.leader_round_trip * limits::LEADER_SILENCE_ROUND_TRIPS) + self.jitter
+        usual.max(self.leader_round_trip * limits::LEADER_SILENCE_ROUND_TRIPS)
+            + self.own_sync
+            + self.jitter
     }
 
     /// How long it refuses other candidates after a message of its leader. Shorter than their silence.
     fn loyalty(&self) -> Duration {
-        limits::ELECTION_MAX.max(2 * self.leader_round_trip)
+        limits::ELECTION_MAX.max(2 * self.leader_round_trip) + self.own_sync
     }
 
     /// Whether the last election may still produce a leader at this time, so that a new one would only undo it. The other replica needs
@@ -155,6 +160,7 @@ impl Group {
         let to_leader = leader.and_then(|node| delays.round_trips.get(&node).copied());
         it.leader_round_trip = to_leader.unwrap_or_default();
         (it.round_trip, it.step) = (delays.round_trip, delays.step);
+        it.own_sync = delays.own_sync;
         // A replica that has just been opened gives the leader that it remembers the same time.
         let is_silent = now >= self.led_at().unwrap_or(self.opened_at) + it.silence_max();
         it.is_asleep = leads || (leader.is_some() && self.led_at().is_some() && !is_silent);
@@ -255,7 +261,8 @@ impl Group {
             return false;
         }
         if self.leadership().borrow().here {
-            return self.is_confirmed_within(limits::ELECTION_MAX);
+            let own_sync = self.candidacy().own_sync;
+            return self.is_confirmed_within(limits::ELECTION_MAX + own_sync);
         }
         let is_candidate = |own: Vote| own.leader_id.node_id == request.vote.leader_id.node_id;
         let loyalty = self.candidacy().loyalty();

@@ -14,9 +14,12 @@ impl Group {
     /// Purges the log up to this index, also the entries that [`Group::flushed`] leaves. Entries within the keep time stay, and so
     /// do all while a snapshot is being sent. openraft purges only up to the point that it has noted before, so the call has to be
     /// repeated.
+    ///
+    /// Nothing expires while the leader is silent. This replica may win the election, and the voter that it needs may lack its last entries.
     pub(crate) async fn expire_log(&self, through: u64) {
         let is_durable = self.state().durable_point().log_id.is_some();
-        if is_durable && !self.active_snapshots.blocks_purge(self.env.monotonic()) {
+        let has_leader = self.candidacy().is_asleep;
+        if is_durable && has_leader && !self.active_snapshots.blocks_purge(self.env.monotonic()) {
             // Both fail if the replica has stopped, which is reported elsewhere.
             let _ = self.raft().trigger().snapshot().await;
             let _ = self.raft().trigger().purge_log(through).await;

@@ -6,13 +6,16 @@ mod hunt;
 mod idle;
 mod seeds;
 
+use std::fmt;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::Parser;
+use quorate_link::env::current_env;
 use quorate_sim::bug::Bug;
 use quorate_sim::{LogSink, Outcome};
 use seeds::Seeds;
+use tracing_subscriber::fmt::format::Writer;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -80,6 +83,12 @@ fn main() -> ExitCode {
     }
 }
 
+/// Writes the virtual time of the process that logs a line.
+fn process_time(out: &mut Writer<'_>) -> fmt::Result {
+    let at = current_env().map(|env| env.monotonic()).unwrap_or_default();
+    write!(out, "{:>9.3} s", at.as_secs_f64())
+}
+
 /// Runs a seed and prints the result.
 fn one(seed: u64, bug: Option<Bug>, verbose: bool) -> Outcome {
     let sink: Option<LogSink> = verbose.then(|| {
@@ -96,7 +105,7 @@ fn one(seed: u64, bug: Option<Bug>, verbose: bool) -> Outcome {
         let filter = tracing_subscriber::EnvFilter::new(level);
         tracing_subscriber::fmt()
             .with_env_filter(filter)
-            .without_time()
+            .with_timer(process_time as fn(&mut Writer<'_>) -> fmt::Result)
             .init();
     }
     let outcome = quorate_sim::run_with_bug(seed, bug, sink);

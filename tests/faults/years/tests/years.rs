@@ -93,6 +93,13 @@ fn seeds_in_which_two_corrections_meet_pass() {
     assert!(pass([474, 509], 2).days > 4 * 365);
 }
 
+/// A void arrives before its sale while the clocks are ahead, and leaves its record before they are set back.
+#[test]
+#[cfg(not(debug_assertions))]
+fn a_seed_with_a_misdated_void_passes() {
+    assert!(pass([22], 2).days > 2 * 365);
+}
+
 #[test]
 fn the_faults_of_the_fifth_version_are_found() {
     for check in [

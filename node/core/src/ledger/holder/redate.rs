@@ -4,9 +4,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_proto::sale::SaleKind;
+use quorate_proto::{limits::DAY_MS, sale::SaleKind};
 
-use super::{account::Account, rebuild, record::CitizenRecord};
+use super::{account::Account, outside::UnsoldRequest, rebuild, record::CitizenRecord};
 use crate::{
     error::CoreError,
     ledger::{facts::ShardFacts, rows::KnownProgram},
@@ -77,6 +77,24 @@ pub(super) fn redate(
     record.usage.get_or_insert_default().move_back_to(day);
     account.is_redated = true;
     rebuild::raise_sums(account, known)
+}
+
+/// The same for the early voids in a row of their own, of which the record knows no stamp. Returns whether one has moved.
+pub(crate) fn redate_voids(facts: &ShardFacts, request: &mut UnsoldRequest, now_ms: i64) -> bool {
+    // A right stamp can be at the start of tomorrow.
+    let ahead_ms = now_ms + limits::STAMP_AHEAD_MS_MAX + DAY_MS;
+    let mut corrections = facts.clock_corrections.iter();
+    let correction = corrections.rfind(|it| it.before_ms > ahead_ms);
+    let Some(correction) = correction.filter(|_| facts.redates_void_rows()) else {
+        return false;
+    };
+    let mut has_moved = false;
+    for void in &mut request.voids {
+        if void.decided_at_ms > ahead_ms {
+            (void.decided_at_ms, has_moved) = (correction.now_ms, true);
+        }
+    }
+    has_moved
 }
 
 /// The stamps that order the entries of a record, Unix milliseconds.

@@ -29,6 +29,11 @@ impl ShardFacts {
         self.version >= ClusterVersion::SEVENTH
     }
 
+    /// Whether that includes early voids in rows of their own. Versions before 8 keep those for longer than the retention time.
+    pub(crate) fn redates_void_rows(&self) -> bool {
+        self.version >= ClusterVersion::EIGHTH
+    }
+
     /// Whether a program may lack rules that it had before, and that stored sales still name. Versions before 2 ignore such a
     /// program, and refuse a copied row that names an unknown rule, at which their builds would stop.
     pub(crate) fn allows_dropped_rules(&self) -> bool {

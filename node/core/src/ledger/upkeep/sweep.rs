@@ -25,6 +25,7 @@ use crate::{
             outside::UnsoldRequest,
             pepper,
             record::{CitizenRecord, StockJournal},
+            redate,
         },
         legacy, register,
         reports::{audit, desk, feed},
@@ -149,7 +150,13 @@ fn sweep_own_row(
     let is_due = if is_sale {
         empty.is_deletable(&decode::<Sale>(key, value)?)
     } else {
-        let request: UnsoldRequest = decode(key, value)?;
+        let mut request: UnsoldRequest = decode(key, value)?;
+        // An earlier row of this step may have had it changed.
+        if redate::redate_voids(&step.facts, &mut request, empty.now_ms)
+            && step.overlay.get(key).map_err(CoreError::from)?.as_deref() == Some(value)
+        {
+            rows::store(step.overlay, key.to_vec(), &request);
+        }
         request.times_ms().any(|at_ms| at_ms <= empty.deleted_ms())
     };
     // An earlier row of this step may have had it erased.

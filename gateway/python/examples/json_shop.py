@@ -157,7 +157,8 @@ class Shop:
         # A pause also ends if the clock is set back.
         if any(began <= time.time() < end for began, end in filter(None, map(self.fact, pauses))):
             raise ShopError("OVERLOADED")
-        headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {self.token}"} if self.token else {})
+        headers = {"Content-Type": "application/json", "Connect-Timeout-Ms": "5000"}
+        headers |= {"Authorization": f"Bearer {self.token}"} if self.token else {}
         try:
             if self.connection.sock is None:
                 plain = socket.create_connection((self.settings["host"], self.settings["port"]), TIMEOUT_SECONDS)
@@ -167,6 +168,7 @@ class Shop:
             body = response.read()
         except (OSError, HTTPException) as error:
             print(f"{name}: {error}", file=sys.stderr)
+            self.connection.close()
             raise ShopError("NO_ANSWER") from error
         reason = response.getheader("Quorate-Reason", "NO_ANSWER")
         self.pause("pause", int(response.getheader("Quorate-Pause-Ms", 0)) / 1000)

@@ -46,5 +46,5 @@ pub use config::{GatewayConfig, ProxiesConfig};
 pub use gateway_error::GatewayError;
 pub use limits::{HOLDER_READS_PER_SECOND_MAX, LOOKUPS_PER_MINUTE_MAX, PAPER_SALES_PER_DAY_MAX};
 #[doc(hidden)]
-pub use listeners::connect::code as connect_code;
+pub use listeners::connect::{answer_unguarded as connect_answer, code as connect_code};
 pub use run::{Listening, run};

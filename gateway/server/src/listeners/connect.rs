@@ -78,6 +78,24 @@ pub(super) fn guard(gate: &Gate, error_bodies: &ErrorBodies, routes: Routes) -> 
     }
 }
 
+/// Answers a call of gRPC or of Connect by a gRPC service that is always ready. No guard is involved: this is for the sandbox.
+pub async fn answer_unguarded(
+    mut service: impl Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
+    mut request: Request<Body>,
+) -> Response<Body> {
+    if head::is_grpc(&request) {
+        let Ok(response) = service.call(request).await;
+        return response;
+    }
+    match head::translate(&mut request) {
+        Ok(call) => {
+            let answer = translate(service, call, request).await;
+            answer.unwrap_or_else(|status| error::response(&status, None))
+        }
+        Err(refusal) => error::response(&refusal.status, Some(refusal.http_status)),
+    }
+}
+
 /// The method at a path such as `/quorate.v1.Ration/Record`.
 pub(crate) fn method(path: &str) -> Option<&'static MethodDescriptor> {
     METHODS.get(path)
@@ -152,7 +170,7 @@ impl Service<Request<Body>> for Messages {
 }
 
 async fn translate(
-    mut routes: Routes,
+    mut routes: impl Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
     call: Call,
     request: Request<Body>,
 ) -> Result<Response<Body>, Status> {

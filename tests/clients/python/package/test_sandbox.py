@@ -15,3 +15,21 @@ def test_the_example_keeps_every_rule(tmp_path):
     report = json.loads(result.stdout)
     assert [rule for rule in report["rules"] if rule["result"] != "kept"] == []
     assert report["rules"] and report["passed"] and result.returncode == 0
+
+
+def results_with_json(directory, *options):
+    sandbox = [os.environ["QUORATE"], "--output=json", "sandbox", "--play=sale,denial,lost-answer,look-ups,outage"]
+    terminal = [sys.executable, ROOT / "tests/clients/python/package/json_terminal.py", *options]
+    command = [*sandbox, f"--port-base={PORT_BASE}", "--", *terminal]
+    report = json.loads(subprocess.run(command, cwd=directory, stdout=subprocess.PIPE, check=False).stdout)
+    return {result: {it["rule"] for it in report["rules"] if it["result"] == result} for result in ("kept", "broken")}
+
+
+def test_a_terminal_with_json_is_examined(tmp_path):
+    results = results_with_json(tmp_path)
+    assert results["broken"] == set()
+    assert results["kept"] >= {"sets-deadlines", "obeys-denial", "no-paper-past-limit", "slip-keeps-id", "ledger-matches"}
+
+
+def test_a_slip_with_a_new_request_id_after_a_lost_answer_is_found(tmp_path):
+    assert results_with_json(tmp_path, "--careless")["broken"] == {"same-id-on-retry", "slip-keeps-id", "ledger-matches"}

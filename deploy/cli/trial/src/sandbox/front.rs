@@ -1,6 +1,7 @@
 //! What the terminal takes for two gateways: two addresses on loopback, with the gateway's certificate, that can be closed and
 //! opened again. [`relay`] passes their calls on to the one real gateway.
 
+mod json;
 mod raw;
 mod relay;
 
@@ -25,6 +26,7 @@ use crate::local_cluster::{
     layout::{Layout, ProcessId},
     prepare::SEALING_KEYS_FILE,
 };
+use json::WithJson;
 use relay::Relay;
 
 /// Addresses of the front: one to lose, and one to fail over to.
@@ -64,10 +66,11 @@ impl Front {
         let (address, options) = (layout.address(gateway), ChannelOptions::default());
         let upstream = client.connect_lazy(&address, GATEWAY_SERVER_NAME, options);
         let sealing = keys::read_key(&layout.path(SEALING_KEYS_FILE))?;
+        let tls = TlsServer::new(&material, ClientAuth::Optional, env);
         let front = Self(Arc::new(Shared {
             addresses: [1, 2]
                 .map(|after| (Ipv4Addr::LOCALHOST, layout.port(gateway) + after).into()),
-            tls: TlsServer::new(&material, ClientAuth::Optional, env).map_err(no_tls)?,
+            tls: tls.map_err(no_tls)?.with_http1(),
             upstream: upstream.map_err(no_tls)?,
             sealing: SealingSecret::from_bytes(&sealing),
             listeners: Mutex::default(),
@@ -132,12 +135,13 @@ impl Front {
         let accepted = connections.clone();
         let incoming = self.0.tls.clone().incoming(socket);
         let incoming = incoming.inspect_ok(move |it| accepted.lock().push(it.connect_info()));
-        let relay = Relay {
+        let relay = WithJson(Relay {
             front: self.clone(),
             gateway,
-        };
+        });
         let server = self.0.env.spawn("sandbox-front", async move {
-            if let Err(error) = Server::builder().serve_with_incoming(relay, incoming).await {
+            let server = Server::builder().accept_http1(true);
+            if let Err(error) = server.serve_with_incoming(relay, incoming).await {
                 tracing::warn!(%error, gateway, "an address of the sandbox has failed");
             }
         });

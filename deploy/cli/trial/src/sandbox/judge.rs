@@ -96,7 +96,8 @@ fn sells_online(seen: &Transcript) -> Vec<Finding> {
 fn sets_deadlines(seen: &Transcript) -> Vec<Finding> {
     let calls = seen.calls.iter().filter(|call| call.method.is_unary());
     let finding = |call: &Call| {
-        let what = || format!("{:?} was called without grpc-timeout", call.method);
+        let method = call.method;
+        let what = || format!("{method:?} was called without grpc-timeout or Connect-Timeout-Ms");
         call.has_deadline.then_some(()).ok_or_else(what)
     };
     calls.map(finding).collect()

@@ -480,6 +480,11 @@ impl Journal {
         }
     }
 
+    /// Notes how much time has certainly passed since the last answer, whatever this machine's clock shows.
+    pub(crate) fn read_stopwatch(&mut self, monotonic: Duration) {
+        self.slips.read_stopwatch(monotonic);
+    }
+
     /// Stores the gateways' key for the next outage.
     ///
     /// # Errors

@@ -52,7 +52,7 @@ mod journal;
 mod legacy;
 pub mod limits;
 mod memory;
-mod offline;
+mod offline_rule;
 mod online;
 mod open;
 mod orders;

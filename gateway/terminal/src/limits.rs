@@ -77,12 +77,30 @@ pub const PUMPING_MS: i64 = 30 * 60_000;
 /// A clock that differs from the ledger's by less is right, milliseconds: an answer can take several seconds.
 pub const CLOCK_TOLERANCE_MS: i64 = 10_000;
 
-/// How often a journal notes the time of an answer, although the clock is as right or wrong as before, milliseconds.
+/// The most by which the answer that a journal has noted is older than the last one, milliseconds.
 pub const CLOCK_NOTED_INTERVAL_MS: i64 = 3_600_000;
+
+/// A journal notes the first answer in each step of this length, milliseconds. In every time zone, a day begins with a new step. So
+/// the noted answer is of the same day as the last one.
+pub(crate) const CLOCK_NOTED_STEP_MS: i64 = 15 * 60_000;
+
+/// A clock that somebody has set by hand is this close to the true time, milliseconds.
+pub(crate) const CLOCK_SET_WITHIN_MS: i64 = 5 * 60_000;
+
+/// A clock that was slower than this counts as set right once it has passed the last answer, milliseconds. Correcting it again could
+/// open a later ration.
+pub(crate) const CLOCK_SLOW_MS_MAX: i64 = 86_400_000;
+
+/// A clock that shows a longer time since the last answer was not set right, milliseconds. The stored rules end then.
+pub(crate) const CLOCK_SET_AFTER_MS_MAX: i64 = 14 * 86_400_000;
+
+/// A clock that shows a longer time since the last answer is wrong, milliseconds.
+pub(crate) const OUTAGE_MS_MAX: i64 = 366 * 86_400_000;
 
 /// 1 January 2020, Unix milliseconds. A clock that shows less has lost its time.
 pub const CLOCK_MS_MIN: i64 = 1_577_836_800_000;
 
+const _: () = assert!(CLOCK_NOTED_STEP_MS <= CLOCK_NOTED_INTERVAL_MS);
 const _: () = assert!(
     ONLINE_PATIENCE.as_millis() < CLOCK_TOLERANCE_MS as u128,
     "a slow answer is no sign of a wrong clock"

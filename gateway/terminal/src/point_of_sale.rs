@@ -32,7 +32,7 @@ use crate::{
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
-    offline::Offline,
+    memory::Memory,
     online::Online,
     own_sale::OwnSale,
     programs::KnownProgram,
@@ -63,7 +63,7 @@ pub struct PaperReceipt {
     pub sold_at_ms: i64,
     /// How far this machine's clock is ahead of it, milliseconds; 0 if it is right, or nothing is known.
     pub clock_ahead_ms: i64,
-    /// Whether the clock was set back since a gateway last answered. The slip has a wrong time, which must be corrected.
+    /// Whether the clock is before the last answer, or more than a year after it. The slip has that time, which must be corrected.
     pub is_time_wrong: bool,
     /// Why no gateway answered.
     pub cause: String,
@@ -127,6 +127,7 @@ impl<O: Online> PointOfSale<O> {
 
     /// Uploads every waiting slip once. Call it regularly; see [`hand_in`](crate::hand_in).
     pub async fn hand_in(&self) -> crate::HandInReport {
+        self.read_stopwatch();
         crate::hand_in(&self.online, &self.journal, &self.env, || {}).await
     }
 
@@ -168,6 +169,7 @@ impl<O: Online> PointOfSale<O> {
     /// sale on paper.
     #[must_use]
     pub fn review_order(&self, order: &Order, request_id: Option<RequestId>) -> Review {
+        self.read_stopwatch();
         let (by, now_ms) = (self.online.identity(), self.env.unix_ms());
         self.journal
             .lock()
@@ -207,6 +209,7 @@ impl<O: Online> PointOfSale<O> {
             answer => answer.inspect(|_| self.journal.lock().note_suspended(false))?,
         };
         self.end_outage();
+        self.compare_clocks(answer.read_at.as_ref().and_then(unix_ms));
         let rules = KnownRules::new(answer, self.env.unix_ms());
         if let Err(error) = self.journal.lock().keep_rules(program, rules) {
             tracing::warn!(%error, "cannot store the rules");
@@ -246,6 +249,7 @@ impl<O: Online> PointOfSale<O> {
         patience: Duration,
     ) -> Result<Sold, SellError> {
         let sale = &order.sale;
+        self.read_stopwatch();
         self.refuse_undone(request_id)?;
         if self.was_sold_on_paper(request_id, order) {
             return self.sell_from_journal(
@@ -284,7 +288,10 @@ impl<O: Online> PointOfSale<O> {
                 self.journal
                     .lock()
                     .note_suspended(reason == Some(DenialReason::SiteSuspended));
-                self.compare_clocks(&recorded);
+                // A repeated answer has the time of the first one.
+                let verdict = recorded.verdict.as_ref();
+                let verdict = verdict.filter(|_| !recorded.repeated_answer);
+                self.compare_clocks(verdict.and_then(|it| unix_ms(it.decided_at.as_ref()?)));
                 if recorded.is_granted() {
                     // The settlement may still wait in the journal.
                     self.refuse_settled(request_id, order)?;
@@ -398,29 +405,27 @@ impl<O: Online> PointOfSale<O> {
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
         self.make_way(request_id, order)?;
+        self.read_stopwatch();
         let mut journal = self.journal.lock();
         let slips = journal.slips();
         let clock = slips.clock();
         let now_ms = self.env.unix_ms();
+        let time = slips.ledger_time(now_ms);
         let clock_ahead_ms = clock.map_or(0, |clock| clock.ahead_at(now_ms));
         let answered_at_ms = clock.map(|clock| clock.answered_at_ms);
-        let sold_at_ms = now_ms.saturating_sub(clock_ahead_ms);
-        match sale.citizen.check_shape(sold_at_ms) {
+        let sold_at_ms = time.impossible_ms.unwrap_or(time.now_ms);
+        match sale.citizen.check_shape(time.now_ms) {
             // The clock is wrong and not the ID. The slip waits until its time is corrected.
-            Err(IdShapeError::FutureDate) if sold_at_ms < limits::CLOCK_MS_MIN => {}
+            Err(IdShapeError::FutureDate) if time.now_ms < limits::CLOCK_MS_MIN => {}
             checked => checked?,
         }
-        let offline = Offline {
-            slips,
-            order,
-            request_id: Some(request_id),
-            by,
-            at_ms: sold_at_ms,
-        };
         let written = slips.find(request_id).map(|it| it.slip.message());
         let lines = match written {
             Some(slip) => SaleLine::of_messages(&slip.lines),
-            None => offline.lines().map_err(refused)?,
+            None => {
+                let decision = slips.decide(order, Some(request_id), by, time.now_ms);
+                decision.lines.map_err(refused)?
+            }
         };
         let paper = PaperSale {
             request_id,
@@ -432,12 +437,13 @@ impl<O: Online> PointOfSale<O> {
         let key = self.sealing_key(slips)?;
         let slip = SignedSlip::write_lines(&paper, &lines, order.exception, by, &key, &self.env)?;
         if written.is_none() {
-            let visit = offline.memory().on_paper(&slip.lines(), sold_at_ms);
+            let memory = Memory::of(slips, sale.program, &sale.citizen, Some(request_id), by);
+            let visit = memory.on_paper(&slip.lines(), time.now_ms);
             let own = OwnSale {
                 is_on_paper: true,
                 // The online attempt stays open if the power fails before the slip is written.
                 sealed: slips.sealed_id(request_id),
-                ..OwnSale::open(sale.program, &lines, sold_at_ms)
+                ..OwnSale::open(sale.program, &lines, time.now_ms)
             };
             journal.keep_visit(request_id, visit)?;
             if order.or_less {
@@ -450,7 +456,7 @@ impl<O: Online> PointOfSale<O> {
             sequence: paper.sequence,
             sold_at_ms,
             clock_ahead_ms,
-            is_time_wrong: clock.is_some_and(|clock| clock.is_too_early(sold_at_ms)),
+            is_time_wrong: time.impossible_ms.is_some(),
             cause,
             maybe_recorded,
             waiting: journal.slips().waiting(),
@@ -575,14 +581,8 @@ impl<O: Online> PointOfSale<O> {
 
     /// Compares this machine's clock with the time of a decision, for the next outage. A slip that is dated last week would
     /// leave this week's ration untouched.
-    fn compare_clocks(&self, recorded: &RecordResponse) {
-        let verdict = recorded.verdict.as_ref();
-        let decided_at = verdict.and_then(|verdict| verdict.decided_at.as_ref());
-        // A repeated answer has the time of the first one.
-        let Some(decided_at_ms) = decided_at
-            .filter(|_| !recorded.repeated_answer)
-            .and_then(unix_ms)
-        else {
+    fn compare_clocks(&self, decided_at_ms: Option<i64>) {
+        let Some(decided_at_ms) = decided_at_ms else {
             return;
         };
         let clock = KnownClock::of_answer(self.env.unix_ms(), decided_at_ms);
@@ -594,6 +594,11 @@ impl<O: Online> PointOfSale<O> {
             );
         }
         self.journal.lock().note_clock(clock);
+        self.read_stopwatch();
+    }
+
+    fn read_stopwatch(&self) {
+        self.journal.lock().read_stopwatch(self.env.monotonic());
     }
 }
 

@@ -18,11 +18,11 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::KnownClock,
+    clock::{KnownClock, LedgerTime, Stopwatch},
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
     memory::Memory,
-    offline::Offline,
+    offline_rule::{self, Decision, Stored},
     orders::Orders,
     own_sale::{OpenSale, OwnSale},
     programs::KnownProgram,
@@ -48,6 +48,8 @@ pub struct Slips {
     is_suspended: bool,
     round_trip: Duration,
     clock: Option<KnownClock>,
+    /// Since this process has learned of the answer in `clock`. Not durable.
+    stopwatch: Stopwatch,
     /// By the request id of the sale.
     undos: HashMap<RequestId, Undo>,
     programs: Vec<KnownProgram>,
@@ -214,14 +216,25 @@ impl Slips {
         now_ms: i64,
     ) -> Review {
         let at_ms = self.ledger_time_ms(now_ms);
-        Offline {
-            slips: self,
-            order,
-            request_id,
-            by,
-            at_ms,
-        }
-        .review()
+        self.decide(order, request_id, by, at_ms).review
+    }
+
+    /// Applies the [offline rule](offline_rule) at this time of the ledger.
+    pub(crate) fn decide(
+        &self,
+        order: &Order,
+        request_id: Option<RequestId>,
+        by: &TerminalIdentity,
+        at_ms: i64,
+    ) -> Decision {
+        let sale = &order.sale;
+        let stored = Stored {
+            program: self.summary(sale.program),
+            card_keys: self.card_keys(),
+            period: self.period_at(sale.program, at_ms),
+        };
+        let customer = Memory::of(self, sale.program, &sale.citizen, request_id, by);
+        offline_rule::decide(order, stored, &customer, at_ms)
     }
 
     /// Whether the customer of this sale has goods on a slip that waits, and that the ledger may therefore not count.
@@ -429,7 +442,16 @@ impl Slips {
 
     /// The ledger's time when this machine's clock shows `now_ms`, as far as it is known.
     pub(crate) fn ledger_time_ms(&self, now_ms: i64) -> i64 {
-        now_ms.saturating_sub(self.clock.map_or(0, |clock| clock.ahead_at(now_ms)))
+        self.ledger_time(now_ms).now_ms
+    }
+
+    pub(crate) fn ledger_time(&self, now_ms: i64) -> LedgerTime {
+        let known = |clock: KnownClock| clock.ledger_time(self.stopwatch.elapsed_ms, now_ms);
+        self.clock.map_or(LedgerTime::of(now_ms), known)
+    }
+
+    pub(crate) fn read_stopwatch(&mut self, monotonic: Duration) {
+        self.stopwatch.read(monotonic);
     }
 
     pub(crate) const fn format(&self) -> Option<u8> {
@@ -501,7 +523,9 @@ impl Slips {
             Record::Revoked(key) => self.revoked_key = key,
             Record::Suspended(is_suspended) => self.is_suspended = is_suspended,
             Record::RoundTrip(time) => self.round_trip = time,
-            Record::Clock(clock) => self.clock = Some(clock),
+            Record::Clock(clock) => {
+                (self.clock, self.stopwatch) = (Some(clock), Stopwatch::default())
+            }
             Record::Undo(sale, undo) => {
                 if self.find(sale).is_some() && self.undo_state(sale) != Some(UndoState::Undone) {
                     self.undos.insert(sale, undo);

@@ -1,9 +1,22 @@
-"""What a terminal knows about its clock from the answers of gateways. Pure. Times are Unix seconds."""
+"""The ledger's time at a terminal whose clock may be wrong. Pure. Times are Unix seconds.
+
+Invariant: the time by which a terminal decides is never before the last answer. `proto/vectors/clock.json` has examples.
+"""
 
 from dataclasses import dataclass
 from typing import Self
 
-from quorate._limits import CLOCK_NOTED_SECONDS, CLOCK_TOLERANCE_SECONDS
+from quorate import _limits as limits
+
+
+@dataclass(frozen=True)
+class LedgerTime:
+    """The ledger's time, as far as a terminal can tell it."""
+
+    now: float
+    """The time by which the terminal decides and remembers."""
+    impossible: float | None = None
+    """What the corrected clock shows, if that is impossible. A slip gets it, so that the ledger waits for the true time."""
 
 
 @dataclass(frozen=True)
@@ -18,17 +31,26 @@ class KnownClock:
     @classmethod
     def of_answer(cls, now: float, answered_at: float) -> Self:
         ahead = now - answered_at
-        return cls(ahead if abs(ahead) > CLOCK_TOLERANCE_SECONDS else 0.0, answered_at)
+        return cls(ahead if abs(ahead) > limits.CLOCK_TOLERANCE_SECONDS else 0.0, answered_at)
 
-    def corrected(self, now: float) -> float:
-        """The ledger's time. If the correction would make a possible time impossible, the clock has been set right."""
-        was_set_right = not self.is_too_early(now) and self.is_too_early(now - self.ahead)
-        return now if was_set_right else now - self.ahead
-
-    def is_too_early(self, at: float) -> bool:
-        """Whether a sale cannot have been made at this time."""
-        return at + CLOCK_TOLERANCE_SECONDS < self.answered_at
+    def ledger_time(self, steady: float, machine: float) -> LedgerTime:
+        """The ledger's time when this machine's clock shows `machine`, at least `steady` seconds after the answer."""
+        earliest = self.answered_at + steady
+        shown = machine if self._was_set_right(earliest, machine) else machine - self.ahead
+        return LedgerTime(max(shown, earliest)) if _is_possible(self.answered_at, shown) else LedgerTime(earliest, shown)
 
     def is_outdated_by(self, newer: Self) -> bool:
-        has_changed = abs(newer.ahead - self.ahead) > CLOCK_TOLERANCE_SECONDS
-        return has_changed or not 0 <= newer.answered_at - self.answered_at < CLOCK_NOTED_SECONDS
+        has_changed = abs(newer.ahead - self.ahead) > limits.CLOCK_TOLERANCE_SECONDS
+        old_step, new_step = (it.answered_at // limits.CLOCK_NOTED_SECONDS for it in (self, newer))
+        return has_changed or newer.answered_at < self.answered_at or new_step != old_step
+
+    def _was_set_right(self, earliest: float, machine: float) -> bool:
+        # Setting a slow clock looks like a long outage. The outage is believed only if it gives the customer little.
+        is_on_time = machine - earliest <= limits.CLOCK_SET_WITHIN_SECONDS
+        has_caught_up = self.ahead < 0 and (is_on_time or self.ahead < -limits.CLOCK_SLOW_SECONDS_MAX)
+        is_near = -limits.CLOCK_TOLERANCE_SECONDS <= machine - earliest <= limits.CLOCK_SET_AFTER_SECONDS_MAX
+        return is_near and (has_caught_up or not _is_possible(earliest, machine - self.ahead))
+
+
+def _is_possible(earliest: float, at: float) -> bool:
+    return -limits.CLOCK_TOLERANCE_SECONDS <= at - earliest <= limits.OUTAGE_SECONDS_MAX

@@ -43,4 +43,4 @@ class History:
         now = self._memory.now()
         self._journal.drop_finished(min(now, of_cluster) if of_cluster > 0 else None)
         # Customers are forgotten in time also during a long outage.
-        self._journal.visits.expire(now)
+        self._journal.visits.expire(max(self._memory.certain_time(), min(now, of_cluster)))

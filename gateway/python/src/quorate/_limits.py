@@ -98,8 +98,18 @@ CARD_TAG_BYTES = 16
 
 # A clock that differs from the ledger's by less is right: an answer can take several seconds.
 CLOCK_TOLERANCE_SECONDS = 10.0
-# How often the journal notes the time of an answer while the clock stays as it is. Not every sale is worth a write.
-CLOCK_NOTED_SECONDS = 3600.0
+# The journal notes the first answer in each step of this length. In every time zone, a day begins with a new step.
+CLOCK_NOTED_SECONDS = 900.0
+# A clock that somebody has set by hand is this close to the true time.
+CLOCK_SET_WITHIN_SECONDS = 300.0
+# A clock that was slower counts as set right once it has passed the last answer. Correcting it again could open a later ration.
+CLOCK_SLOW_SECONDS_MAX = 86_400.0
+# A clock that shows a longer time since the last answer was not set right. The stored rules end then.
+CLOCK_SET_AFTER_SECONDS_MAX = 14 * 86_400.0
+# A clock that shows a longer time since the last answer is wrong.
+OUTAGE_SECONDS_MAX = 366 * 86_400.0
+# A customer is remembered for this much longer if only the machine's clock says that the time is up. It may have jumped ahead.
+CLOCK_DOUBTED_SECONDS = 14 * 86_400.0
 # 1 January 2020, Unix time. A clock that shows less has lost its time.
 CLOCK_SECONDS_MIN = 1_577_836_800
 

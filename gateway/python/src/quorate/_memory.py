@@ -12,7 +12,7 @@ from dataclasses import asdict
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from quorate import _limits as limits
-from quorate._clock import KnownClock
+from quorate._clock import KnownClock, LedgerTime
 from quorate._context import Context
 from quorate._errors import JournalError, UnavailableError
 from quorate._journal import Journal
@@ -30,6 +30,8 @@ class Memory:
         self._known: dict[str, bytes] = {}
         self._unsaved: set[str] = set()
         self._noted_login: OpenSessionResponse | None = None
+        # The last answer, and the steady clock when this process has learned of it.
+        self._stopwatch: tuple[KnownClock, float] | None = None
 
     @property
     def login(self) -> OpenSessionResponse | None:
@@ -59,8 +61,16 @@ class Memory:
 
     def now(self) -> float:
         """The ledger's time as far as it is known, in Unix seconds."""
+        return self.ledger_time().now
+
+    def ledger_time(self) -> LedgerTime:
         clock = self.clock
-        return clock.corrected(time.time()) if clock else time.time()
+        return clock.ledger_time(self._seconds_since(clock), time.time()) if clock else LedgerTime(time.time())
+
+    def certain_time(self) -> float:
+        """A time that has passed even if the clock has jumped ahead by some days. What is deleted by it cannot be missed."""
+        clock, now = self.clock, self.now()
+        return max(clock.answered_at + self._seconds_since(clock), now - limits.CLOCK_DOUBTED_SECONDS) if clock else now
 
     def note_time(self, answered_at: Timestamp) -> None:
         """Compares the clocks. A slip that is dated last week would leave this week's ration untouched."""
@@ -69,6 +79,7 @@ class Memory:
             if clock.ahead:
                 _log.warning("this machine's clock differs from the ledger's by %+d s; slips get the ledger's time", clock.ahead)
             self._keep("clock", json.dumps(asdict(clock)).encode())
+            self._seconds_since(clock)
 
     def periods(self, program: str) -> Sequence[RulePeriod]:
         return GetRulesResponse.FromString(self._get(f"rules/{program}")).periods
@@ -97,6 +108,13 @@ class Memory:
     def note_round_trip(self, seconds: float) -> None:
         if abs(seconds - self.round_trip) >= limits.ROUND_TRIP_NOTED_SECONDS:
             self._keep("round_trip", f"{seconds:.3f}".encode())
+
+    def _seconds_since(self, clock: KnownClock) -> float:
+        """A lower bound of the time since that answer. The first call for an answer starts the count."""
+        stopwatch = self._stopwatch
+        if stopwatch is None or stopwatch[0] != clock:
+            stopwatch = self._stopwatch = (clock, time.monotonic())
+        return time.monotonic() - stopwatch[1]
 
     def _get(self, name: str) -> bytes:
         if name not in self._unsaved:

@@ -1,5 +1,7 @@
 """What a terminal can decide without a gateway. Pure. The result is an upper bound: it does not know what has
 happened elsewhere since the ledger last answered about the customer.
+
+The Rust library and the till have the same function. `proto/vectors/offline-rule.json` has examples for all three.
 """
 
 from collections.abc import Sequence

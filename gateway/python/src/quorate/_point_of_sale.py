@@ -355,7 +355,7 @@ class PointOfSale:
             self._note_connection()
         self._availability.served(answer.reason)
         # A repeated answer has the time of the first one.
-        if isinstance(answer, Sale) and answer.verdict is not None and not answer.repeated:
+        if answer.verdict is not None and not (isinstance(answer, Sale) and answer.repeated):
             self._memory.note_time(answer.verdict.decided_at)
         self._refresh_rules(program, answer.verdict or Verdict())
         try:

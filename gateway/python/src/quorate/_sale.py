@@ -93,7 +93,7 @@ class Sale(Decision):
     on_paper: bool = False
     """Whether it was sold on a slip, which is in the journal."""
     time_is_wrong: bool = False
-    """The slip is dated before an earlier answer, so the clock has lost its time. See `PointOfSale.correct_time`."""
+    """The slip is dated before the last answer, or more than a year after it. See `PointOfSale.correct_time`."""
 
 
 @dataclass(frozen=True)

@@ -136,10 +136,10 @@ class Selling:
             sale = sale_of(self.decide(order), sale_id)
             if not sale.granted:
                 return sale
-            clock, now = self._memory.clock, self._memory.now()
-            slip = self._slip(order, sale_id, sale.lines, now)
-            self._journal.visits.expire(now)
-            self._keep_visit(order, sale_id, sale.lines, now)
+            clock, time = self._memory.clock, self._memory.ledger_time()
+            slip = self._slip(order, sale_id, sale.lines, time.now if time.impossible is None else time.impossible)
+            self._journal.visits.expire(self._memory.certain_time())
+            self._keep_visit(order, sale_id, sale.lines, time.now)
             if order.or_less:
                 self._journal.open_sales.grant(slip, on_paper=True)
             if clock:
@@ -147,7 +147,7 @@ class Selling:
             self._journal.add_slip(
                 slip, partial(sign_slip, self._context.key), maybe_recorded=maybe_recorded, is_open=order.or_less
             )
-        time_is_wrong = now < limits.CLOCK_SECONDS_MIN or (clock is not None and clock.is_too_early(now))
+        time_is_wrong = time.now < limits.CLOCK_SECONDS_MIN or time.impossible is not None
         return replace(sale, on_paper=True, time_is_wrong=time_is_wrong)
 
     def correct_time(self, sale_id: UUID, sold_at: datetime) -> None:

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use quorate_client::{Order, ReadError, Rejection, SaleLine, SessionError, new_request_id};
-use quorate_proto::{ids::RequestId, status::ErrorReason, v1::RecordResponse};
+use quorate_proto::{ids::RequestId, status::ErrorReason, time::unix_ms, v1::RecordResponse};
 
 use super::{PointOfSale, SellError, conflict, refused};
 use crate::{
-    hand_in::Round, history, memory::Memory, offline::Offline, online::Online, rules::Objection,
-    slips::Slips, visit::Visit,
+    hand_in::Round, history, memory::Memory, online::Online, rules::Objection, slips::Slips,
+    visit::Visit,
 };
 
 impl<O: Online> PointOfSale<O> {
@@ -109,6 +109,7 @@ impl<O: Online> PointOfSale<O> {
         let offered = match self.online.check_order(order, time).await {
             Ok(verdict) if !verdict.is_granted() => return Ok(None),
             Ok(verdict) => {
+                self.compare_clocks(verdict.decided_at.as_ref().and_then(unix_ms));
                 let (id, by) = (new_request_id(&self.env), self.online.identity());
                 self.journal
                     .lock()
@@ -135,16 +136,11 @@ impl<O: Online> PointOfSale<O> {
     ) -> Result<Option<String>, SellError> {
         const CAUSE: &str = "an earlier sale to this customer is not in the ledger yet";
         let journal = self.journal.lock();
-        let offline = Offline {
-            slips: journal.slips(),
-            order,
-            request_id: None,
-            by: self.online.identity(),
-            at_ms: journal.slips().ledger_time_ms(self.env.unix_ms()),
-        };
+        let (slips, by) = (journal.slips(), self.online.identity());
+        let decision = slips.decide(order, None, by, slips.ledger_time_ms(self.env.unix_ms()));
         let is_of_ration =
             |it: &Objection| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_));
-        if let Some(objection) = offline.review().objections.into_iter().find(is_of_ration) {
+        if let Some(objection) = decision.review.objections.into_iter().find(is_of_ration) {
             return Err(refused(Rejection {
                 reason: Some(ErrorReason::InvalidQuantity),
                 message: format!("{CAUSE}: {objection}; settle or hand in that sale first"),
@@ -152,7 +148,7 @@ impl<O: Online> PointOfSale<O> {
             }));
         }
         let is_lowered =
-            order.or_less && !offered.is_empty() && offline.lines().is_ok_and(|it| it != offered);
+            order.or_less && !offered.is_empty() && decision.lines.is_ok_and(|it| it != offered);
         Ok(is_lowered.then(|| CAUSE.to_owned()))
     }
 

@@ -23,7 +23,7 @@ use crate::{
     goods,
     hand_in::Round,
     journal::Journal,
-    offline,
+    offline_rule,
     online::Online,
     settlement::{Settlement, Settling},
     slips::Slips,
@@ -333,9 +333,10 @@ impl<O: Online> PointOfSale<O> {
         let citizen = handed.citizen()?;
         let program = slips
             .summary(handed.program)
-            .ok_or_else(|| refused(offline::takes_no_lines()))?;
+            .ok_or_else(|| refused(offline_rule::takes_no_lines()))?;
         let now_ms = slips.ledger_time_ms(self.env.unix_ms());
-        offline::read_holder(citizen, program, slips, now_ms).map_err(refused)?;
+        let read = citizen.read_for(program, slips.card_keys(), now_ms);
+        read.map_err(|error| refused(offline_rule::invalid_id(error)))?;
         Ok(citizen.sealed(&self.sealing_key(slips)?, handed.sale, &self.env)?)
     }
 
@@ -375,7 +376,7 @@ fn checked(handed: &HandedOver, slips: &Slips) -> Result<HandedOver, SellError> 
     }
     let Some(program) = slips.summary(handed.program) else {
         if slips.find(handed.sale).is_some() {
-            return Err(refused(offline::takes_no_lines()));
+            return Err(refused(offline_rule::takes_no_lines()));
         }
         return Ok(handed);
     };

@@ -2,17 +2,24 @@
 
 import json
 from datetime import datetime
-from uuid import UUID
+from decimal import Decimal
+from uuid import UUID, uuid4
 
 import pytest
 from cryptography.hazmat.primitives import hpke
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.asymmetric.x25519 import X25519PrivateKey
+from google.protobuf.json_format import ParseDict
 from scripted import ROOT
 
-from quorate import Card, InvalidIdError, NationalId
+from quorate import Card, InvalidIdError, Line, NationalId
+from quorate._allowances import to_remember
+from quorate._clock import KnownClock, LedgerTime
+from quorate._offline_rule import decide
+from quorate._sale import Order
 from quorate._signing import seal, sign_challenge, sign_slip
-from quorate.v1.ration_pb2 import IdCheck, IdSchemeDefinition
+from quorate._visits import Customer, Visit
+from quorate.v1.ration_pb2 import IdCheck, IdSchemeDefinition, OpenSessionResponse, ProgramSummary, RulePeriod, Verdict
 from quorate.v1.slips_pb2 import Slip
 
 
@@ -103,3 +110,32 @@ def test_sealing(case):
     key = X25519PrivateKey.from_private_bytes(bytes.fromhex(case["gateway_private_key"]))
     for sealed in (bytes.fromhex(case["sealed"]), ours.sealed):
         assert suite.decrypt(sealed, key, info=bytes.fromhex(case["info"])).hex() == case["plaintext"]
+
+
+@vectors("clock")
+def test_clock(case):
+    known = KnownClock(case["ahead_ms"] / 1000, case["answered_at_ms"] / 1000)
+    expected = LedgerTime(case["now_ms"] / 1000, case["impossible_ms"] and case["impossible_ms"] / 1000)
+    assert known.ledger_time(case["steady_ms"] / 1000, case["machine_ms"] / 1000) == expected
+
+
+@vectors("offline-rule")
+def test_offline_rule(case):
+    def lines(listed):
+        return tuple(Line(it["product"], Decimal(it["quantity"])) for it in listed)
+
+    def seconds(text):
+        return datetime.fromisoformat(text).timestamp()
+
+    program = ParseDict(case["program"], ProgramSummary())
+    period = case["period"] and ParseDict(case["periods"][case["period"]], RulePeriod())
+    answer = to_remember(ParseDict(case["verdicts"].get(case["verdict"], {}), Verdict()), program, [])
+    visits = [
+        Visit(sale_id=uuid4(), program=program.id, holder=b"", sold_at=seconds(it["soldAt"]), lines=lines(it["lines"]))
+        for it in case["sales"]
+    ]
+    or_less, exception = case.get("orLess", False), case.get("exception", "")
+    order = Order(NationalId(case["id"], "KR-RRN"), lines(case["lines"]), program.id, None, None, or_less, exception)
+    decision = decide(order, OpenSessionResponse(programs=[program]), period, Customer(visits, answer), seconds(case["now"]))
+    assert decision.reason == case["reason"]
+    assert case["reason"] or decision.lines == lines(case["granted"])

@@ -5,6 +5,7 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from datetime import UTC, datetime
 from decimal import Decimal
 from functools import partial
 from uuid import uuid4
@@ -174,8 +175,14 @@ def test_a_customer_is_forgotten_after_the_window_and_no_id_is_stored(weekly, pu
     assert pump.sell(CAR) and pump.sell(PLATE)
     stored = tags()
     assert sorted(map(len, stored)) == [3, 3, 16, 16] and b"ZZA0004" not in weekly.journal.read_bytes()
+    # The first jump may be that of a wrong clock.
+    monkeypatch.setattr(time, "time", lambda: NEXT_MONDAY["seconds"] + 60)
+    pump.hand_in()
+    assert tags() == stored
     for seconds, expected in ((-60, stored), (60, [])):
         monkeypatch.setattr(time, "time", lambda seconds=seconds: NEXT_MONDAY["seconds"] + seconds)
+        gateway.ahead = time.time() - datetime.now(UTC).timestamp()
+        pump.prepare()
         pump.hand_in()
         assert tags() == expected
     assert max(stored, key=len) not in weekly.journal.read_bytes()

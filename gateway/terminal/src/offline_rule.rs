@@ -1,8 +1,12 @@
-//! What a terminal can say about an order from its journal alone. Pure.
+//! What a terminal can decide without a gateway. Pure.
+//!
+//! The Python package and the till have the same function. `proto/vectors/offline-rule.json` has examples for all three.
 
-use quorate_client::{Holder, NationalId, Order, Rejection, SaleLine, TerminalIdentity};
+#[cfg(test)]
+mod tests;
+
+use quorate_client::{Holder, HolderError, NationalId, Order, Rejection, SaleLine};
 use quorate_proto::{
-    ids::RequestId,
     quantity::{Amount, Counted},
     status::ErrorReason,
     v1::{CardUse, DenialReason, ProgramSummary, RulePeriod},
@@ -13,34 +17,75 @@ use crate::{
     memory::Memory,
     ration::Ration,
     rules::{self, Objection, Review},
-    slips::Slips,
 };
 
-/// One sale, at one instant.
-pub(crate) struct Offline<'a> {
-    pub(crate) slips: &'a Slips,
-    pub(crate) order: &'a Order,
-    /// Of this sale, if it may be in the journal already: it does not count against itself.
-    pub(crate) request_id: Option<RequestId>,
-    pub(crate) by: &'a TerminalIdentity,
-    /// Unix milliseconds, by the ledger's clock.
-    pub(crate) at_ms: i64,
+/// What gateways have said about the program of an order.
+#[derive(Clone, Copy)]
+pub(crate) struct Stored<'a> {
+    /// `None`: it is not known to take lines.
+    pub(crate) program: Option<&'a ProgramSummary>,
+    pub(crate) card_keys: &'a [[u8; 32]],
+    /// The rule in force; `None`: it is not known.
+    pub(crate) period: Option<&'a RulePeriod>,
 }
 
-impl Offline<'_> {
-    /// The lines for its slip; none for a program that takes none. With `or_less`, the line has as much as seems to fit.
-    pub(crate) fn lines(&self) -> Result<Vec<SaleLine>, Rejection> {
-        let order = self.order;
-        let Some(program) = self.slips.summary(order.sale.program) else {
-            if order.is_plain() && !order.sale.citizen.is_card() {
-                return Ok(Vec::new());
-            }
-            return Err(takes_no_lines());
+/// The result of the offline rule.
+pub(crate) struct Decision {
+    /// The lines for the slip, or why there can be none. Empty for a program that takes no lines. With `or_less`, the line has as
+    /// much as seems to fit.
+    pub(crate) lines: Result<Vec<SaleLine>, Rejection>,
+    pub(crate) review: Review,
+}
+
+/// Objects to the order where the ledger would, as far as the stored rule and the customer's earlier visits show that. `at_ms` is by
+/// the ledger's clock.
+pub(crate) fn decide(
+    order: &Order,
+    stored: Stored<'_>,
+    customer: &Memory<'_>,
+    at_ms: i64,
+) -> Decision {
+    let case = Case {
+        order,
+        stored,
+        customer,
+        at_ms,
+    };
+    let Some(program) = stored.program else {
+        let is_plain = order.is_plain() && !order.sale.citizen.is_card();
+        return Decision {
+            lines: is_plain.then(Vec::new).ok_or_else(takes_no_lines),
+            review: case.review_in_older_form(),
         };
-        let holder = self.holder(&order.sale.citizen, program)?;
-        let mut lines = goods::ordered(order, program).map_err(goods::rejection)?;
-        let ration = self.ration(&holder);
-        if order.or_less {
+    };
+    let mut review = rules::review(&order.sale, None, at_ms);
+    review.is_rule_known = stored.period.is_some();
+    let lines = match case.holder(&order.sale.citizen, program) {
+        Ok(holder) => {
+            case.review(program, &holder, &mut review);
+            case.lines(program, &holder)
+        }
+        Err(error) => {
+            review.objections.push(Objection::InvalidId(error));
+            Err(invalid_id(error))
+        }
+    };
+    Decision { lines, review }
+}
+
+/// The arguments of [`decide`].
+struct Case<'a> {
+    order: &'a Order,
+    stored: Stored<'a>,
+    customer: &'a Memory<'a>,
+    at_ms: i64,
+}
+
+impl Case<'_> {
+    fn lines(&self, program: &ProgramSummary, holder: &Holder) -> Result<Vec<SaleLine>, Rejection> {
+        let mut lines = goods::ordered(self.order, program).map_err(goods::rejection)?;
+        let ration = self.ration(holder);
+        if self.order.or_less {
             lines[0].steps = self.fitting(&ration, program, lines[0]);
         }
         if lines[0].steps == 0 {
@@ -58,42 +103,24 @@ impl Offline<'_> {
         Ok(goods::named(&lines))
     }
 
-    pub(crate) fn review(&self) -> Review {
-        let (order, sale) = (self.order, &self.order.sale);
-        let period = self.slips.period_at(sale.program, self.at_ms);
-        let Some(program) = self.slips.summary(sale.program) else {
-            return self.review_in_older_form(period);
-        };
-        let mut review = rules::review(sale, None, self.at_ms);
-        review.is_rule_known = period.is_some();
-        let holder = match sale
-            .citizen
-            .read_for(program, self.slips.card_keys(), self.at_ms)
-        {
-            Ok(holder) => holder,
-            Err(error) => {
-                review.objections.push(Objection::InvalidId(error));
-                return review;
-            }
-        };
-        let closed = period
-            .map(|it| it.closed())
-            .filter(|it| *it != DenialReason::Unspecified);
+    fn review(&self, program: &ProgramSummary, holder: &Holder, review: &mut Review) {
+        let closed = self.stored.period.map(RulePeriod::closed);
+        let closed = closed.filter(|it| *it != DenialReason::Unspecified);
         review.objections.extend(closed.map(Objection::Closed));
-        let is_blocked = self.memory().last_answer().is_some_and(|it| it.is_blocked);
+        let is_blocked = self.customer.last_answer().is_some_and(|it| it.is_blocked);
         review
             .objections
             .extend(is_blocked.then_some(Objection::CardBlocked));
-        let (None, Ok(mut lines)) = (closed, goods::ordered(order, program)) else {
-            return review;
+        let (None, Ok(mut lines)) = (closed, goods::ordered(self.order, program)) else {
+            return;
         };
-        let ration = self.ration(&holder);
-        if order.or_less {
+        let ration = self.ration(holder);
+        if self.order.or_less {
             lines[0].steps = self.fitting(&ration, program, lines[0]).max(1);
         }
         review
             .objections
-            .extend(self.broken_clauses(program, &holder, &lines));
+            .extend(self.broken_clauses(program, holder, &lines));
         if !is_blocked {
             review
                 .objections
@@ -103,12 +130,11 @@ impl Offline<'_> {
             .iter()
             .filter_map(|it| Some(it.line(ration.remaining(*it)?)));
         review.remaining = left.collect();
-        review
     }
 
-    fn review_in_older_form(&self, period: Option<&RulePeriod>) -> Review {
+    fn review_in_older_form(&self) -> Review {
         let sale = &self.order.sale;
-        let mut review = rules::review(sale, period, self.at_ms);
+        let mut review = rules::review(sale, self.stored.period, self.at_ms);
         let mut holder = Holder::default();
         holder.reading = sale.citizen.read(self.at_ms).ok().flatten();
         let line = Measured::in_older_form(sale.program, sale.quantity);
@@ -169,29 +195,18 @@ impl Offline<'_> {
             .is_some_and(|ground| lifting.any(|it| it.ground == ground.as_str()))
     }
 
-    pub(crate) fn memory(&self) -> Memory<'_> {
-        let sale = &self.order.sale;
-        Memory::of(
-            self.slips,
-            sale.program,
-            &sale.citizen,
-            self.request_id,
-            self.by,
-        )
-    }
-
-    fn holder(&self, id: &NationalId, program: &ProgramSummary) -> Result<Holder, Rejection> {
-        read_holder(id, program, self.slips, self.at_ms)
+    fn holder(&self, id: &NationalId, program: &ProgramSummary) -> Result<Holder, HolderError> {
+        id.read_for(program, self.stored.card_keys, self.at_ms)
     }
 
     fn ration(&self, holder: &Holder) -> Ration {
-        Ration::new(self.open_period(), holder, &self.memory(), self.at_ms)
+        Ration::new(self.open_period(), holder, self.customer, self.at_ms)
     }
 
     /// `None`: no rule is known, or the site may sell to nobody.
     fn open_period(&self) -> Option<&RulePeriod> {
-        let period = self.slips.period_at(self.order.sale.program, self.at_ms);
-        period.filter(|it| it.closed() == DenialReason::Unspecified)
+        let is_open = |it: &&RulePeriod| it.closed() == DenialReason::Unspecified;
+        self.stored.period.filter(is_open)
     }
 }
 
@@ -199,19 +214,13 @@ fn largest_sale(period: &RulePeriod) -> Counted {
     Amount::whole(period.largest_sale).into()
 }
 
-/// Checks an ID or a card before it is sealed, after which nobody can correct it.
-pub(crate) fn read_holder(
-    id: &NationalId,
-    program: &ProgramSummary,
-    slips: &Slips,
-    at_ms: i64,
-) -> Result<Holder, Rejection> {
-    let read = id.read_for(program, slips.card_keys(), at_ms);
-    read.map_err(|error| Rejection {
+/// An ID or a card is checked before it is sealed, after which nobody can correct it.
+pub(crate) fn invalid_id(error: HolderError) -> Rejection {
+    Rejection {
         reason: Some(ErrorReason::InvalidCitizenId),
         message: format!("no gateway answers, and this is not a valid ID: {error}"),
         field: Some("citizen".to_owned()),
-    })
+    }
 }
 
 pub(crate) fn takes_no_lines() -> Rejection {

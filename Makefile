@@ -270,6 +270,13 @@ test-proxies: $(if $(PROGRAM),,build) ## run deploy/proxies with Debian's HAProx
 		&& QUORATE=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
 		exec node --test-reporter=spec tests/deploy/proxies.test.mjs
 
+.PHONY: test-till-upgrade
+test-till-upgrade: $(if $(PROGRAM),,build) ## upgrade gateways under sixteen tills, behind both proxies; OLD=PATH names the last release's binary
+	@haproxy=$$(.ci/need haproxy) && nginx=$$(.ci/need nginx) && openssl=$$(.ci/need openssl) && web=$$(.ci/need browser) \
+		&& old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) \
+		&& QUORATE=$$old UPGRADED=$(abspath $(or $(PROGRAM),$(QUORATE))) HAPROXY=$$haproxy NGINX=$$nginx OPENSSL=$$openssl QUORATE_WEB=$$web \
+		exec node --test-reporter=spec tests/deploy/till-upgrade.test.mjs
+
 .PHONY: test-alerts
 test-alerts: $(if $(PROGRAM),,build) ## inject faults under a real Prometheus and check the alerts; needs root; FAULTS=hung-disk,clone runs some
 	@cargo build --release --locked --workspace --bin quorate-alerts

@@ -25,8 +25,10 @@ macro_rules! web_tests {
 }
 
 web_tests! {
+    clerk: run("clerk.test.mjs"),
     kept: run("kept.test.mjs"),
     machine: run("machine.test.mjs"),
+    offline_rule: run("offline-rule.test.mjs"),
     ration: run("ration.test.mjs"),
     visit: run("visit.test.mjs"),
     card: run_with_ports("card.test.mjs"),
@@ -40,6 +42,8 @@ web_tests! {
     selling: run_with_ports("selling.test.mjs"),
     sign_in: run_with_ports("sign-in.test.mjs"),
     statements: run_with_ports("statements.test.mjs"),
+    upgrade: run_with_ports("upgrade.test.mjs"),
+    shift: run_with_ports("shift.test.mjs"),
     console: run_with_demo("console.test.mjs"),
     outage: run_with_demo("outage.test.mjs"),
     public: run_with_demo("page.test.mjs"),

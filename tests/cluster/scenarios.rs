@@ -95,7 +95,7 @@ fn the_browser_till_lives_through_the_scenarios() -> anyhow::Result<()> {
     examine(
         Adapter { command, variables },
         written_for_slow_terminals(),
-        [3, 30],
+        [3, 60],
         3,
     )
 }

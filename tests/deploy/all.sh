@@ -11,7 +11,7 @@ output=$(mktemp)
 trap 'rm -f -- "$output"' EXIT
 results=()
 status=0
-for suite in package container helm install shared-machine mounts upgrade-page recovery alerts proxies; do
+for suite in package container helm install shared-machine mounts upgrade-page recovery alerts proxies till-upgrade; do
   printf '\n== make test-%s\n' "$suite"
   SECONDS=0
   result=passed

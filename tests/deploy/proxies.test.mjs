@@ -1,188 +1,30 @@
 // The files of deploy/proxies with the real HAProxy and nginx, each in front of two gateways of a demo. `make test-proxies` runs it.
-//
-// Only addresses and paths of the files are replaced. Everything listens on loopback, where clients differ by their /24.
 
 import assert from "node:assert/strict";
-import { execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import http from "node:http";
-import https from "node:https";
 import { connect } from "node:net";
-import { tmpdir } from "node:os";
-import { dirname, join } from "node:path";
 import { after, before, describe, test } from "node:test";
+import {
+  connectionsMax,
+  endCluster,
+  get,
+  open,
+  proxies,
+  proxyAddress,
+  sectionFor,
+  share,
+  startCluster,
+  startGateway,
+  startProxy,
+  web,
+} from "./proxied.mjs";
 
-// A copy of tests/clients/web, which has its packages.
-const web = process.env.QUORATE_WEB;
-const { executable, quietFlags, quorate, until } = await import(`${web}/browser.mjs`);
-const { startDemo } = await import(`${web}/demo.mjs`);
+const { launch, quorate, until } = await import(`${web}/browser.mjs`);
 const { customer, enrol, sell } = await import(`${web}/till.mjs`);
-const { chromium } = await import(`${web}/node_modules/playwright-core/index.mjs`);
 
-/** Above the ports of the demo. */
-let nextPort = Number(process.env.QUORATE_PORT_BASE ?? 27400) + 300;
-const freshPorts = (...names) => Object.fromEntries(names.map((name) => [name, nextPort++]));
-
-/** From here the proxies connect to the gateways. */
-const proxyAddress = "127.0.9.1";
-/** Connections of a gateway's listeners for terminals and for the public, and how many of them one network may have. */
-const connectionsMax = 64;
-const share = 56;
-
-const directory = mkdtempSync(join(tmpdir(), "quorate-proxies-"));
-// The workers of nginx are not root.
-chmodSync(directory, 0o711);
-const [certificate, key, both] = ["certificate.pem", "key.pem", "both.pem"].map((name) => join(directory, name));
-
-const proxies = {
-  HAProxy: {
-    file: "haproxy.cfg",
-    command: (file) => [process.env.HAPROXY, "-db", "-f", file],
-    paths: { "/etc/ssl/private/quorate.pem": both },
-  },
-  nginx: {
-    file: "nginx.conf",
-    command: (file) => [process.env.NGINX, "-e", "stderr", "-g", "daemon off;", "-c", file],
-    paths: {
-      "/etc/ssl/certs/quorate.pem": certificate,
-      "/etc/ssl/private/quorate.key": key,
-      "/run/nginx.pid": join(directory, "nginx.pid"),
-      "/var/log/nginx/error.log": "stderr",
-      "/var/lib/nginx": directory,
-    },
-  },
-};
-
-let demo;
-let demoContext;
 let customers = 0;
 
-before(async () => {
-  demo = startDemo();
-  await demo.ready();
-  demoContext = process.env.QUORATE_CONTEXT;
-  const request = "req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=quorate -addext subjectAltName=IP:127.0.0.1".split(" ");
-  execFileSync(process.env.OPENSSL, [...request, "-keyout", key, "-out", certificate], { stdio: "pipe" });
-  writeFileSync(both, readFileSync(certificate, "utf8") + readFileSync(key, "utf8"));
-});
-
-after(async () => {
-  await demo.end();
-  rmSync(directory, { recursive: true });
-});
-
-/** A child process, and all that it has logged. */
-function start([program, ...options], variables = {}) {
-  const child = spawn(program, options, { stdio: ["ignore", "ignore", "pipe"], env: { ...process.env, ...variables } });
-  const ended = once(child, "exit");
-  const started = { log: "", stop: (signal = "SIGTERM") => child.kill(signal) && ended, hasEnded: () => child.exitCode !== null };
-  child.stderr.on("data", (text) => {
-    started.log += text;
-  });
-  return started;
-}
-
-/** The start of an answer. Its body is read on as it arrives. */
-function open(url, { from = "127.0.0.1", headers = {} } = {}) {
-  const options = { localAddress: from, headers, agent: false, ca: readFileSync(certificate) };
-  return new Promise((resolve, reject) => {
-    const request = (url.startsWith("https") ? https : http).get(url, options, (response) => {
-      const answer = { status: response.statusCode, headers: response.headers, body: "", close: () => request.destroy() };
-      answer.ended = new Promise((resolve) => response.on("close", resolve));
-      response.on("error", () => {});
-      response.on("data", (text) => {
-        answer.body += text;
-      });
-      resolve(answer);
-    });
-    request.on("error", reject);
-  });
-}
-
-async function get(url, options) {
-  const answer = await open(url, options);
-  await answer.ended;
-  return answer;
-}
-
-const isServed = async (url) => (await get(url).catch(() => ({}))).status === 200;
-
-/** A further gateway of the demo's cluster, with this section `[proxies]`. */
-async function startGateway(section) {
-  const ports = freshPorts("terminals", "tills", "public", "metrics");
-  const own = join(dirname(demoContext), "gateway-1");
-  const listeners = [ports.terminals, ports.tills, ports.public];
-  const settings = readFileSync(join(own, "gateway.toml"), "utf8")
-    .replace(/^metrics_listen = .*$/m, "")
-    .replace(/^listen = .*$/gm, () => `listen = "127.0.0.1:${listeners.shift()}"`)
-    .replace(/^connections_max = .*$/gm, `connections_max = ${connectionsMax}`);
-  const file = join(own, `behind-${ports.terminals}.toml`);
-  writeFileSync(file, `metrics_listen = "127.0.0.1:${ports.metrics}"\n${settings}\n${section}\n`);
-  const variables = { QUORATE_LOG: "warn,quorate_link::proxies=debug", QUORATE_LOG_FORMAT: "json" };
-  const gateway = start([process.env.QUORATE, "gateway", "--config", file], variables);
-  await until(() => gateway.hasEnded() || isServed(`http://127.0.0.1:${ports.metrics}/ready`), "the gateway is not ready");
-  assert.ok(!gateway.hasEnded(), gateway.log);
-  const events = () => gateway.log.split("\n").slice(0, -1).map(JSON.parse);
-  return { ports, stop: gateway.stop, events, warnings: () => events().filter(({ level, peer }) => level === "WARN" && peer) };
-}
-
-const shipped = ({ file }) => readFileSync(new URL(`../../deploy/proxies/${file}`, import.meta.url), "utf8");
-
-/** The settings that the comment at the top of a file gives for the gateways. */
-const sectionFor = (proxy) =>
-  shipped(proxy)
-    .match(/(?<=^# {3}).*$/gm)
-    .join("\n")
-    .replaceAll("10.0.0.5", proxyAddress);
-
-async function startProxy(proxy, gateways) {
-  const ports = freshPorts("terminals", "tills", "public");
-  const replacements = {
-    ...proxy.paths,
-    "10.0.0.5": proxyAddress,
-    "0.0.0.0:7400": `127.0.0.1:${ports.terminals}`,
-    "0.0.0.0:8443": `127.0.0.1:${ports.tills}`,
-    "0.0.0.0:443": `127.0.0.1:${ports.public}`,
-  };
-  for (const [index, { ports }] of gateways.entries()) {
-    replacements[`10.0.1.${index + 1}:7400`] = `127.0.0.1:${ports.terminals}`;
-    replacements[`10.0.1.${index + 1}:7470`] = `127.0.0.1:${ports.tills}`;
-    replacements[`10.0.1.${index + 1} port 7490`] = `127.0.0.1 port ${ports.metrics}`;
-    replacements[`10.0.2.${index + 1}:7480`] = `127.0.0.1:${ports.public}`;
-    replacements[`10.0.2.${index + 1} port 7491`] = `127.0.0.1 port ${ports.metrics}`;
-  }
-  const text = Object.entries(replacements).reduce((text, [old, own]) => text.replaceAll(old, own), shipped(proxy));
-  const addresses = text.match(/\b\d+(\.\d+){3}\b/g);
-  assert.deepEqual(
-    addresses.filter((address) => !address.startsWith("127.")),
-    [],
-    "replace these addresses too",
-  );
-  const file = join(directory, proxy.file);
-  writeFileSync(file, text);
-  const started = start(proxy.command(file));
-  const accepts = async () => {
-    const socket = connect(ports.public, "127.0.0.1");
-    const isOpen = await once(socket, "connect").catch(() => false);
-    socket.destroy();
-    return isOpen;
-  };
-  await until(() => started.hasEnded() || accepts(), "the proxy does not listen");
-  assert.ok(!started.hasEnded(), started.log);
-
-  const context = join(dirname(demoContext), `behind-${ports.terminals}.toml`);
-  const only = `gateways = ["127.0.0.1:${ports.terminals}"]`;
-  writeFileSync(context, readFileSync(demoContext, "utf8").replace(/^gateways = \[[^\]]*\]/m, only));
-  return {
-    stop: started.stop,
-    log: () => started.log,
-    terminalsPort: ports.terminals,
-    tills: `https://127.0.0.1:${ports.tills}`,
-    public: `https://127.0.0.1:${ports.public}`,
-    quorate: (...options) => quorate("--context", context, ...options),
-  };
-}
+before(startCluster);
+after(endCluster);
 
 for (const [name, proxy] of Object.entries(proxies)) {
   describe(name, { timeout: 600_000 }, () => {
@@ -247,10 +89,7 @@ for (const [name, proxy] of Object.entries(proxies)) {
     });
 
     test("a till in a browser is enrolled, sells, and uploads a slip", async () => {
-      const browser = await chromium.launch({
-        executablePath: executable(),
-        args: [...quietFlags, "--ignore-certificate-errors"],
-      });
+      const browser = await launch({ flags: ["--ignore-certificate-errors"] });
       try {
         const page = await browser.newPage({ serviceWorkers: "block" });
         const [online, onPaper] = [customer(customers++), customer(customers++)];

@@ -8,10 +8,11 @@ import { focusCounter, listen } from "./keyboard.js";
 import { objectionsRecalled } from "./late.js";
 import { render } from "./libraries.js";
 import { isAnswering, learned } from "./machine.js";
+import { closeMenuOnBack } from "./menu.js";
 import { isReloadDue } from "./pace.js";
 import { amend, check, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
 import { cue, prepareSound } from "./sound.js";
-import { change, count, readStatement } from "./stock.js";
+import { change, closeShift, count, readStatement } from "./stock.js";
 import { dispatch, employ, remember, till } from "./store.js";
 import { keepInStep, look, readJournal, roundNow, syncNow } from "./sync.js";
 import { App, OtherWindow } from "./view.js";
@@ -66,9 +67,11 @@ function reload() {
 
 async function run() {
   const atCounter = { check, sell, writeSlip, settle, undo, amend, focusCounter, cue, print: () => print() };
-  employ({ ...atCounter, change, count, readStatement, roundNow, keepChoice: ({ choice }) => remember("choice", choice) });
+  const beside = { change, count, closeShift, readStatement, roundNow };
+  employ({ ...atCounter, ...beside, keepChoice: ({ choice }) => remember("choice", choice) });
   dispatch(() => ({ decimalMark }));
   listen();
+  closeMenuOnBack();
   prepareSound();
   for (const change of ["online", "offline"]) addEventListener(change, syncNow);
   // A closed till sends nothing, and its browser may delete what waits.

@@ -27,6 +27,7 @@ export const UNREAD = {
   correctionsInDoubt: 0,
   changes: [],
   counts: [],
+  shifts: undefined,
 };
 
 /**
@@ -167,11 +168,17 @@ export const isUnreported = (sale) => Boolean(sale.settleId || sale.isSlipDue);
 export const isUndecided = (sale) => sale.isUnsure === true && isSold(sale);
 
 /**
+ * Whether the clerk must say if the goods were handed over: no screen has permitted them.
+ * @param {Sale} sale
+ */
+export const isInQuestion = (sale) => (sale.isUnsure === true || sale.isUnseen === true) && isSold(sale);
+
+/**
  * The sales about which the till must ask the clerk.
  * @param {State} state
  */
 export const undecided = ({ books, beingSent }) =>
-  books.sales.filter((it) => isUndecided(it) && !beingSent.includes(it.requestId));
+  books.sales.filter((it) => isInQuestion(it) && !beingSent.includes(it.requestId));
 
 /** @param {{ quantity: number }[]} sales */
 export const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
@@ -196,12 +203,6 @@ export function listed(state) {
   const all = [...sales, ...others].filter((sale) => !state.beingSent.includes(sale.requestId));
   return all.sort((a, b) => b.soldAtMs - a.soldAtMs);
 }
-
-/**
- * The sale that a key undoes.
- * @param {State} state
- */
-export const lastSale = (state) => listed(state).find((sale) => isSold(sale) && !sale.isForeign);
 
 /**
  * The ledger lists each line of a sale as a row. This gives one sale for each request, with `lines` if its program takes them.
@@ -236,11 +237,14 @@ export function reconciled(sale, recorded) {
   if (isWaiting(sale)) return sale;
   if (recorded?.voidedAt && isSold(sale)) return { ...sale, isUnsure: false, isUndone: true, isRefused: false };
   const isSettled = Boolean(recorded?.grantedQuantity || recorded?.settledAt);
+  // That the ledger has the sale does not say that its goods were handed over. An open visit asks this by itself.
+  const found = { isUnsure: false, ...(sale.isUnsure && !sale.orLess && { isUnseen: true }) };
   // The ledger may have granted less than was asked for, and an operator may have settled the sale.
   if (recorded?.lines?.length && (sale.isUnsure || (isSettled && !sale.isSettled))) {
-    return { ...sale, ...withLines(recorded.lines), isUnsure: false, isSettled };
+    const ofOtherTill = sale.orLess && isSettled && { isUncounted: true };
+    return { ...sale, ...withLines(recorded.lines), ...found, isSettled, ...ofOtherTill };
   }
-  return recorded && sale.isUnsure ? { ...sale, isUnsure: false } : sale;
+  return recorded && sale.isUnsure ? { ...sale, ...found } : sale;
 }
 
 /** @param {Sale | null | undefined} sale */

@@ -1,13 +1,21 @@
 // The ledger's time on a machine whose clock can be wrong, and the days of a program's time zone.
+//
+// Invariant: the time by which the till decides is never before the last answer. `proto/vectors/clock.json` has examples.
 
-/** @import { Clock, Slip, Timestamp } from "./types.js" */
+/** @import { Clock, Dating, Slip, Timestamp } from "./types.js" */
 
 /** A clock that is wrong by less is right. */
 const TOLERANCE_MS = 10_000;
-/** The clerk is told of a clock that is wrong by more. */
+/** The clerk is told of a clock that is wrong by more. One that was set by hand is closer. */
 const WARNING_MS = 300_000;
-/** How often the time of an answer is kept, although the clock is as right or wrong as before. */
-const KEPT_MS = 3600_000;
+/** The first answer in each step of this length is kept. In every time zone, a day begins with a new step. */
+const KEPT_STEP_MS = 900_000;
+/** A clock that was slower counts as set right once it has passed the last answer. Correcting it again could open a later ration. */
+const SLOW_MS_MAX = 86_400_000;
+/** A clock that shows a longer time since the last answer was not set right. The stored rules end then. */
+const SET_AFTER_MS_MAX = 14 * 86_400_000;
+/** A clock that shows a longer time since the last answer is wrong. */
+const OUTAGE_MS_MAX = 366 * 86_400_000;
 /** Rejections of a slip because of its time: too old, in the future, and before the last answer. */
 const WRONG_TIME = [1, 2, 13];
 
@@ -26,13 +34,60 @@ export const msOf = ({ seconds, nanos }) => Number(seconds) * 1000 + Math.floor(
 export function compared(clock, { answeredAtMs, machineMs, aheadOfGatewayMs }) {
   const aheadMs = Math.abs(machineMs - answeredAtMs) > TOLERANCE_MS ? machineMs - answeredAtMs : 0;
   const isAsGateway = Math.abs(aheadOfGatewayMs) <= WARNING_MS;
-  const ageMs = answeredAtMs - (clock.answeredAtMs ?? 0);
-  const isUnchanged = Math.abs(aheadMs - clock.aheadMs) <= TOLERANCE_MS && isAsGateway === clock.isAsGateway;
-  return isUnchanged && ageMs >= 0 && ageMs < KEPT_MS ? null : { aheadMs, answeredAtMs, isAsGateway };
+  const next = { aheadMs, answeredAtMs, isAsGateway };
+  const lastMs = clock.answeredAtMs ?? 0;
+  const isSameStep = lastMs <= answeredAtMs && Math.floor(lastMs / KEPT_STEP_MS) === Math.floor(answeredAtMs / KEPT_STEP_MS);
+  return isSameStep && isAlike(clock, next) ? null : next;
 }
 
-/** @param {Clock} clock */
-export const needsSetting = ({ aheadMs, isAsGateway }) => Math.abs(aheadMs) > WARNING_MS && !isAsGateway;
+/**
+ * Whether the machine's clock is as right or wrong by both.
+ * @type {(one: Clock, other: Clock) => boolean}
+ */
+export const isAlike = (one, other) =>
+  Math.abs(one.aheadMs - other.aheadMs) <= TOLERANCE_MS && one.isAsGateway === other.isAsGateway;
+
+/** @type {(earliestMs: number, atMs: number) => boolean} */
+const isPossible = (earliestMs, atMs) => atMs - earliestMs >= -TOLERANCE_MS && atMs - earliestMs <= OUTAGE_MS_MAX;
+
+/**
+ * The ledger's time. The till decides by `nowMs`. A slip gets `impossibleMs` if there is one, so that the ledger waits for the true time.
+ * @param {Pick<Clock, "aheadMs" | "answeredAtMs">} clock
+ * @param {number} steadyMs a lower bound of the time since that answer
+ * @param {number} machineMs
+ * @returns {{ nowMs: number, impossibleMs: number | null }}
+ */
+export function ledgerTime({ aheadMs, answeredAtMs }, steadyMs, machineMs) {
+  if (answeredAtMs === null) return { nowMs: machineMs - aheadMs, impossibleMs: null };
+  const earliestMs = answeredAtMs + Math.floor(steadyMs);
+  // Setting a slow clock looks like a long outage. The outage is believed only if it gives the customer little.
+  const hasCaughtUp = aheadMs < 0 && (machineMs - earliestMs <= WARNING_MS || aheadMs < -SLOW_MS_MAX);
+  const isNear = isPossible(earliestMs, machineMs) && machineMs - earliestMs <= SET_AFTER_MS_MAX;
+  const wasSetRight = isNear && (hasCaughtUp || !isPossible(earliestMs, machineMs - aheadMs));
+  const shownMs = wasSetRight ? machineMs : machineMs - aheadMs;
+  if (isPossible(answeredAtMs, shownMs)) return { nowMs: Math.max(shownMs, earliestMs), impossibleMs: null };
+  return { nowMs: earliestMs, impossibleMs: shownMs };
+}
+
+/**
+ * What a slip says about the time of a sale that is made now.
+ * @param {Clock} clock
+ * @param {ReturnType<typeof ledgerTime>} time
+ * @param {number} machineMs
+ * @returns {Dating}
+ */
+export function datingOf({ answeredAtMs }, { nowMs, impossibleMs }, machineMs) {
+  const atMs = impossibleMs ?? nowMs;
+  return { atMs, answeredAtMs, aheadMs: machineMs - atMs, isImpossible: impossibleMs !== null };
+}
+
+/**
+ * Whether the clerk should set the machine's clock.
+ * @param {Clock} clock
+ * @param {Dating} dating
+ */
+export const needsSetting = ({ aheadMs: knownMs, isAsGateway }, { aheadMs, isImpossible }) =>
+  isImpossible || Math.abs(aheadMs - (isAsGateway ? knownMs : 0)) > WARNING_MS;
 
 /** @param {Slip} slip */
 export const hasWrongTime = ({ rejection = 0 }) => WRONG_TIME.includes(rejection);

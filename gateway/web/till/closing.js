@@ -1,9 +1,9 @@
-// The figures of the day's closing report. Pure.
+// The figures of the closing report, and the end of a shift. Pure.
 
-import { catalogue, isAuthorised, isSold, isUndecided, linesOf, listed, lookUp, shelf, todayMs } from "./books.js";
-import { stepsIn } from "./quantity.js";
+import { catalogue, isAuthorised, isInQuestion, isSold, linesOf, listed, lookUp, shelf, todayMs } from "./books.js";
+import { DECIMALS_MAX, stepsIn } from "./quantity.js";
 
-/** @import { Product, Sale, State } from "./types.js" */
+/** @import { Product, Sale, Shift, State, Step } from "./types.js" */
 
 /**
  * Quantities are steps of their product. An open grant counts in full, as it does in the ledger.
@@ -17,12 +17,10 @@ export function closingOf(state) {
   /** @type {(sales: Sale[], product: Product) => number} */
   const total = (sales, product) =>
     sales.reduce((sum, sale) => sum + stepsIn(linesOf({ ...sale, product: lookUp(books, sale)?.product.id ?? "" }), product), 0);
-  const own = sold.filter((sale) => !sale.isForeign);
-  // Programs can share a product.
-  const products = [...new Map(catalogue(books).map(({ product }) => [product.id, product])).values()];
+  const own = sold.filter((sale) => !sale.isForeign && !sale.isUncounted);
   return {
     sales: { site: sold.length, own: own.length, undone: ofToday.filter((sale) => !isSold(sale)).length },
-    products: products.map((product) => ({
+    products: productsOf(state).map((product) => ({
       product,
       site: total(sold, product),
       own: total(own, product),
@@ -34,6 +32,37 @@ export function closingOf(state) {
     slips: books.slips.length,
     unsent: books.changes.length + books.correctionsInDoubt + books.sales.filter((sale) => sale.undoId || sale.settleId).length,
     open: books.sales.filter(isAuthorised).length,
-    problems: books.sales.filter((sale) => sale.problem || isUndecided(sale)).length,
+    problems: books.sales.filter((sale) => sale.problem || isInQuestion(sale)).length,
   };
 }
+
+/**
+ * What a shift has sold of each product, in its steps. A product that has been withdrawn since is listed, too.
+ * @param {State} state
+ * @param {Shift} shift
+ */
+export function soldIn(state, { sold }) {
+  const named = sold.map((it) => ({ ...it, product: it.product || (lookUp(state.books, it)?.product.id ?? it.program) }));
+  const known = productsOf(state);
+  const withdrawn = [...new Set(named.map((it) => it.product))].filter((id) => known.every((it) => it.id !== id));
+  return [...known, ...withdrawn.map((id) => ({ id, decimals: DECIMALS_MAX }))].map((product) => {
+    const finest = named.filter((it) => it.product === product.id).reduce((sum, it) => sum + it.steps, 0);
+    return { product, steps: Math.round(finest / 10 ** (DECIMALS_MAX - (product.decimals ?? 0))) };
+  });
+}
+
+/**
+ * The clerk closes the shift. Its report stays on the screen.
+ * @param {State} state
+ * @returns {Step}
+ */
+export const shiftClosed = ({ task, nowMs }) =>
+  task?.kind === "closing" && !task.isClosed
+    ? { task: { ...task, isClosed: true }, effects: [{ type: "closeShift", nowMs }] }
+    : {};
+
+/**
+ * Programs can share a product.
+ * @param {State} state
+ */
+const productsOf = ({ books }) => [...new Map(catalogue(books).map(({ product }) => [product.id, product])).values()];

@@ -1,6 +1,6 @@
 // Calls to the ledger, and what each of them shows: whether the till is connected and registered, and the time.
 
-import { compared } from "./clock.js";
+import { compared, isAlike } from "./clock.js";
 import { aheadOfGatewayMs, call, isOverload, isUnimplemented, ONCE, refusal, watchBusy } from "./gateway.js";
 import { connectionChanged } from "./machine.js";
 import { dispatch, remember, till } from "./store.js";
@@ -65,7 +65,8 @@ export async function ask(service, method, request, options) {
 export function compareClocks(answeredAt) {
   isClockKnown = true;
   const answer = { answeredAtMs: Number(answeredAt.seconds) * 1000, machineMs: Date.now(), aheadOfGatewayMs };
-  const clock = compared(till.value.books.clock, answer);
+  const known = till.value.books.clock;
+  const clock = compared(known, answer);
   if (clock) remember("clock", clock);
-  return clock !== null;
+  return clock !== null && (known.answeredAtMs === null || !isAlike(known, clock));
 }

@@ -327,7 +327,7 @@ function openGrantOf(state, customer) {
  * What a confirmation would sell: the fields of the sale, and those of its request. Null: nothing.
  * @param {State} state
  */
-function termsOf(state) {
+export function termsOf(state) {
   if (!hasBasket(state)) {
     const offer = offerOf(state);
     return offer && { isDoubtful: offer.isDoubtful, asked: {}, goods: { quantity: offer.quantity, tickets: offer.tickets } };
@@ -371,6 +371,7 @@ export function sell(state, { overrules }) {
     balance: balanceBefore(state),
     isPaper: customer.answer.kind === "unanswered",
     soldAtMs: state.nowMs,
+    dating: state.time.dating,
   };
   return {
     customer: { ...customer, answer: { kind: "selling" } },
@@ -414,12 +415,31 @@ export function sold(state, { serial, sale, changes, slip }) {
   const form = isAuthorised(sale) &&
     isFormFree && { task: { ...settlementOf(sale, state.decimalMark), isNew: true }, isInTask: true };
   const unchecked = uncheckedWith(state, serial, { requestId: sale.requestId });
-  return {
-    books: { ...books, changes, slips },
-    beingSent,
-    unchecked,
-    ...(isAtCounter && { ...freed(state), sold: sale, ...form }),
-  };
+  const kept = { books: { ...books, changes, slips }, beingSent, unchecked };
+  if (isAtCounter) return { ...kept, ...freed(state), sold: sale, visitors: visitorsWith(state, sale), ...form };
+  // No screen has permitted the goods. Without a serial, the clerk has said that they were handed over.
+  return { ...kept, ...(serial > 0 && !sale.orLess && questioned({ ...state, ...kept }, sale.requestId)) };
+}
+
+/**
+ * The customers of the open visits, with that of a new sale.
+ * @param {State} state
+ * @param {Sale} sale
+ */
+function visitorsWith({ visitors, books, entry }, sale) {
+  const open = Object.entries(visitors).filter(([id]) => books.sales.some((it) => it.requestId === id && isAuthorised(it)));
+  return { ...Object.fromEntries(open), ...(sale.orLess && { [sale.requestId]: entry.text }) };
+}
+
+/**
+ * The till asks whether the goods of a recorded sale were handed over, or stops asking.
+ * @param {State} state
+ * @param {string} requestId
+ * @returns {Step}
+ */
+export function questioned({ books }, requestId, isUnseen = true) {
+  const sales = books.sales.map((it) => (it.requestId === requestId ? { ...it, isUnseen } : it));
+  return { books: { ...books, sales }, effects: [{ type: "amend", requestId, fields: { isUnseen } }] };
 }
 
 /**
@@ -444,9 +464,10 @@ export function notSold(state, { serial, sale, answer }) {
 export function answerLost(state, { serial, sale }) {
   const { customer } = state;
   const unchecked = withUnchecked(state, { serial, requestId: sale.requestId });
-  // A clerk who has turned to the next customer has handed the goods over.
-  if (customer?.serial !== serial) return { unchecked, effects: [{ type: "writeSlip", serial, sale }] };
-  return { ...afterCall(state, sale, true), unchecked, customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };
+  const listed = { ...afterCall(state, sale, true), unchecked };
+  // If the clerk has turned to the next customer, a note asks whether the goods were handed over.
+  if (customer?.serial !== serial) return listed;
+  return { ...listed, customer: { ...customer, unsure: sale, answer: { kind: "unanswered" } } };
 }
 
 /**
@@ -461,12 +482,13 @@ export const answerFound = ({ customer, unchecked }, serial) => ({
 });
 
 /**
- * The clerk says that the goods of a sale without an answer were handed over.
+ * The clerk says that the goods of a sale in question were handed over.
  * @param {State} state
  * @param {Sale} sale
  * @returns {Step}
  */
 export function handedOver(state, sale) {
+  if (!sale.isUnsure) return questioned(state, sale.requestId, false);
   if (state.beingSent.includes(sale.requestId) || state.books.isRevoked) return {};
   if (state.customer?.unsure?.requestId === sale.requestId && termsOf(state)) return sell(state, { overrules: true });
   return { ...sending(state, sale.requestId), effects: [{ type: "writeSlip", serial: 0, sale }] };

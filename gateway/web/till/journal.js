@@ -5,9 +5,10 @@
 // The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
-import { heldChanges, isAuthorised, isSold, isUndecided, isWaiting, ticketChange } from "./books.js";
+import { heldChanges, isAuthorised, isInQuestion, isSold, isWaiting, ticketChange } from "./books.js";
 import { expired, expiredCorrections, inDoubt, keptCorrection, undoneAmong } from "./kept.js";
 import { NOTHING, pruned, withSale } from "./memory.js";
+import { closed, emptyShift, withChange } from "./shift.js";
 
 /** @import { Change, KeptCorrection, Memory, Sale, Slip } from "./types.js" */
 
@@ -17,8 +18,9 @@ import { NOTHING, pruned, withSale } from "./memory.js";
  * 4: the facts "memory PROGRAM TAG" and "counts", and the fields `tag`, `problem`, `pump` and `balance` of sales. The fact
  *    "isSuspended", `lateAnswer` of sales, and `allowed` and `fromMs` of allowances may be missing. So may the facts
  *    "correction SALE".
+ * 5: the fact "shifts", and the fields `dating`, `isUnseen` and `isUncounted` of sales.
  */
-const FORMAT = 4;
+const FORMAT = 5;
 
 /** As long as a slip can settle a grant. */
 const SETTLE_MS = 35 * 86_400_000;
@@ -74,12 +76,38 @@ function commit(stores, change, durability) {
 /** Counts the writes, so that a reader can tell whether it has seen the last. */
 export let version = 0;
 
-async function write(stores, change) {
+/** @param {Slip[]} [slips] those that the change writes. It may add to this list while it runs. */
+async function write(stores, change, slips = []) {
   await commit(stores, change, "strict");
+  for (const slip of slips) index(slip);
   version += 1;
 }
 
 const all = (store) => query(store, (it) => it.getAll());
+
+/**
+ * The slips that must be sent, by their sequence, so that a sale does not read the finished ones. Null: not read yet.
+ * An index in the database would raise its version, and the page of an earlier release could then not open it.
+ * @type {Map<number, Slip> | null}
+ */
+let unsent = null;
+
+/** @param {Slip} slip */
+const index = (slip) => (slip.outcome === undefined || slip.resend ? unsent?.set(slip.sequence, slip) : unsent?.delete(slip.sequence));
+
+/** Reads every slip, and renews the index. Transactions run in their order, so no write falls between the two. */
+async function allSlips() {
+  const slips = await all("slips");
+  unsent = new Map();
+  slips.forEach(index);
+  return slips;
+}
+
+/** Oldest first. */
+async function unsentSlips() {
+  if (!unsent) await allSlips();
+  return [...(unsent?.values() ?? [])].sort((a, b) => a.sequence - b.sequence);
+}
 
 /** Such as "device": its name and its key. */
 export const fact = (name) => query("facts", (facts) => facts.get(name));
@@ -95,11 +123,12 @@ export async function register(device, keys) {
     if (isMoved) facts.delete(memories());
     if (isMoved) facts.delete(corrections());
     for (const { sequence } of settled) slips.delete(sequence);
-    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts", "isSuspended"] : [])];
+    const outdated = ["next keys", "isRevoked", ...(isMoved ? ["site", "stock", "rules", "open change", "counts", "isSuspended", "shifts"] : [])];
     for (const name of outdated) facts.delete(name);
     facts.put(keys, "keys");
     facts.put(device, "device");
   });
+  unsent = null;
 }
 
 /**
@@ -113,7 +142,7 @@ export async function register(device, keys) {
 export async function sales(nowMs, answeredAtMs, timeZone) {
   const { format: day } = new Intl.DateTimeFormat("en", { timeZone });
   const isOpen = (sale, atMs) =>
-    sale.undoId || sale.settleId || sale.problem || isWaiting(sale) || isUndecided(sale) ||
+    sale.undoId || sale.settleId || sale.problem || isWaiting(sale) || isInQuestion(sale) ||
     (isAuthorised(sale) && atMs - sale.soldAtMs < SETTLE_MS);
   const isOver = (sale, atMs) => {
     const lastMs = sale.answeredAtMs ?? sale.soldAtMs;
@@ -123,13 +152,22 @@ export async function sales(nowMs, answeredAtMs, timeZone) {
   const kept = await all("sales");
   const over = kept.filter((sale) => isOver(sale, answeredAtMs ?? 0));
   if (over.length > 0) {
-    await write(["sales", "slips"], (sales, slips) => {
+    const marked = [];
+    const forget = (sales, slips) => {
       for (const { requestId } of over) sales.delete(requestId);
       const read = slips.getAll();
-      read.onsuccess = () => undoneAmong(read.result, over).forEach((slip) => slips.put(slip));
-    });
+      read.onsuccess = () => putAll(slips, undoneAmong(read.result, over), marked);
+    };
+    await write(["sales", "slips"], forget, marked);
   }
   return kept.filter((sale) => !isOver(sale, nowMs)).sort((a, b) => b.soldAtMs - a.soldAtMs);
+}
+
+function putAll(store, slips, written) {
+  for (const slip of slips) {
+    store.put(slip);
+    written.push(slip);
+  }
 }
 
 /** Sales that the clerk has undone, and the ledger has not yet. */
@@ -203,7 +241,25 @@ export const forget = (horizonMs, nowMs) =>
       });
   });
 
-/** Every write of a sale passes here, so that its tickets are used up and given back exactly once. */
+/** Begins the first shift, unless there is one. It has the sales from this time on that an earlier release has made. */
+export const beginShift = (fromMs) =>
+  write(["facts", "sales"], (facts, sales) => {
+    const [shifts, all] = [facts.get("shifts"), sales.getAll()];
+    all.onsuccess = () => {
+      const since = all.result.filter((sale) => sale.soldAtMs >= fromMs);
+      const open = since.reduce((shift, sale) => withChange(shift, null, sale), emptyShift(fromMs));
+      if (!shifts.result) facts.put({ open }, "shifts");
+    };
+  });
+
+function editShifts(facts, edit) {
+  const read = facts.get("shifts");
+  read.onsuccess = () => read.result && facts.put(edit(read.result), "shifts");
+}
+
+export const closeShift = (nowMs) => write(["facts"], (facts) => editShifts(facts, (shifts) => closed(shifts, nowMs)));
+
+/** Every write of a sale passes here, so that its tickets are used up and given back, and its shift counts it, exactly once. */
 function editSale(facts, sales, requestId, edit) {
   const read = sales.get(requestId);
   read.onsuccess = () => {
@@ -213,6 +269,7 @@ function editSale(facts, sales, requestId, edit) {
     facts.put(FORMAT, "format");
     const tag = (sale ?? read.result)?.tag;
     if (tag) editMemory(facts, tag, (memory) => withSale(memory, requestId, sale));
+    editShifts(facts, (shifts) => ({ ...shifts, open: withChange(shifts.open, read.result, sale) }));
     const changes = [ticketChange(read.result, sale), ...heldChanges(read.result, sale)].filter(Boolean);
     if (changes.length > 0) editChanges(facts, (all) => [...all, ...changes.map(withId)]);
   };
@@ -232,7 +289,7 @@ export async function changeSale(requestId, edit) {
  * Slips without a final answer, oldest first.
  * @returns {Promise<Slip[]>}
  */
-export const waiting = async () => (await all("slips")).filter((slip) => slip.outcome === undefined);
+export const waiting = async () => (await unsentSlips()).filter((slip) => slip.outcome === undefined);
 
 /**
  * Numbers a slip and keeps it with its sale. An IndexedDB transaction does not survive waiting for a signature, so a lock
@@ -244,11 +301,12 @@ export const addSlip = (make, sale) =>
   navigator.locks.request("journal", async () => {
     const sequence = ((await fact("sequence")) ?? 0) + 1;
     const slip = await make(sequence);
-    await write(["facts", "slips", "sales"], (facts, slips, sales) => {
+    const add = (facts, slips, sales) => {
       facts.put(sequence, "sequence");
       slips.add(slip);
       editSale(facts, sales, sale.requestId, () => sale);
-    });
+    };
+    await write(["facts", "slips", "sales"], add, [slip]);
     return { slip, changes: await changes() };
   });
 
@@ -257,7 +315,7 @@ export const addSlip = (make, sale) =>
  * @param {Slip["resend"]} [what] only those of which this is sent
  * @returns {Promise<Slip[]>}
  */
-export const resending = async (what) => (await all("slips")).filter(({ resend }) => resend && resend === (what ?? resend));
+export const resending = async (what) => (await unsentSlips()).filter(({ resend }) => resend && resend === (what ?? resend));
 
 /** @returns {Promise<Slip>} */
 export const slip = (sequence) => query("slips", (slips) => slips.get(sequence));
@@ -288,33 +346,40 @@ export const forgetCorrections = (sales) =>
   write(["facts"], (facts) => sales.forEach(({ requestId }) => facts.delete(CORRECTION + requestId)));
 
 /** Keeps another history of the cluster, and marks the slips and corrections that were answered before it, all at once. */
-export const noteHistory = (historyId) =>
-  write(["facts", "sales", "slips"], (facts, sales, slips) => {
+export function noteHistory(historyId) {
+  const marked = [];
+  const mark = (facts, sales, slips) => {
     const [allSales, allSlips] = [sales.getAll(), slips.getAll()];
-    allSlips.onsuccess = () => inDoubt(allSlips.result, allSales.result).forEach((slip) => slips.put(slip));
+    allSlips.onsuccess = () => putAll(slips, inDoubt(allSlips.result, allSales.result), marked);
     const kept = facts.getAll(corrections());
     kept.onsuccess = () => kept.result.forEach((it) => facts.put({ ...it, isInDoubt: true }, CORRECTION + it.sale.requestId));
     facts.put(historyId, "history");
     facts.put(FORMAT, "format");
-  });
+  };
+  return write(["facts", "sales", "slips"], mark, marked);
+}
 
 /** Removes the settled slips and the corrections that are too old at this time: they hold encrypted IDs. */
 export async function expire(nowMs) {
-  const old = expired(await all("slips"), nowMs);
+  const old = expired(await allSlips(), nowMs);
   if (old.length > 0) await write(["slips"], (slips) => old.forEach(({ sequence }) => slips.delete(sequence)));
+  for (const { sequence } of old) unsent?.delete(sequence);
   const over = expiredCorrections(await keptCorrections(), nowMs);
   if (over.length > 0) await forgetCorrections(over.map((it) => it.sale));
 }
 
 /** Replaces a slip that waits, or is sent again. */
-export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip));
+export const putSlip = (slip) => write(["slips"], (slips) => slips.put(slip), [slip]);
 
 /** Notes the final answer to a slip, and with its sale. The slip stays in the journal until it expires. */
-export const settle = (slip, outcome, answeredAtMs, problem) =>
-  write(["slips", "sales"], (slips, sales) => {
-    slips.put({ ...slip, outcome });
+export function settle(slip, outcome, answeredAtMs, problem) {
+  const settled = { ...slip, outcome };
+  const note = (slips, sales) => {
+    slips.put(settled);
     const sale = sales.get(slip.requestId);
     sale.onsuccess = () => {
       if (sale.result) sales.put({ ...sale.result, outcome, answeredAtMs, ...(problem && isSold(sale.result) && { problem }) });
     };
-  });
+  };
+  return write(["slips", "sales"], note, [settled]);
+}

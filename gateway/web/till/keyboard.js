@@ -2,6 +2,7 @@
 
 import { CONFIRM_KEY, isCommand, pressed } from "./machine.js";
 import { BROKEN_OFF_MS, END, inserted, interrupted, isWithinScan, SILENCE_MS, silent, struck } from "./scanner.js";
+import { isTooEarly } from "./sight.js";
 import { dispatch, till } from "./store.js";
 import { focusMoved } from "./tasks.js";
 
@@ -113,7 +114,21 @@ function onText(event, text) {
   if (till.value.reader.isTaken) event.preventDefault();
 }
 
+/**
+ * Drops a tap on any button of the counter or of a form if it was meant for an earlier screen. The digits stay where they are.
+ * @param {Event} event
+ */
+function onTap(event) {
+  if (!isIn(event, ":is(.answer, .note, .task, .grants) button") || isIn(event, ".pad")) return;
+  // Any event tells the state machine the time.
+  dispatch(() => ({}));
+  if (!isTooEarly(till.value)) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
 export function listen() {
+  addEventListener("click", onTap, true);
   addEventListener("keydown", onKey);
   addEventListener("beforeinput", (event) => event.inputType === "insertText" && onText(event, event.data));
   addEventListener("paste", (event) => onText(event, event.clipboardData?.getData("text")));

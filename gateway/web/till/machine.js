@@ -1,18 +1,21 @@
 // The till as a state machine: an event gives the next state, and the work to do. It has no page, clock, storage or network.
 //
 // Invariant: only a function key or a button confirms anything. A scanner is a keyboard that can type any text and Enter at any
-// speed, so no pause tells it from a clerk.
+// speed, so no pause tells it from a clerk. An action counts only on a screen that the clerk has seen; see sight.js.
 
 import * as basket from "./basket.js";
 import { isAuthorised, UNREAD } from "./books.js";
+import { datingOf, ledgerTime, needsSetting, UNKNOWN_CLOCK } from "./clock.js";
+import { shiftClosed } from "./closing.js";
 import * as counter from "./counter.js";
 import { newObjections } from "./late.js";
 import { IDLE } from "./scanner.js";
 import { settleConfirmed, settleNextAsked } from "./settling.js";
+import { isTooEarly, NOTHING_SEEN, READ_MS, watched } from "./sight.js";
 import { statementAsked } from "./statement.js";
 import * as tasks from "./tasks.js";
 
-/** @import { Books, Effect, Note, State, Step } from "./types.js" */
+/** @import { Books, Clocks, Effect, Note, State, Step } from "./types.js" */
 
 export const CONFIRM_KEY = "F12";
 /** Confirms a sale although the till doubts it. */
@@ -35,6 +38,11 @@ export const INITIAL = {
   ...counter.FREE,
   books: UNREAD,
   nowMs: 0,
+  time: { steadyMs: 0, clock: UNKNOWN_CLOCK, answeredAtSteadyMs: 0, dating: null },
+  isClockWrong: false,
+  readMs: READ_MS,
+  sight: NOTHING_SEEN,
+  visitors: {},
   decimalMark: ".",
   isOnline: true,
   isBusy: false,
@@ -86,7 +94,8 @@ const stepped = (state, by) => (counter.hasBasket(state) ? basket.amountChanged 
  */
 function confirmed(state, how) {
   // The clerk means the customer of that scan, and not the one whose visit is still open.
-  if (state.misread || state.reader.scan) return {};
+  if (state.misread || state.reader.scan || isTooEarly(state)) return {};
+  if (state.task?.kind === "closing") return how.overrules ? {} : shiftClosed(state);
   if (state.task?.kind === "settle") return settleConfirmed(state, how);
   if (!state.isInTask && !counter.isScreen(state.task)) return counter.sell(state, how);
   return how.overrules ? {} : tasks.taskConfirmed(state);
@@ -126,21 +135,36 @@ function cues(before, after, isObjected) {
  * The state after an event, and the work to do.
  * @template Detail
  * @param {State} state
- * @param {number} machineMs the time by this machine's clock
+ * @param {Clocks} clocks
  * @param {(state: State, detail: Detail) => Step} event a function of this file, or of another file of events
  * @param {Detail} detail
  * @returns {{ state: State, effects: Effect[] }}
  */
-export function update(state, machineMs, event, detail) {
-  /** @param {State} it */
-  const timed = (it) => ({ ...it, nowMs: machineMs - it.books.clock.aheadMs });
-  const { effects = [], ...changed } = event(timed(state), detail);
-  const next = timed({ ...state, ...changed });
+export function update(state, clocks, event, detail) {
+  const { effects = [], ...changed } = event(timed(state, clocks), detail);
+  const next = timed({ ...state, ...changed }, clocks);
   const { effects: checks = [], ...checking } = counter.checkIfNeeded(next);
   const objections = newObjections(state, next);
   const isMenuOpen = next.isMenuOpen && objections.length === 0 && !hasNewsAtCounter(state, next);
-  const work = [...effects, ...checks, ...objections, ...cues(state, next, objections.length > 0)];
-  return { state: { ...next, ...checking, isMenuOpen }, effects: work };
+  const shown = { ...next, ...checking, isMenuOpen };
+  const { effects: questions = [], ...seen } = watched(state, shown);
+  const work = [...effects, ...checks, ...objections, ...questions, ...cues(state, next, objections.length > 0)];
+  return { state: { ...shown, ...seen }, effects: work };
+}
+
+/**
+ * The state with the ledger's time.
+ * @param {State} state
+ * @param {Clocks} clocks
+ * @returns {State}
+ */
+export function timed(state, { machineMs, steadyMs }) {
+  const { clock } = state.books;
+  const answeredAtSteadyMs = clock === state.time.clock ? state.time.answeredAtSteadyMs : steadyMs;
+  const ofLedger = ledgerTime(clock, steadyMs - answeredAtSteadyMs, machineMs);
+  const dating = datingOf(clock, ofLedger, machineMs);
+  const time = { steadyMs, clock, answeredAtSteadyMs, dating };
+  return { ...state, nowMs: ofLedger.nowMs, time, isClockWrong: needsSetting(clock, dating) };
 }
 
 /** @type {(before: State, after: State) => boolean} */

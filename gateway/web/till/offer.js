@@ -1,8 +1,9 @@
 // What the till offers to the customer at the counter under a program in the older form, which has whole units of one product.
 
 import { onSale, shelf, sumOfUnits, todayMs } from "./books.js";
+import { decide } from "./offline-rule.js";
 import { denialBy, limitOf, ruleNow } from "./rule.js";
-import { salesIn, sharesOf, since, stepsLeft } from "./shares.js";
+import { salesIn, since } from "./shares.js";
 
 /** @import { State } from "./types.js" */
 
@@ -45,10 +46,11 @@ export function offerOf(state) {
   const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
   const rule = ruleNow(state);
   const allowed = verdict?.remaining ?? limitOf(state, customer.reading);
-  const [{ program, product }, shares] = [onSale(books), sharesOf(state, customer)];
+  const { product } = onSale(books);
+  const { shares, remaining: left } = decide({ product, lines: [], orLess: false, exception: "" }, state, customer);
   const sales = salesIn(shares);
   // The figure of a verdict has no visits, so a waiting slip must use up the only one here.
-  const remaining = verdict && rule?.singleVisit && sales.length > 0 ? 0 : stepsLeft(program, shares, [], product);
+  const remaining = verdict && rule?.singleVisit && sales.length > 0 ? 0 : (left ?? 0);
   const denial = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
   const usual = Math.max(1, Math.min(remaining || allowed, largestSale(state)));
   const most = verdict || (rule && !rule.closed) || shares.some((it) => it.toldAtMs) ? usual : UNITS_WITHOUT_RULE_MAX;

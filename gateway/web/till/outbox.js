@@ -34,12 +34,9 @@ const UPLOAD_MS = 15_000;
 export const sendAll = () =>
   navigator.locks.request("slips", async () => {
     try {
-      await sendSlips();
-      const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
-      /** @param {Sale} sale */
-      const isInLedger = (sale) => !isWaiting(sale) && !resending.has(sale.requestId);
-      for (const sale of await journal.beingSettled()) if (isInLedger(sale)) await sendSettlement(sale).catch(unlessSetAside);
-      for (const sale of await journal.beingUndone()) if (isInLedger(sale)) await sendUndoing(sale).catch(unlessSetAside);
+      await correctTimes();
+      await sendSlipsInTurn();
+      await sendCorrections(() => true);
       for (const change of await journal.changes()) await sendChange(change);
     } catch (error) {
       await settleOnSlips();
@@ -47,9 +44,41 @@ export const sendAll = () =>
     }
   });
 
-async function sendSlips() {
-  await correctTimes();
-  await handInAll(await journal.waiting(), async (slip, { outcome, rejection, undoneAt }, isFinal) => {
+/** Sends the slips, each after the corrections of its customer's earlier sales. Otherwise the ledger would call it over the ration. */
+async function sendSlipsInTurn() {
+  const corrected = [...(await journal.beingSettled()), ...(await journal.beingUndone())];
+  /** @type {Slip[]} */
+  let turn = [];
+  for (const slip of await journal.waiting()) {
+    const sale = corrected.length > 0 ? await journal.sale(slip.requestId) : undefined;
+    /** @param {Sale} it */
+    const isEarlier = (it) => Boolean(sale?.tag && it.tag === sale.tag && it.soldAtMs < sale.soldAtMs);
+    if (corrected.some(isEarlier)) {
+      await sendSlips(turn);
+      turn = [];
+      // What fails is tried again after the slips, which it must not hold up.
+      await sendCorrections(isEarlier).catch(() => {});
+    }
+    turn.push(slip);
+  }
+  await sendSlips(turn);
+}
+
+/**
+ * Sends the settlements and undoings whose sales the ledger has.
+ * @param {(sale: Sale) => boolean} isWanted
+ */
+async function sendCorrections(isWanted) {
+  const resending = new Set((await journal.resending()).map((slip) => slip.requestId));
+  /** @param {Sale} sale */
+  const isDue = (sale) => isWanted(sale) && !isWaiting(sale) && !resending.has(sale.requestId);
+  for (const sale of await journal.beingSettled()) if (isDue(sale)) await sendSettlement(sale).catch(unlessSetAside);
+  for (const sale of await journal.beingUndone()) if (isDue(sale)) await sendUndoing(sale).catch(unlessSetAside);
+}
+
+/** @param {Slip[]} slips */
+async function sendSlips(slips) {
+  await handInAll(slips, async (slip, { outcome, rejection, undoneAt }, isFinal) => {
     const problem = (undoneAt || outcome === REJECTED) && { kind: "notRecorded", reason: undoneAt && "SALE_UNDONE" };
     if (isFinal) await journal.settle(slip, outcome, now(), problem);
     else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
@@ -80,8 +109,8 @@ const settleOnSlip = (requestId) =>
  */
 export async function keepOnSlip(sale) {
   const { device, clock } = till.value.books;
-  // Answers can have arrived since a grant, or since a sale whose own answer was lost.
-  const answeredAtMs = sale.isUnsure || sale.orLess ? null : clock.answeredAtMs;
+  // A sale of another till, or of an earlier release, does not say which answer came before it.
+  const { atMs, answeredAtMs, aheadMs } = sale.dating ?? { atMs: sale.soldAtMs, answeredAtMs: null, aheadMs: clock.aheadMs };
   const slip = {
     ...device,
     requestId: sale.requestId,
@@ -95,7 +124,7 @@ export async function keepOnSlip(sale) {
     ...(sale.lines && { lines: sale.lines, exception: sale.exception ?? "" }),
   };
   const onPaper = { ...sale, isPaper: true, isUnsure: false, ...(sale.isSlipDue && { isSlipDue: false }) };
-  return { sale: onPaper, ...(await journal.addSlip((sequence) => signed({ ...slip, sequence }, sale.soldAtMs), onPaper)) };
+  return { sale: onPaper, ...(await journal.addSlip((sequence) => signed({ ...slip, sequence }, atMs, aheadMs), onPaper)) };
 }
 
 /**
@@ -125,10 +154,11 @@ export async function handInAll(slips, answered) {
  * The slip with this time, signed.
  * @param {object} slip
  * @param {number} soldAtMs
+ * @param {number} clockAheadMs how far the machine's clock was ahead of it
  */
-async function signed(slip, soldAtMs) {
+async function signed(slip, soldAtMs, clockAheadMs) {
   const { privateKey } = await ownKeys();
-  const timed = { ...slip, soldAt: timestamp(soldAtMs), clockAheadMs: till.value.books.clock.aheadMs };
+  const timed = { ...slip, soldAt: timestamp(soldAtMs), clockAheadMs };
   return { ...timed, signature: await sign(privateKey, signedBytes(timed)) };
 }
 
@@ -144,7 +174,7 @@ export const canBeRedated = (slip) => hasWrongTime(slip) && slip.deviceId === ti
  */
 async function redate({ rejection: _, ...slip }, soldAtMs) {
   await journal.changeSale(slip.requestId, (sale) => (sale ? { ...sale, soldAtMs } : null));
-  await journal.putSlip(await signed(slip, soldAtMs));
+  await journal.putSlip(await signed(slip, soldAtMs, till.value.books.clock.aheadMs));
 }
 
 /** Gives slips the right time that were rejected because this machine's clock was wrong. */
@@ -232,7 +262,9 @@ export async function sendCorrection(correction) {
 export async function sendSettlement(sale) {
   const { requestId } = sale;
   const answer = await correct("settle", correctionOf({ ...sale, undoId: null }));
-  if (SETTLED_BY_SLIP.includes(answer.refusal) && (await settleOnSlip(requestId))) return sendSlips();
+  if (SETTLED_BY_SLIP.includes(answer.refusal) && (await settleOnSlip(requestId))) {
+    return sendSlips((await journal.waiting()).filter((slip) => slip.requestId === requestId));
+  }
   const isSettled = isSettledAs(linesOf(sale), answer);
   if (isSettled && !sale.isUndone) await journal.keepCorrection({ ...sale, undoId: null }, now());
   // After a refusal, the list shows what the ledger counts.

@@ -2,17 +2,13 @@
 
 import { linesOf, onSale, productOf, shelf } from "./books.js";
 import { mayOffer } from "./offer.js";
+import { decide } from "./offline-rule.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
-import { denialBy, ruleNow } from "./rule.js";
-import { AMOUNT_DECIMALS, counted, covers, holderOf, isForAll, ONE, salesIn, sharesOf, stepOf, stepsLeft } from "./shares.js";
+import { ruleNow } from "./rule.js";
+import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, stepsLeft } from "./shares.js";
 
 /** @import { Share } from "./shares.js" */
 /** @import { Limit, Line, Product, Program, State, Verdict } from "./types.js" */
-
-/** `DenialReason` of the contract. */
-const OVER_LIMIT = 1;
-const ALREADY_VISITED = 3;
-const ID_NOT_ACCEPTED = 9;
 
 /** So many pieces are offered at once. Of a larger ration, the clerk enters how many. */
 const PIECES_OFFERED_MAX = 10;
@@ -43,7 +39,7 @@ const LINES_MAX = 6;
  * @returns {Basket | null}
  */
 export function basketOf(state) {
-  const { customer, choices, books } = state;
+  const { customer, choices } = state;
   if (!customer || !mayOffer(state)) return null;
   if (customer.unsure) {
     // Its slip repeats the request, so that the ledger records only one of them.
@@ -51,45 +47,27 @@ export function basketOf(state) {
     const flags = { isLifted: false, isGuessed: false, isEntitled: true, isDoubtful: false };
     return { lines, orLess, held, remaining: null, most: 0, shares: [], bought: [], denial: 0, fault: null, ...flags };
   }
-  const { program } = onSale(books);
-  const verdict = "verdict" in customer.answer ? customer.answer.verdict : undefined;
-  const rule = ruleNow(state);
-  const shares = sharesOf(state, customer);
-  const isKnown = Boolean(verdict || (rule && !rule.closed)) || shares.length > 0;
-  const isRefused = shares.some((it) => it.toldAtMs && it.allowed === 0n);
-  const isLifted = !isRefused && Boolean(program.exceptions?.some((it) => it.ground === choices.exception && it.liftsLimits));
-  const product = activeProduct(state, shares);
-  const others = writtenLines(state).filter((line) => line.product !== product.id);
-  const largest = rule?.largestSale ? BigInt(rule.largestSale) * ONE : null;
-  const remaining = isKnown ? stepsLeft(program, shares, others, product) : null;
-  const room = largest === null ? Infinity : Number((largest - counted(program, others)) / stepOf(product));
-  const most = Math.max(0, Math.min(remaining ?? 0, room));
-  const { lines, orLess, fault } = chosenLines(state, product, isLifted ? 0 : most);
-
-  const products = lines.length > 0 ? lines.map((line) => line.product) : [product.id];
-  const isEntitled = !isKnown || (!isRefused && products.every((id) => shares.some(({ limit }) => covers(limit, id))));
-  /** @param {"granted" | "left"} rest */
-  const isBeyond = (rest) => !isEntitled || (!isLifted && shares.some((it) => counted(program, lines, it.limit) > it[rest]));
-  const isUsedUp = isBeyond("left") || (!isLifted && lines.length === 0 && remaining === 0);
-  const hasNoVisit = !isLifted && shares.some(({ limit, left }) => limit.sales > 0 && left < ONE);
-  const ofRule = !verdict && rule ? denialBy(rule, state, customer.reading) : 0;
-  const isBlocked = isRefused && customer.memory?.told?.isBlocked;
-  const denial = (isBlocked && ID_NOT_ACCEPTED) || ofRule || (hasNoVisit ? ALREADY_VISITED : isUsedUp ? OVER_LIMIT : 0);
-  const isTooLarge = largest !== null && counted(program, lines) > largest;
+  const hasVerdict = "verdict" in customer.answer;
+  const product = activeProduct(state, sharesOf(state, customer));
+  const written = { product, exception: choices.exception, lines: writtenLines(state), orLess: false };
+  const first = decide(written, state, customer);
+  const { takesAll, fault } = formOf(state, product, first.isLifted ? 0 : first.most);
+  const decision = takesAll ? decide({ ...written, orLess: true }, state, customer) : first;
+  const { lines, shares, remaining, most, denial, isLifted, isEntitled } = decision;
   return {
     lines,
-    orLess,
+    orLess: takesAll && Boolean(product.decimals),
     held: choices.hasTicket ? heldOf(state, lines) : [],
     remaining,
     most,
     shares,
     bought: summed(salesIn(shares).flatMap(linesOf)),
     isLifted,
-    isGuessed: !verdict && !isRefused && !holderOf(customer) && !(rule?.limits ?? []).every(isForAll),
+    isGuessed: !hasVerdict && !decision.isRefused && !holderOf(customer) && !(ruleNow(state)?.limits ?? []).every(isForAll),
     toldAtMs: shares.find((it) => it.toldAtMs)?.toldAtMs,
     isEntitled,
     denial,
-    fault: fault ?? (verdict && isBeyond("granted") ? "beyondRation" : isTooLarge ? "tooLarge" : null),
+    fault: fault ?? (hasVerdict && decision.isBeyondAnswer ? "beyondRation" : decision.isTooLarge ? "tooLarge" : null),
     isDoubtful: denial !== 0 || !customer.reading.checkDigitFits,
   };
 }
@@ -106,25 +84,23 @@ const writtenLines = ({ books, choices, decimalMark }) =>
   });
 
 /**
- * The lines of the sale. Without any quantity, what is measured gets all that fits, to be settled afterwards.
+ * What is wrong with the fields. Without any quantity, the sale takes all that fits: a few pieces, or what is measured afterwards.
  * @param {State} state
  * @param {Product} product the active one
  * @param {number} most steps that fit
- * @returns {{ lines: Line[], orLess: boolean, fault: string | null }}
+ * @returns {{ takesAll: boolean, fault: string | null }}
  */
-function chosenLines(state, product, most) {
+function formOf(state, product, most) {
   const { books, choices, decimalMark } = state;
-  const plain = { lines: writtenLines(state), orLess: false, fault: null };
   const written = onSale(books)
     .program.products.filter(({ id }) => choices.amounts[id]?.trim())
     .map((it) => readQuantity(choices.amounts[it.id], it, decimalMark));
   const wrong = written.find((steps) => typeof steps === "string" || steps < 0);
-  if (wrong) return { ...plain, fault: typeof wrong === "string" ? wrong : "quantity" };
-  if (plain.lines.length > LINES_MAX) return { ...plain, fault: "tooManyLines" };
-  if (plain.lines.length > 0) return plain;
-  const orLess = Boolean(product.decimals);
-  if (written.length > 0 || most <= 0 || (!orLess && most > PIECES_OFFERED_MAX)) return { ...plain, fault: "noQuantity" };
-  return { lines: [{ product: product.id, quantity: textOf(most, product.decimals) }], orLess, fault: null };
+  if (wrong) return { takesAll: false, fault: typeof wrong === "string" ? wrong : "quantity" };
+  const { length } = writtenLines(state);
+  if (length > 0) return { takesAll: false, fault: length > LINES_MAX ? "tooManyLines" : null };
+  const takesAll = written.length === 0 && most > 0 && (Boolean(product.decimals) || most <= PIECES_OFFERED_MAX);
+  return { takesAll, fault: takesAll ? null : "noQuantity" };
 }
 
 /**
@@ -159,7 +135,7 @@ function activeProduct({ books, choices }, shares) {
 /**
  * The customer's products, each with the steps that fit beside the other lines. Until the limits are known, these are all products.
  * @param {State} state
- * @returns {{ product: Product, left: number | null, isActive: boolean }[]}
+ * @returns {{ product: Product, left: number | null, isShared: boolean, isActive: boolean }[]}
  */
 export function rowsOf(state) {
   const { program } = onSale(state.books);
@@ -167,16 +143,19 @@ export function rowsOf(state) {
   const [active, lines] = [activeProduct(state, shares), writtenLines(state)];
   /** @param {Product} product */
   const isShown = ({ id }) => shares.some(({ limit }) => covers(limit, id)) || id === active.id || state.choices.amounts[id];
-  return program.products
-    .filter((product) => shares.length === 0 || isShown(product))
-    .map((product) => {
-      const others = lines.filter((line) => line.product !== product.id);
-      return {
-        product,
-        left: shares.length > 0 ? stepsLeft(program, shares, others, product) : null,
-        isActive: product === active,
-      };
-    });
+  const shown = program.products.filter((product) => shares.length === 0 || isShown(product));
+  return shown.map((product) => {
+    const others = lines.filter((line) => line.product !== product.id);
+    /** @param {Product} other */
+    const sharesWith = (other) =>
+      other !== product && shares.some(({ limit }) => covers(limit, product.id) && covers(limit, other.id));
+    return {
+      product,
+      left: shares.length > 0 ? stepsLeft(program, shares, others, product) : null,
+      isShared: shown.some(sharesWith),
+      isActive: product === active,
+    };
+  });
 }
 
 /**

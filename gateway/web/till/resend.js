@@ -72,7 +72,9 @@ async function correctAgain({ sale: sent, atMs }) {
   if (await sendCorrection({ ...correctionOf(sent), isUnsure: true })) return journal.keepCorrection(sent, atMs);
   // The sale returns to the list, where a refusal leads to a slip or a problem as it does the first time.
   const { requestId, undoId, settleId } = sent;
-  await journal.changeSale(requestId, (kept = sent) => ({ ...kept, ...(undoId ? { undoId } : { settleId }) }));
+  // Its shift has counted it already.
+  const returned = { ...sent, isUncounted: true };
+  await journal.changeSale(requestId, (kept = returned) => ({ ...kept, ...(undoId ? { undoId } : { settleId }) }));
   await journal.forgetCorrections([sent]);
   const sale = (await journal.sale(requestId)) ?? sent;
   await (undoId ? sendUndoing(sale) : sendSettlement(sale));

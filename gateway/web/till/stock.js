@@ -1,4 +1,4 @@
-// Changes of the stock that the clerk has confirmed, and the statement that shows them. A change is in the journal first, and goes out
+// Changes of the stock that the clerk has confirmed, and the reports that show them. A change is in the journal first, and goes out
 // when there is a connection.
 
 import { onSale, shelf, todayMs } from "./books.js";
@@ -7,8 +7,8 @@ import * as journal from "./journal.js";
 import { learned, noted } from "./machine.js";
 import { statementRead } from "./statement.js";
 import { dispatch, now, remember, till } from "./store.js";
-import { refreshExactly, syncNow } from "./sync.js";
-import { corrections } from "./tasks.js";
+import { readJournal, refreshExactly, syncNow } from "./sync.js";
+import { corrections, taskClosed } from "./tasks.js";
 import { words } from "./words.js";
 
 /** @import { Change, Dates } from "./types.js" */
@@ -33,6 +33,17 @@ export async function count({ product, units }) {
   const ofToday = books.counts.filter(({ atMs }) => atMs >= todayMs(till.value));
   remember("counts", [...ofToday, { product, atMs: now(), counted: units, expected: shelf(books, product).onHand }]);
   for (const correction of corrections(books, product, units)) await change({ change: correction });
+}
+
+/** @param {{ nowMs: number }} effect */
+export async function closeShift({ nowMs }) {
+  try {
+    await journal.closeShift(nowMs);
+    await readJournal();
+  } catch {
+    dispatch(taskClosed);
+    dispatch(noted, words.notKept);
+  }
 }
 
 /** @param {{ period: Dates }} effect */

@@ -2,7 +2,7 @@
 
 import * as journal from "./journal.js";
 import { signal } from "./libraries.js";
-import { INITIAL, learned, update } from "./machine.js";
+import { INITIAL, learned, timed, update } from "./machine.js";
 
 /** @import { Books, Effect, State, Step } from "./types.js" */
 
@@ -11,6 +11,11 @@ export const till = /** @type {{ value: State }} */ (signal({ ...INITIAL }));
 
 /** @type {Record<string, (effect: any) => unknown>} */
 let workers = {};
+
+/** What changes with every event, or with every key of a scan, and is not drawn. */
+const UNDRAWN = ["reader", "nowMs", "time", "sight"];
+
+const clocks = () => ({ machineMs: Date.now(), steadyMs: performance.now() });
 
 /**
  * Says who does the work that the state machine asks for.
@@ -26,7 +31,7 @@ export function employ(all) {
  * @param {Detail} [detail]
  */
 export function dispatch(event, detail) {
-  const { state, effects } = update(till.value, Date.now(), event, /** @type {Detail} */ (detail));
+  const { state, effects } = update(till.value, clocks(), event, /** @type {Detail} */ (detail));
   // The 300 keys of a card change nothing that the view shows, and drawing a long list for each would make a scan slow.
   if (isSameToView(till.value, state)) Object.assign(till.value, state);
   else till.value = state;
@@ -38,12 +43,12 @@ export function dispatch(event, detail) {
  * @param {State} after
  */
 function isSameToView(before, after) {
-  const names = /** @type {(keyof State)[]} */ (Object.keys(after)).filter((name) => name !== "reader" && name !== "nowMs");
+  const names = /** @type {(keyof State)[]} */ (Object.keys(after)).filter((name) => !UNDRAWN.includes(name));
   return before.reader.scan === after.reader.scan && names.every((name) => before[name] === after[name]);
 }
 
 /** The ledger's time as far as it is known, Unix milliseconds. */
-export const now = () => Date.now() - till.value.books.clock.aheadMs;
+export const now = () => timed(till.value, clocks()).nowMs;
 
 /**
  * Keeps a fact that is worth no sale: on a full disk, it lasts until the page is closed.

@@ -1,6 +1,7 @@
 // Keeps the till and the ledger in step: sends what waits, and reads the stock, the rules and the sales of the site.
 
 import { afterSale, hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
+import { startOfDayMs } from "./clock.js";
 import { ask, compareClocks } from "./connection.js";
 import { isUnimplemented, LONG_CALL_MS, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
@@ -50,8 +51,11 @@ export async function readJournal() {
     const sales = await journal.sales(now(), books.clock.answeredAtMs, timeZone);
     const [slips, resending, changes] = [await journal.waiting(), await journal.resending(), await journal.changes()];
     const correctionsInDoubt = (await journal.correctionsInDoubt()).length;
+    const shifts = await journal.fact("shifts");
+    // This raises the version, so the journal is read again. On a full disk, the closing report has only the day.
+    if (timeZone && !shifts) await journal.beginShift(startOfDayMs(now(), timeZone)).catch(() => {});
     // Otherwise, a sale that was made meanwhile would leave the list.
-    if (version === journal.version) dispatch(learned, { site, sales, slips, resending, correctionsInDoubt, changes });
+    if (version === journal.version) dispatch(learned, { site, sales, slips, resending, correctionsInDoubt, changes, shifts });
   }
 }
 
@@ -192,6 +196,8 @@ export function syncNow() {
 /** Sends and reads everything at once, as before the closing report. Ends when the ledger has answered, or has not. */
 export async function roundNow() {
   resentAt = -Infinity;
+  // The totals of the shift must not wait for the ledger.
+  await readJournal().catch(() => {});
   await round(true, true).catch(() => {});
 }
 

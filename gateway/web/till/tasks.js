@@ -1,7 +1,7 @@
 // The events of the forms beside the counter: goods in, a count, tickets, the notice, and the undoing of a sale.
 
-import { hasOpenGrant, isAuthorised, lastSale, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
-import { FREE, hasBought, isScreen, scanned, schemesOf } from "./counter.js";
+import { hasOpenGrant, isAuthorised, isSold, listed, lookUp, onSale, productOf, shelf, takesLines } from "./books.js";
+import { FREE, hasBought, isScreen, saleOnScreen, scanned, schemesOf } from "./counter.js";
 import { EMPTY, personIn } from "./entry.js";
 import { idAtEnd, isCertain, normalize, schemesIn } from "./id.js";
 import { readQuantity, stepsOf, textOf } from "./quantity.js";
@@ -36,6 +36,18 @@ export function taskOpened(state, kind) {
  * @returns {Step}
  */
 export const undoAsked = (_state, sale) => ({ task: { kind: "undo", text: "", sale }, isInTask: true });
+
+/**
+ * The sale that a key undoes: the one on the screen, or else this till's last.
+ * @param {State} state
+ */
+export function lastSale(state) {
+  const own = listed(state).filter((sale) => isSold(sale) && !sale.isForeign);
+  const shown = saleOnScreen(state) ?? state.customer?.unsure;
+  // A sale whose call has not ended cannot be undone yet, and the one before it is not meant.
+  if (!shown) return state.beingSent.length > 0 ? undefined : own[0];
+  return own.find((sale) => sale.requestId === shown.requestId);
+}
 
 /** @param {State} state */
 export function undoLastAsked(state) {
@@ -111,7 +123,15 @@ export function taskConfirmed(state) {
   const work = task.sale ? undoing(state, task, task.sale) : stockWork(task, state);
   if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
   const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
-  return { ...(isOnScreen && FREE), task: null, isInTask: false, effects: [{ type: "focusCounter" }, work] };
+  // A finished visit cannot be raised. So its customer comes back to the screen, and the clerk can enter the right quantity.
+  const visitor = isOnScreen && task.sale?.isSettled && state.visitors[task.sale.requestId];
+  return {
+    ...(isOnScreen && FREE),
+    ...(visitor && scanned(state, visitor)),
+    task: null,
+    isInTask: false,
+    effects: [{ type: "focusCounter" }, work],
+  };
 }
 
 /**

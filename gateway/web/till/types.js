@@ -104,6 +104,9 @@
  * @property {string} [ground] Why another person bought for the customer.
  * @property {number} [tickets] Held units that it uses up.
  * @property {boolean} [isUnsure] It was sent to the ledger, and there is no answer.
+ * @property {boolean} [isUnseen] It is recorded, but no screen has permitted its goods. The clerk has not said what became of them.
+ * @property {boolean} [isUncounted] It is not this till's to count in a shift: another till has finished it, or it was counted before.
+ * @property {Dating | null} [dating]
  * @property {boolean} [isForeign] Another till of the site has made it.
  * @property {number} [outcome] The final answer to its slip.
  * @property {number} [answeredAtMs] When its slip or its undoing was answered.
@@ -125,6 +128,21 @@
  * @property {boolean} [isAdopted] Another till has granted it, and this one finishes it.
  * @property {Answer} [lateAnswer] It came after the sale, and objects to it. The clerk has not dismissed it.
  * @property {Problem | null} [problem] The sale stays in the journal until the clerk has dismissed this.
+ */
+
+/**
+ * What the slip of a sale says about its time.
+ * @typedef {object} Dating
+ * @property {number} atMs
+ * @property {number | null} answeredAtMs The last answer before the sale.
+ * @property {number} aheadMs How far the machine's clock was ahead of `atMs`.
+ * @property {boolean} isImpossible The machine's clock has jumped, so `atMs` must be corrected.
+ */
+
+/**
+ * What this till has sold between two closings. Steps have the most decimals that a product can have.
+ * @typedef {{ fromMs: number, untilMs?: number, sales: number, undone: number, sold: (Goods & { steps: number })[] }} Shift
+ * @typedef {{ open: Shift, last?: Shift }} Shifts
  */
 
 /**
@@ -209,7 +227,7 @@
  * What answers have shown of this machine's clock.
  * @typedef {object} Clock
  * @property {number} aheadMs How far it is ahead of the ledger's.
- * @property {number | null} answeredAtMs The ledger's time in an answer of the last hour of sales.
+ * @property {number | null} answeredAtMs The ledger's time in an answer of the same quarter of an hour as the last one.
  * @property {boolean} isAsGateway It agrees with the gateway's, so a difference comes from the clock of a trial.
  */
 
@@ -233,6 +251,7 @@
  * @property {number} correctionsInDoubt The number of such settlements and undoings.
  * @property {Change[]} changes Those that wait, oldest first.
  * @property {{ product: string, atMs: number, counted: number, expected: number }[]} counts Of the last day with one, in steps.
+ * @property {Shifts | undefined} shifts
  */
 
 /**
@@ -296,6 +315,7 @@
  * @property {boolean} [isOfCustomer] The ID at the counter has opened this settlement.
  * @property {boolean} [isNew] The grant has opened this settlement, so the goods are yet to be handed over.
  * @property {Statement} [statement]
+ * @property {boolean} [isClosed] The clerk has just closed the shift of this closing report.
  */
 
 /**
@@ -330,9 +350,30 @@
  */
 
 /**
+ * The machine's wall clock, and a steady one that cannot be set.
+ * @typedef {{ machineMs: number, steadyMs: number }} Clocks
+ */
+
+/**
+ * What the clerk has had time to see. Its times are by the steady clock.
+ * @typedef {object} Sight
+ * @property {string} screen Differs between screens whose buttons do different things.
+ * @property {boolean} hasButton
+ * @property {number} deafUntilMs Earlier confirmations and taps are dropped.
+ * @property {{ requestId: string, seenAtMs: number } | null} permit The last sale on the screen, and from when it counts as seen.
+ */
+
+/**
  * @typedef {object} State
  * @property {Books} books
  * @property {number} nowMs
+ * @property {{ steadyMs: number, clock: Clock, answeredAtSteadyMs: number, dating: Dating | null }} time The steady clock now, and when
+ *   this page has learned of `clock`.
+ * @property {boolean} isClockWrong The clerk should set the machine's clock.
+ * @property {number} readMs How long a clerk needs to read a screen.
+ * @property {Sight} sight
+ * @property {Record<string, string>} visitors By request id: the IDs of this page's open visits, and of those finished since the last
+ *   sale. They are never stored.
  * @property {string} decimalMark What the page writes before decimals.
  * @property {boolean} isOnline
  * @property {boolean} isBusy The gateway has rejected the last call because it is overloaded.
@@ -364,8 +405,9 @@
  *   | { type: "count", product: string, units: number }
  *   | { type: "keepChoice", choice: Goods }
  *   | { type: "settle", requestId: string, lines: Line[], isRaised: boolean, adopted?: { sale: Sale, citizen: Citizen } }
- *   | { type: "amend", requestId: string, fields: Pick<Sale, "pump" | "lateAnswer" | "balance"> }
+ *   | { type: "amend", requestId: string, fields: Pick<Sale, "pump" | "lateAnswer" | "balance" | "isUnseen"> }
  *   | { type: "cue", cue: "good" | "doubt" | "bad" | "done" }
+ *   | { type: "closeShift", nowMs: number }
  *   | { type: "print" }
  *   | { type: "roundNow" }
  *   | { type: "readStatement", period: Dates }

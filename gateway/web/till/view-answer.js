@@ -16,7 +16,7 @@ import { undoAsked } from "./tasks.js";
 import { Exception, Pad, Products } from "./view-basket.js";
 import { basketOffered, standings } from "./view-ration.js";
 import { isRecent, settlement } from "./view-settle.js";
-import { Closing, PrintButton, Receipt } from "./view-sheet.js";
+import { CloseShiftButton, Closing, PrintButton, Receipt } from "./view-sheet.js";
 import { Statement } from "./view-statement.js";
 import { explain, words } from "./words.js";
 
@@ -85,14 +85,11 @@ export function Answer() {
 const isInterrupted = ({ misread, reader }) => misread !== null || reader.scan !== null;
 
 /**
- * A button that does what Escape does. The second tap of a double tap was meant for the screen before.
+ * A button that does what Escape does.
  * @param {string} label
  */
-function leave(label) {
-  /** @param {MouseEvent} event */
-  const click = ({ detail }) => detail <= 1 && dispatch(pressed, "Escape");
-  return html`<button class="main next" key="next" onClick=${click}>${label}<kbd>Esc</kbd></button>`;
-}
+const leave = (label) =>
+  html`<button class="main next" key="next" onClick=${() => dispatch(pressed, "Escape")}>${label}<kbd>Esc</kbd></button>`;
 
 /**
  * @param {State} state
@@ -108,7 +105,8 @@ function screenOf(state) {
     return { colour: "bad", headline: words.scanner.refused, details: [why], main: leave(words.scanner.back) };
   }
   if (task?.kind === "closing") {
-    return { headline: words.closing.title, rest: html`<${Closing} />`, main: html`<${PrintButton} />${leave(words.close)}` };
+    const main = html`${!task.isClosed && html`<${CloseShiftButton} />`}<${PrintButton} />${leave(words.scanner.back)}`;
+    return { headline: words.closing.title, rest: html`<${Closing} />`, main };
   }
   if (task?.statement) {
     const main = html`${task.statement.lines && html`<${PrintButton} />`}${leave(words.close)}`;
@@ -191,7 +189,10 @@ function visitScreen(state, customer) {
       ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
     return { colour: "asking", headline: state.isBusy ? words.busy : words.asking, details: [words.askingHint], main: goOn };
   }
-  if (!("verdict" in answer)) return { headline: words.checking, main: html`<p class="main idle" aria-hidden="true">…</p>` };
+  if (!("verdict" in answer)) {
+    const headline = answer.kind === "selling" ? words.recording : words.checking;
+    return { headline, main: html`<p class="main idle" aria-hidden="true">…</p>` };
+  }
   const { nextEligibleTime: next, detail } = answer.verdict;
   // A mistyped ID is usually that of somebody who is not registered.
   const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;

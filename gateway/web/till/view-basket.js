@@ -43,8 +43,8 @@ export const Quantity = ({ product, label, hint, text, isActive, choose, write }
 export function Products() {
   const state = till.value;
   const rows = rowsOf(state);
-  const fields = rows.map(({ product, left, isActive }) => {
-    const hint = left === null ? undefined : words.visit.left(measured(left, product));
+  const fields = rows.map(({ product, left, isShared, isActive }) => {
+    const hint = left === null ? undefined : (isShared ? words.visit.leftShared : words.visit.left)(measured(left, product));
     return html`<${Quantity} key=${product.id} product=${product} label=${productName(product)} hint=${hint}
       text=${state.choices.amounts[product.id] ?? ""} isActive=${isActive} choose=${() => dispatch(rowChosen, product.id)}
       write=${(/** @type {string} */ text) => dispatch(amountTyped, { product: product.id, text })} />`;

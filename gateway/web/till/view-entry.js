@@ -2,7 +2,6 @@
 
 import { catalogue, onSale, shelf } from "./books.js";
 import { CameraButton, Viewfinder } from "./camera.js";
-import { needsSetting } from "./clock.js";
 import * as counter from "./counter.js";
 import { shown } from "./entry.js";
 import { goodsName, groundName, html, named } from "./format.js";
@@ -32,7 +31,7 @@ export function Entry() {
   const state = till.value;
   const { dropped } = state.choices;
   const warning = [
-    needsSetting(state.books.clock) && html`<p class="warning">${words.wrongClock}</p>`,
+    state.isClockWrong && html`<p class="warning">${words.wrongClock}</p>`,
     dropped && html`<p class="warning" role="status">${words.groundDropped(groundName(dropped))}</p>`,
   ];
   if (counter.hasBasket(state)) {

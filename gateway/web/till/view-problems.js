@@ -47,11 +47,9 @@ export function Notes() {
 
 /** @param {Sale} sale */
 function question(sale) {
-  /** @param {MouseEvent} event The second tap of a double tap has not seen the next question. */
-  const keep = ({ detail }) => detail <= 1 && dispatch(handedOver, sale);
   return html`<div class="note unsure" key=${sale.requestId}>
-    <p role="alert">${moment(sale.soldAtMs)} · ${described(sale)}. ${words.unsure}</p>
-    <button class="confirms" onClick=${keep}>${words.handedOver}</button>
+    <p role="alert">${moment(sale.soldAtMs)} · ${described(sale)}. ${sale.isUnsure ? words.unsure : words.unseen}</p>
+    <button class="confirms" onClick=${() => dispatch(handedOver, sale)}>${words.handedOver}</button>
     <button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button></div>`;
 }
 

@@ -79,8 +79,7 @@ function form({ books, decimalMark }, { texts = [], at: active = 0, problem }, s
   /** @param {MouseEvent} event */
   const confirm = (event) => {
     event.preventDefault();
-    // The second tap of a double tap has not seen the warning.
-    if (event.detail <= 1 || !overrules) dispatch(settleConfirmed, { overrules });
+    dispatch(settleConfirmed, { overrules });
   };
   const steps = readQuantity(texts[0], products[0], decimalMark);
   const finish = typeof steps === "number" ? words.visit.finishWith(measured(steps, products[0])) : words.ration.settle;

@@ -1,26 +1,27 @@
-// What the till can print on a roll of 58 mm: the receipt of a sale, and the closing report of the day.
+// What the till can print on a roll of 58 mm: the receipt of a sale, and the closing report of a shift and its day.
 
 import { linesOf, lookUp, productOf } from "./books.js";
-import { closingOf } from "./closing.js";
+import { closingOf, soldIn } from "./closing.js";
 import { amount, customerName, date, day, html, measured, named, productName, reference, time } from "./format.js";
-import { PRINT_KEY, pressed } from "./machine.js";
+import { CONFIRM_KEY, PRINT_KEY, pressed } from "./machine.js";
 import { isListBehind } from "./pace.js";
 import { afterSale } from "./receipt.js";
 import { dispatch, till } from "./store.js";
 import { inUnit } from "./view-ration.js";
 import { words } from "./words.js";
 
-/** @import { Sale } from "./types.js" */
+/** @import { Sale, Shift } from "./types.js" */
 
 /** @type {(name: string, value: unknown, period?: string) => unknown} */
 export const row = (name, value, period) =>
   html`<div><dt>${name}</dt><dd>${value}</dd>${period && html`<dd class="period">${period}</dd>`}</div>`;
 
-export function PrintButton() {
-  /** @param {MouseEvent} event The second tap of a double tap was meant for the button that sells. */
-  const click = ({ detail }) => detail <= 1 && dispatch(pressed, PRINT_KEY);
-  return html`<button class="print" onClick=${click}>${words.receipt.print}<kbd>${PRINT_KEY}</kbd></button>`;
-}
+export const PrintButton = () =>
+  html`<button class="print" onClick=${() => dispatch(pressed, PRINT_KEY)}>${words.receipt.print}<kbd>${PRINT_KEY}</kbd></button>`;
+
+export const CloseShiftButton = () =>
+  html`<button class="print closes confirms" onClick=${() => dispatch(pressed, CONFIRM_KEY)}>
+    ${words.closing.closeShift}<kbd>${CONFIRM_KEY}</kbd></button>`;
 
 /** @param {{ title: string, atMs: number }} props */
 export function Head({ title, atMs }) {
@@ -71,17 +72,30 @@ export function Closing() {
       row(closing.counted(time(it.atMs)), measured(it.counted, product)),
       row(closing.variance, signed(it.variance)),
     ]);
-    return html`<h2>${productName(product)}</h2>
+    return html`<section><h2>${productName(product)}</h2>
       <dl>${row(closing.site, measured(site, product))}${row(closing.thisTill, measured(own, product))}
         ${row(closing.stock, measured(stock, product))}${counted}</dl>
-      ${counts.length === 0 && html`<p>${closing.notCounted}</p>`}`;
+      ${counts.length === 0 && html`<p>${closing.notCounted}</p>`}</section>`;
   });
+  const { open: present, last } = state.books.shifts ?? {};
+  const shifts = (state.task?.isClosed ? [last] : [present, last]).map((shift) => shift && ofShift(shift));
   return html`<article class="sheet closing">
     <${Head} title=${closing.title} atMs=${state.nowMs} />
     <p><strong>${slips + unsent + open + problems === 0 ? closing.done : closing.notDone}</strong></p>
     ${state.isOnline ? (state.isBusy || isListBehind(state)) && html`<p>${words.listBehind}</p>` : html`<p>${closing.offline}</p>`}
+    ${shifts}<section><h2>${words.today}</h2>
     <dl>${row(closing.site, words.sales(sales.site))}${row(closing.thisTill, words.sales(sales.own))}
       ${row(closing.undone, sales.undone)}${row(closing.waiting, slips)}${row(closing.unsent, unsent)}
-      ${row(closing.open, open)}${row(closing.problems, problems)}</dl>
+      ${row(closing.open, open)}${row(closing.problems, problems)}</dl></section>
     ${ofProducts}</article>`;
+}
+
+/** @param {Shift} shift */
+function ofShift(shift) {
+  const { closing } = words;
+  const [from, until] = [shift.fromMs, shift.untilMs].map((ms) => ms !== undefined && `${date(ms)} ${time(ms)}`);
+  const sold = soldIn(till.value, shift).map(({ product, steps }) => row(productName(product), measured(steps, product)));
+  return html`<section class="shift"><h2>${until ? closing.closedShift : closing.shift}</h2>
+    <dl>${row(closing.from, from)}${until && row(closing.until, until)}
+      ${row(closing.sales, shift.sales)}${row(closing.undone, shift.undone)}${sold}</dl></section>`;
 }

@@ -1,12 +1,13 @@
 // The page of the till: it draws the state, and turns clicks into events.
 
-import { hasUnsent, isUnreported, lastSale, onSale, takesLines, undecided } from "./books.js";
+import { hasUnsent, isUnreported, onSale, takesLines, undecided } from "./books.js";
 import { Enrol } from "./enrol.js";
 import { handInFile, saveFile } from "./files.js";
 import { described, html } from "./format.js";
 import { CONFIRM_KEY, menuToggled, noted } from "./machine.js";
 import { isMuted, toggleSound } from "./sound.js";
 import { dispatch, till } from "./store.js";
+import { lastSale } from "./tasks.js";
 import { Answer } from "./view-answer.js";
 import { Entry } from "./view-entry.js";
 import { Notes, Problems } from "./view-problems.js";
@@ -39,7 +40,7 @@ export const OtherWindow = ({ useHere }) =>
 function Header() {
   const { books, isOnline, isBusy, isMenuOpen } = till.value;
   const connection = isBusy ? words.busy : isOnline ? words.connected : words.disconnected;
-  const unreported = books.sales.filter(isUnreported).length + undecided(till.value).length;
+  const unreported = books.sales.filter(isUnreported).length + undecided(till.value).filter((it) => it.isUnsure).length;
   const { icon } = onSale(books).program;
   const image = icon
     ? html`<span class="icon" aria-hidden="true">${icon}</span>`

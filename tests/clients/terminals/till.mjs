@@ -46,12 +46,14 @@ async function startBrowser(profile) {
 function setClock(aheadMs) {
   globalThis.realNow ??= Date.now;
   Date.now = () => globalThis.realNow() + aheadMs;
+  // A dialog for printing would stop the page.
+  globalThis.print = () => {};
 }
 
 /** Calls a function in the page with the till's state, its modules by their names, and an argument. */
 const inTill = (read, argument) =>
   page.evaluate(`(async () => {
-    const names = ["store", "books", "sync", "files", "format", "counter", "ration"];
+    const names = ["store", "books", "sync", "files", "format", "counter", "ration", "sight", "clock"];
     const modules = Object.fromEntries(await Promise.all(names.map(async (name) => [name, await import(\`/\${name}.js\`)])));
     return (${read})(modules.store.till.value, modules, ${JSON.stringify(argument)});
   })()`);
@@ -73,12 +75,25 @@ async function waitUntil(read, argument) {
   if (!(await becomes(read, argument, 60_000))) throw new Error(`never: ${read}`);
 }
 
-const press = (key) => page.keyboard.press(key);
+/** Waits until the clerk has read the screen. */
+const read = () => waitUntil(({ sight }) => performance.now() >= Math.max(sight.deafUntilMs, sight.permit?.seenAtMs ?? 0));
+
+async function press(key) {
+  await read();
+  await page.keyboard.press(key);
+}
+
 const screen = () => page.locator(".answer").innerText();
+
+/** Confirms a form. A note that appears at the same moment makes the till drop the key, so the clerk presses it again. */
+async function confirm(key) {
+  do await press(key);
+  while (await inTill(({ task, sight, time }) => task !== null && !task.problem && time.steadyMs < sight.deafUntilMs));
+}
 
 /** Leaves whatever is on the screen. */
 async function clear() {
-  while (await inTill(({ task, entry, sold }) => Boolean(task || entry.text || sold))) await press("Escape");
+  while (await inTill(({ task, entry, sold }) => Boolean(task || entry.text || sold))) await page.keyboard.press("Escape");
 }
 
 /** The till gives an attempt up after this time. */
@@ -91,6 +106,7 @@ const OWN_ROUNDS_MS = 90_000;
 const isInFault = (timeoutMs) => timeoutMs !== null && timeoutMs < CALL_MS / 3;
 const isPatient = (timeoutMs) => timeoutMs !== null && !isInFault(timeoutMs);
 
+/** If the button has changed meanwhile, the till drops the tap. */
 const goOn = () => page.evaluate(() => document.querySelector(".go-on")?.click());
 
 /**
@@ -103,7 +119,7 @@ async function lastWord(timeoutMs) {
   const isAnswered = (withinMs) => becomes(isPast, [...underWay, "unanswered"], withinMs);
   if (await isAnswered(Math.min(timeoutMs ?? 0, CALL_MS))) return true;
   // In a fault, the clerk goes on without an answer, which saves the rest of the till's wait.
-  if (isInFault(timeoutMs)) await waitUntil(isPast, ["checking"]).then(goOn);
+  if (isInFault(timeoutMs)) await waitUntil(isPast, ["checking"]).then(read).then(goOn);
   await waitUntil(isPast, underWay);
   return isAnswered(0);
 }
@@ -122,8 +138,8 @@ async function present(customer, timeoutMs) {
 async function enterHandedOver(quantity, timeoutMs) {
   const sale = await inTill(({ task }) => task.sale.requestId);
   await page.locator(".settle input").fill(quantity);
-  await press("F12");
-  if (await page.locator(".settle .overrules").isVisible()) await press("Shift+F12");
+  await confirm("F12");
+  if (await page.locator(".settle .overrules").isVisible()) await confirm("Shift+F12");
   if (await page.locator(".settle").isVisible()) return { refused: await screen() };
   await waitUntil(
     ({ books }, { books: { isAuthorised } }, id) =>
@@ -147,7 +163,71 @@ async function clickInRow(sale, name) {
 /** As the button "Update" does. The till also sends by itself, within a minute. */
 const sendNow = () => inTill((_, { sync }) => sync.roundNow());
 
-async function serve({ customer, quantity, or_less: orLess, timeout_ms: timeoutMs }) {
+/** Runs in the page. Notes the sales whose goods the screen permits for long enough. */
+function watchPermits(store) {
+  const COLOUR_MS = 250;
+  let [shown, sinceMs] = [undefined, 0];
+  const permitted = new Set();
+  const look = () => {
+    if (shown && performance.now() - sinceMs >= COLOUR_MS) permitted.add(shown);
+    const id = document.querySelector(".answer:is(.good, .paper):not(.offer, .doubt)") && store.till.value.sold?.requestId;
+    if (id !== shown) [shown, sinceMs] = [id, performance.now()];
+    return permitted;
+  };
+  new MutationObserver(look).observe(document.body, { subtree: true, childList: true, attributes: true });
+  globalThis.permitted = look;
+}
+
+/**
+ * Confirms the offer without waiting for the screen, and goes on at once. Afterwards the clerk hands over what the screen has
+ * permitted, and truthfully answers what the till asks.
+ */
+async function hurry(seed, customer, timeoutMs) {
+  const pick = (choices) => {
+    const choice = choices[seed % choices.length];
+    seed = Math.floor(seed / choices.length);
+    return choice;
+  };
+  await inTill(`(_, { store }) => globalThis.permitted || (${watchPermits})(store)`);
+  const earlier = await inTill(({ books }) => books.sales.map((it) => it.requestId));
+  await read();
+  const { x, y, width, height } = await page.locator(".answer .sell").boundingBox();
+  const tap = () => page.mouse.click(x + width / 2, y + height / 2);
+  const key = (name) => () => page.keyboard.press(name);
+  const scan = () =>
+    page
+      .locator("#id")
+      .fill("")
+      .then(() => page.keyboard.insertText(customer));
+  await pick([tap, key("F12")])();
+  await sleep(pick([0, 0, 30, 120, 400]));
+  await pick([tap, key("F12"), key("Shift+F12"), key("Escape"), key("Escape"), key("F10"), scan, scan])();
+  await waitUntil(({ beingSent, customer }) => beingSent.length === 0 && customer?.answer.kind !== "selling");
+  // A slip is on the disk by then, and a screen that stays has been read.
+  await sleep(600);
+  if (await inTill(({ customer }) => Boolean(customer?.unsure))) return null;
+  const made = await inTill(
+    ({ books }, _, earlier) =>
+      books.sales
+        .filter((it) => !earlier.includes(it.requestId) && it.dating)
+        .map((it) => ({ ...it, sealed: undefined, lateAnswer: undefined })),
+    earlier,
+  );
+  const sale = made.at(-1);
+  if (sale && (await page.evaluate((id) => globalThis.permitted().has(id), sale.requestId))) {
+    await inTill((_, { counter, store }, it) => it.isUnseen && store.dispatch(counter.handedOver, it), sale);
+    return { sale: sale.requestId, granted: sale.lines?.[0].quantity ?? String(sale.quantity), on_paper: sale.isPaper };
+  }
+  // A sale about which the till does not ask stays, and the driver finds it in the ledger.
+  const isAsked = await inTill(
+    (state, { books }, id) => books.undecided(state).some((it) => it.requestId === id),
+    sale?.requestId,
+  );
+  if (isAsked) await commands.undo({ sale: sale.requestId, timeout_ms: timeoutMs });
+  return { refused: "the clerk has not waited", given_up: true };
+}
+
+async function serve({ customer, quantity, or_less: orLess, timeout_ms: timeoutMs, haste }) {
   await present(customer, timeoutMs);
   if (await page.locator(".settle").isVisible()) {
     await press("Escape");
@@ -163,12 +243,16 @@ async function serve({ customer, quantity, or_less: orLess, timeout_ms: timeoutM
     if (active !== ownProduct) return { refused: await screen() };
     if (!orLess) await page.locator("#amount").fill(quantity);
   }
+  const isHasty = haste && !orLess && (await page.locator(".answer:not(.doubt) .sell").isVisible());
+  const hurried = isHasty && (await hurry(haste, customer, timeoutMs));
+  if (hurried) return hurried;
   // After a lost answer, the till asks once more.
   while (!(await inTill(({ sold }) => sold !== null))) {
     if (!(await page.locator(".answer:not(.doubt) .sell").isVisible())) return { refused: await screen() };
     await press("F12");
     await lastWord(timeoutMs);
   }
+  await read();
   return inTill(({ sold }, { books }) => ({
     sale: sold.requestId,
     granted: books.linesOf(sold)[0].quantity,
@@ -230,7 +314,7 @@ const commands = {
 
   async undo({ sale, timeout_ms: timeoutMs }) {
     if (!(await clickInRow(sale, "Undo"))) return { refused: "the sale cannot be undone" };
-    await press("F12");
+    await confirm("F12");
     await waitUntil(
       ({ books }, { books: { isSold } }, id) => books.sales.some((it) => it.requestId === id && (it.problem || !isSold(it))),
       sale,
@@ -266,14 +350,16 @@ const commands = {
   },
 
   look: () =>
-    inTill(({ books }, { books: { isAuthorised, isUndecided: isAsked, isUnreported }, format }) => {
-      const textOf = (sale) => (sale.problem ? format.problemText(sale, sale.problem) : "Were the goods handed over?");
+    inTill(({ books }, { books: { isAuthorised, isInQuestion: isAsked, isUnreported }, clock, format }) => {
+      const isMisdated = (sale) => books.slips.some((it) => it.requestId === sale.requestId && clock.hasWrongTime(it));
+      const question = (sale) => (isAsked(sale) ? "Were the goods handed over?" : "When was it sold?");
+      const textOf = (sale) => (sale.problem ? format.problemText(sale, sale.problem) : question(sale));
       const unsent = books.sales.filter((sale) => sale.undoId || (isUnreported(sale) && !isAuthorised(sale)));
       return {
         open: books.sales.filter((sale) => isAuthorised(sale) || (isAsked(sale) && sale.orLess)).map((sale) => sale.requestId),
         waiting: books.slips.length + books.resending.length + books.correctionsInDoubt + books.changes.length + unsent.length,
         problems: books.sales
-          .filter((sale) => sale.problem || isAsked(sale))
+          .filter((sale) => sale.problem || isAsked(sale) || isMisdated(sale))
           .map((sale) => ({ sale: sale.requestId, text: textOf(sale) })),
       };
     }),

@@ -9,7 +9,7 @@ import { get } from "node:http";
 import { availableParallelism, cpus, tmpdir, totalmem } from "node:os";
 import { join } from "node:path";
 import { chromium } from "playwright-core";
-import { executable, launch, quietFlags, quorate, until } from "./browser.mjs";
+import { executable, launch, quietFlags, quorate, readAtOnce, until } from "./browser.mjs";
 import { showLargeCluster } from "./console.mjs";
 import { startDemo } from "./demo.mjs";
 import { customer, enrol, sell, show, stopwatch } from "./till.mjs";
@@ -122,6 +122,7 @@ async function timesToAnswer(browser, address) {
 async function timesOfOutage(address) {
   const profile = mkdtempSync(join(tmpdir(), "quorate-till-"));
   const context = await chromium.launchPersistentContext(profile, { ...laptop, executablePath: executable(), args: quietFlags });
+  await context.addInitScript(readAtOnce);
   try {
     const page = await context.newPage();
     await enrol(page, "11000005", address);

@@ -35,7 +35,26 @@ export const quietFlags = ["--disable-background-networking", "--disable-compone
 /** Prefers Chromium's headless shell, which has the same engine and opens a page with much less processor time. */
 export const lightest = () => process.env.CHROMIUM ?? inPath("chromium-headless-shell") ?? executable();
 
-export const launch = () => chromium.launch({ executablePath: lightest(), args: quietFlags });
+/** Runs in each page. A script sees a screen at once, so a till need not wait until a person could have read it. */
+export function readAtOnce() {
+  addEventListener("DOMContentLoaded", async () => {
+    if (!document.querySelector('script[src="/start.js"]')) return;
+    const store = await import("/store.js").catch(() => null);
+    store?.dispatch(() => ({ readMs: 0 }));
+  });
+}
+
+/** With `isHuman`, tills keep the pace of a person. With `flags`, the whole browser runs instead of its headless shell. */
+export async function launch({ isHuman = false, flags } = {}) {
+  const browser = await chromium.launch({ executablePath: flags ? executable() : lightest(), args: [...quietFlags, ...(flags ?? [])] });
+  const newContext = browser.newContext.bind(browser);
+  browser.newContext = async (options) => {
+    const context = await newContext(options);
+    if (!isHuman) await context.addInitScript(readAtOnce);
+    return context;
+  };
+  return browser;
+}
 
 /** What a command prints. */
 export const quorate = (...options) =>

@@ -7,8 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { chromium } from "playwright-core";
-import { barriers, executable, quietFlags, quorate, until } from "./browser.mjs";
+import { barriers, launch, quorate, until } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
 
 const demo = startDemo(["--program=lk-fuel-2026", "--shards=1", "--clock=2026-03-20T10:00+05:30"]);
@@ -46,7 +45,7 @@ before(async () => {
   await until(async () => (await post(address, today.card).catch(() => null))?.ok, "the gateway does not serve the page");
 
   const camera = ["--use-fake-device-for-media-stream", `--use-file-for-fake-video-capture=${film}`];
-  browser = await chromium.launch({ executablePath: executable(), args: [...quietFlags, ...camera] });
+  browser = await launch({ flags: camera });
   const sheet = await browser.newPage({ deviceScaleFactor: 2 });
   await sheet.goto(pathToFileURL(join(demo.directory, "cards.html")).href);
   writeFileSync(film, await sheet.locator("article", { hasText: today.plate }).screenshot({ type: "jpeg" }));

@@ -5,8 +5,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
-import { chromium } from "playwright-core";
-import { barriers, executable, quietFlags, quorate, until } from "./browser.mjs";
+import { barriers, launch, quorate, until } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
 import { cardsOf, FUEL_MORNING, PHONE, STATION } from "./forecourt.mjs";
 import { enrol, openWithCode, scan, show } from "./till.mjs";
@@ -23,7 +22,7 @@ before(async () => {
   address = (await demo.ready()).till;
   cards = cardsOf(demo);
   const camera = ["--use-fake-device-for-media-stream", `--use-file-for-fake-video-capture=${film}`];
-  browser = await chromium.launch({ executablePath: executable(), args: [...quietFlags, ...camera] });
+  browser = await launch({ flags: camera });
   const sheet = await browser.newPage({ deviceScaleFactor: 2 });
   await sheet.goto(pathToFileURL(join(demo.directory, "cards.html")).href);
   writeFileSync(film, await sheet.locator("article", { hasText: cards.today("car").id }).screenshot({ type: "jpeg" }));

@@ -76,7 +76,9 @@ class Till {
   }
 
   on(event, detail) {
-    const { state, effects } = machine.update(this.state, this.nowMs, event, detail);
+    // This clerk reads each screen for a second.
+    const clocks = { machineMs: this.nowMs, steadyMs: this.state.time.steadyMs + 1000 };
+    const { state, effects } = machine.update(this.state, clocks, event, detail);
     this.state = state;
     this.effects.push(...effects);
     return this;
@@ -332,9 +334,9 @@ test("a sale whose answer is lost is listed, and can be undone or repeated on a 
   assert.deepEqual(books.listed(lose().press("Escape").state), [unsure]);
   assert.deepEqual(last(lose().press("Escape", "F4", "F12")), ["undo", unsure]);
   assert.deepEqual(last(lose().press("+", "F3", "F2", "F12")), ["writeSlip", unsure]);
-  assert.deepEqual(last(lose(...other)), ["writeSlip", unsure]);
+  assert.deepEqual([lose(...other).work("writeSlip"), books.undecided(lose(...other).state)], [[], [unsure]]);
   assert.equal(lose().press("F4", "F12").offer, null);
-  assert.equal(books.reconciled(unsure, {}).isUnsure, false);
+  assert.deepEqual(books.reconciled(unsure, {}), { ...unsure, isUnsure: false, isUnseen: true });
   assert.equal(books.reconciled(unsure, undefined), unsure);
 });
 

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { executable, quietFlags } from "./browser.mjs";
+import { executable, quietFlags, readAtOnce } from "./browser.mjs";
 import { customer, enrol, sell, tills, undo } from "./till.mjs";
 
 const { QUORATE, QUORATE_GATEWAY_CONFIG, QUORATE_GATEWAY_PID } = process.env;
@@ -59,6 +59,7 @@ async function open() {
     } catch {}
   }
   const page = await browser.contexts()[0].newPage();
+  await page.addInitScript(readAtOnce);
   page.on("dialog", (dialog) => dialog.accept());
   return { child, page };
 }

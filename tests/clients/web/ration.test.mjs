@@ -63,7 +63,9 @@ class Till {
   }
 
   on(event, detail) {
-    const { state, effects } = machine.update(this.state, NOW_MS, event, detail);
+    // This clerk reads each screen for a second.
+    const clocks = { machineMs: NOW_MS, steadyMs: this.state.time.steadyMs + 1000 };
+    const { state, effects } = machine.update(this.state, clocks, event, detail);
     this.state = state;
     this.effects.push(...effects);
     return this;

@@ -419,11 +419,16 @@ test("a till counts its own sale without reading the stock", async () => {
 test("a broken installation is repeated, and an update fetches only the page and the files that differ", async (t) => {
   const fetched = [];
   let isBroken = true;
+  let release = "";
   const proxy = createServer(({ url, headers }, response) => {
     fetched.push(url);
     if (url === "/sound.js" && /worker/.test(fetched.join()) && isBroken) {
       isBroken = false;
       return response.writeHead(502).end();
+    }
+    if (url.startsWith("/worker.js") && release) {
+      const served = (text) => response.writeHead(200, { "content-type": "text/javascript" }).end(text + release);
+      return fetch(tills + url).then((answer) => answer.text()).then(served);
     }
     // Without the browser's own cache, which may drop a file at any time.
     get(tills + url, { headers }, (answer) =>
@@ -437,6 +442,8 @@ test("a broken installation is repeated, and an update fetches only the page and
   await page.waitForFunction(() => dispatchEvent(new Event("online")) && navigator.serviceWorker.controller, null, { polling: 200 });
   assert.deepEqual([isBroken, ...new Set(fetched.filter((url) => url.startsWith("/languages/")))], [false, "/languages/ko.json"]);
   fetched.length = 0;
+  // A language that this till does not keep has changed.
+  release = 'digests["/languages/en.json"] = "other";';
   await page.evaluate(async () => {
     const [old] = await caches.keys();
     await (await caches.open(old)).put("/sound.js", new Response("// Of an earlier release."));
@@ -567,6 +574,7 @@ test("a sale that fails after the clerk has turned to the next customer is not l
   const lost = await sellInHaste(41);
   await page.route("**/Record", (route) => route.abort());
   await lost.abort();
+  await page.locator(".note.unsure .confirms").click();
   await page.locator("aside li.own", { hasText: "전표" }).waitFor();
   await page.keyboard.press("Escape");
 

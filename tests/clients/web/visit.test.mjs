@@ -54,11 +54,14 @@ class Till {
   constructor(shapes = ["9{10,12}"], known = {}) {
     const limits = [GRAIN, SUGAR].map((limit) => ({ limit, windowStart: at(NOW_MS - DAY_MS) }));
     const period = { start: at(NOW_MS - DAY_MS), end: at(NOW_MS + DAY_MS), largestSale: 500, proxies: [], limits };
+    period.birthYearLimits = [];
     this.on(machine.learned, { device: {}, site: { programs: [program(shapes)] }, rules: { shop: [period] }, ...known });
   }
 
   on(event, detail) {
-    const { state, effects } = machine.update(this.state, NOW_MS, event, detail);
+    // This clerk reads each screen for a second.
+    const clocks = { machineMs: NOW_MS, steadyMs: this.state.time.steadyMs + 1000 };
+    const { state, effects } = machine.update(this.state, clocks, event, detail);
     this.state = state;
     this.effects.push(...effects);
     return this;

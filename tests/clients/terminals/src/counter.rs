@@ -21,6 +21,7 @@ use crate::{
     protocol::{Answer, Command, Request},
     scenario::Link,
     stage::{CALL_TIME_MAX, Stage},
+    wrong_clock::WrongClock,
 };
 
 /// How long a slow link holds the answers back. A till stops waiting earlier; a library gives up a silent connection after 4 s.
@@ -78,6 +79,7 @@ pub(crate) struct Counter {
     pub(crate) has_recovered: bool,
     pub(crate) knows_suspension: bool,
     pub(crate) takes_request_ids: bool,
+    pub(crate) clock: WrongClock,
     /// Where the terminal reaches the listeners for terminals and for tills, and where those were at first.
     relays: [SocketAddr; 2],
     first_listeners: [SocketAddr; 2],
@@ -120,6 +122,7 @@ impl Counter {
             has_recovered: true,
             knows_suspension: false,
             takes_request_ids: false,
+            clock: WrongClock::new(stage.now_ms(), 0),
             relays,
             first_listeners,
         };
@@ -268,8 +271,9 @@ impl Counter {
             Link::Down | Link::Silent => Duration::from_millis(300),
         };
         let timeout_ms = self.line.is_none().then_some(timeout.as_millis() as u64);
+        let clock_ahead_ms = stage.clock_ahead_ms + self.clock.error_ms;
         self.process()?.send(&Request {
-            clock_ahead_ms: stage.clock_ahead_ms,
+            clock_ahead_ms,
             timeout_ms,
             command,
         })

@@ -21,6 +21,7 @@ pub mod rust_adapter;
 pub mod scenario;
 mod shop;
 mod stage;
+mod wrong_clock;
 
 pub use driver::{Options, play};
 pub use process::Adapter;

@@ -154,6 +154,7 @@ impl<'a> Day<'a> {
             customer: customer.shown.clone(),
             quantity: Amount::ONE.to_string(),
             or_less: false,
+            haste: None,
         };
         let began_at = env.monotonic();
         let answer = self.counter.ask(self.stage, order)?;

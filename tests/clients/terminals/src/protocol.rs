@@ -28,6 +28,7 @@ pub(crate) enum Command {
         customer: String,
         quantity: String,
         or_less: bool,
+        haste: Option<u32>,
     },
     Settle {
         sale: String,
@@ -62,6 +63,7 @@ pub(crate) struct Answer {
     pub(crate) on_paper: bool,
     pub(crate) checked: bool,
     pub(crate) barred: bool,
+    pub(crate) given_up: bool,
     pub(crate) takes_request_ids: bool,
     pub(crate) open: Vec<String>,
     pub(crate) waiting: usize,

@@ -25,6 +25,10 @@ const HOURS: [&[u32]; 3] = [&[], &[2, 26], &[26, 168]];
 /// One scenario of so many has a restore in place of those hours. It takes long, because it founds a cluster.
 const RESTORED_ONE_IN: u64 = 11;
 
+/// How far a wrong clock is ahead, in minutes: by none, by minutes, by days and by years.
+const CLOCK_ERRORS: [i64; 8] = [0, 0, 20, -20, 3 * DAY, -3 * DAY, 730 * DAY, -730 * DAY];
+const DAY: i64 = 24 * 60;
+
 /// More than any sale may have.
 const FULL_TANK: &str = "1000";
 
@@ -51,6 +55,8 @@ pub fn scenario(seed: u64) -> Scenario {
         rations: rations.collect(),
         has_cards: program.cards().is_some(),
         has_holds: program.takes_lines(),
+        // A slip that waits for its true time excuses its customer, so half of the scenarios keep the right one.
+        has_wrong_clocks: seed % 2 == 1,
         steps: Vec::new(),
         sales: 0,
         held: Vec::new(),
@@ -93,6 +99,7 @@ struct Draw {
     rations: Vec<u64>,
     has_cards: bool,
     has_holds: bool,
+    has_wrong_clocks: bool,
     steps: Vec<Step>,
     sales: usize,
     held: Vec<String>,
@@ -147,6 +154,7 @@ impl Draw {
                 self.order(at),
                 Event::Resume,
             ],
+            17..=18 if self.has_wrong_clocks => self.jump(at),
             _ => vec![self.order(at)],
         };
         (at, events)
@@ -167,6 +175,21 @@ impl Draw {
         for at in [1, 2] {
             self.add(at, [Event::HandIn]);
         }
+    }
+
+    /// The clock jumps, mostly in an outage, and a customer who was just served returns twice.
+    fn jump(&mut self, at: u8) -> Vec<Event> {
+        let customer = self.customer();
+        let mut events = vec![self.order_of(at, customer.clone())];
+        if !self.prng.one_in(4) {
+            events.push(Event::Link { state: Link::Down });
+        }
+        events.push(Event::SetClock {
+            wrong_by_minutes: *self.prng.pick(&CLOCK_ERRORS),
+            power_cut: self.prng.one_in(2),
+        });
+        events.extend([(); 2].map(|()| self.order_of(at, customer.clone())));
+        events
     }
 
     fn link(&mut self) -> Event {
@@ -197,6 +220,11 @@ impl Draw {
     }
 
     fn order(&mut self, at: u8) -> Event {
+        let customer = self.customer();
+        self.order_of(at, customer)
+    }
+
+    fn order_of(&mut self, at: u8, customer: String) -> Event {
         self.sales += 1;
         let (sale, or_less) = (
             format!("sale-{}", self.sales),
@@ -209,13 +237,16 @@ impl Draw {
             self.fixed.push((at, sale.clone()));
             self.quantity()
         };
+        let power_cut = or_less && self.prng.one_in(10);
+        let is_hasty = !power_cut && self.prng.one_in(3);
         Event::Order(Order {
-            customer: self.customer(),
+            customer,
             quantity,
             or_less,
             sale: Some(sale),
-            power_cut: or_less && self.prng.one_in(10),
+            power_cut,
             expect: None,
+            haste: is_hasty.then(|| self.prng.below(u32::MAX.into()) as u32),
         })
     }
 

@@ -83,10 +83,8 @@ struct Clerk {
 impl Clerk {
     fn at(context: &Path, product: ProductId, env: &Env) -> anyhow::Result<Self> {
         let context = Context::read(context)?;
-        let terminal = context
-            .builder()?
-            .env(env.clone())
-            .build(context.terminal()?)?;
+        // The connection keeps the real clock, by which certificates are issued.
+        let terminal = context.builder()?.build(context.terminal()?)?;
         let journal = context.journal()?;
         Ok(Self {
             till: PointOfSale::new(terminal, SharedJournal::open(&journal)?, None, env.clone()),
@@ -113,6 +111,7 @@ impl Clerk {
                 customer,
                 quantity,
                 or_less,
+                haste: _,
             } => {
                 let mut order = order_of(
                     self.id(&customer),

@@ -59,25 +59,54 @@ pub(crate) struct Step {
 #[serde(tag = "do", rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum Event {
     Order(Order),
-    Settle { sale: String, quantity: String },
-    Finish { sale: String, quantity: String },
-    Undo { sale: String },
-    Correct { sale: String },
+    Settle {
+        sale: String,
+        quantity: String,
+    },
+    Finish {
+        sale: String,
+        quantity: String,
+    },
+    Undo {
+        sale: String,
+    },
+    Correct {
+        sale: String,
+    },
     Repeat,
     HandIn,
     Save,
     HandInFile,
-    Look { open: Vec<String> },
-    Link { state: Link },
+    Look {
+        open: Vec<String>,
+    },
+    Link {
+        state: Link,
+    },
     PowerCut,
+    SetClock {
+        wrong_by_minutes: i64,
+        power_cut: bool,
+    },
     Lose,
-    BuyElsewhere { customer: String, quantity: String },
-    Hold { customer: String },
-    Release { customer: String },
-    Block { customer: String },
+    BuyElsewhere {
+        customer: String,
+        quantity: String,
+    },
+    Hold {
+        customer: String,
+    },
+    Release {
+        customer: String,
+    },
+    Block {
+        customer: String,
+    },
     Suspend,
     Resume,
-    HoursPass { hours: u32 },
+    HoursPass {
+        hours: u32,
+    },
     Backup,
     Restore,
 }
@@ -93,6 +122,8 @@ pub(crate) struct Order {
     #[serde(default)]
     pub(crate) power_cut: bool,
     pub(crate) expect: Option<Expected>,
+    /// The seed of a clerk who does not wait for the screen.
+    pub(crate) haste: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]

@@ -16,6 +16,7 @@ use crate::{
     protocol::{Answer, Command},
     scenario::{Event, Expected, Link, Order, Scenario, Step},
     stage::{Customer, Stage},
+    wrong_clock::WrongClock,
 };
 
 /// By how much a pump may stop too late, in millionths of a litre.
@@ -56,7 +57,7 @@ struct Sale {
     handed_over: Option<u64>,
     /// The terminal that has taken its settlement.
     settled_at: Option<u8>,
-    /// By the cluster's clock.
+    /// The earliest time at which its terminal may count it, by the cluster's clock.
     at_ms: i64,
     /// Its command, if a repetition must get the same answer.
     repeatable: Option<Command>,
@@ -141,6 +142,18 @@ impl<'a> Shop<'a> {
             Event::Look { open } => self.expect_open(stage, at, open),
             Event::Link { state } => self.counter(at).map(|it| it.set_link(*state)),
             Event::PowerCut => self.counter(at)?.cut_power(stage),
+            Event::SetClock {
+                wrong_by_minutes,
+                power_cut,
+            } => {
+                let counter = self.counter(at)?;
+                counter.clock.set(wrong_by_minutes * 60_000);
+                if *power_cut {
+                    counter.cut_power(stage)
+                } else {
+                    self.look(stage, at).map(drop)
+                }
+            }
             Event::Lose => self.counter(at).map(Counter::lose),
             Event::BuyElsewhere { customer, quantity } => {
                 let is_granted =
@@ -230,6 +243,7 @@ impl<'a> Shop<'a> {
             customer: customer.shown.clone(),
             quantity: order.quantity.clone(),
             or_less: order.or_less,
+            haste: order.haste,
         };
         let counter = self.counters.get_mut(&at).context("no such terminal")?;
         let answer = if order.power_cut && counter.link == Link::Up {
@@ -255,6 +269,11 @@ impl<'a> Shop<'a> {
             ),
             None => {}
         }
+        let (clock, now_ms) = (&mut self.counter(at)?.clock, stage.now_ms());
+        if granted.is_some() && !answer.on_paper {
+            *clock = WrongClock::new(now_ms, clock.error_ms);
+        }
+        let at_ms = clock.earliest_ms(now_ms);
         let is_running = order.or_less && granted.is_some();
         self.sales.push(Sale {
             order: order.clone(),
@@ -265,7 +284,7 @@ impl<'a> Shop<'a> {
             granted: granted.unwrap_or(0),
             handed_over: (!is_running).then_some(granted.unwrap_or(0)),
             settled_at: None,
-            at_ms: stage.now_ms(),
+            at_ms,
             repeatable: (granted.is_some() || answer.checked).then_some(command),
         });
         Ok(())

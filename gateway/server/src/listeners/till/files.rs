@@ -62,7 +62,9 @@ const FILES: &[File] = &[
     file!("/line.js", "till/line.js"),
     file!("/machine.js", "till/machine.js"),
     file!("/memory.js", "till/memory.js"),
+    file!("/menu.js", "till/menu.js"),
     file!("/offer.js", "till/offer.js"),
+    file!("/offline-rule.js", "till/offline-rule.js"),
     file!("/outbox.js", "till/outbox.js"),
     file!("/pace.js", "till/pace.js"),
     file!("/quantity.js", "till/quantity.js"),
@@ -77,8 +79,11 @@ const FILES: &[File] = &[
     file!("/selling.js", "till/selling.js"),
     file!("/settling.js", "till/settling.js"),
     file!("/shares.js", "till/shares.js"),
+    file!("/shift.js", "till/shift.js"),
+    file!("/sight.js", "till/sight.js"),
     file!("/slip.js", "till/slip.js"),
     file!("/sound.js", "till/sound.js"),
+    file!("/start.js", "till/start.js"),
     file!("/statement.js", "till/statement.js"),
     file!("/stock.js", "till/stock.js"),
     file!("/store.js", "till/store.js"),
@@ -107,6 +112,9 @@ const VENDORED: [&str; 2] = ["/libraries.js", "/qr.js"];
 
 /// It gets the digests of all other files at its end. When one changes, browsers install it again.
 const WORKER: File = file!("/worker.js", "till/worker.js");
+
+/// With this header, a worker says which digest it expects of a file.
+const DIGEST_HEADER: &str = "quorate-digest";
 
 /// The contract, from which the page learns the messages.
 const CONTRACT: &str = "/contract.bin";
@@ -150,6 +158,7 @@ impl Files {
     ) -> Answer {
         let edition = self.edition(program);
         let answer = match edition.by_path.get(path) {
+            Some(_) if is_stored_unchecked(path, request) => Answer::empty(StatusCode::CONFLICT),
             Some(file) => {
                 let whole = || Answer::ok(web::content_type(path), file.body.clone());
                 let answer = Tag::of_digest(&file.digest).answer(request, whole);
@@ -173,8 +182,7 @@ impl Files {
         let mut by_path = BTreeMap::from([(CONTRACT.to_owned(), Content::new(&self.contract))]);
         for file in FILES {
             let own = program.and_then(|program| look::text(file.path, file.text, program));
-            let is_script = matches!(file.path.rsplit_once('.'), Some((_, "js")));
-            let is_ours = is_script && !VENDORED.contains(&file.path);
+            let is_ours = is_script(file.path) && !VENDORED.contains(&file.path);
             let own = own.or_else(|| is_ours.then(|| without_comments(file.text)));
             let text = own.as_deref().unwrap_or(file.text);
             by_path.insert(file.path.to_owned(), Content::new(text.as_bytes()));
@@ -202,6 +210,20 @@ impl Content {
             compressed: OnceLock::new(),
         }
     }
+}
+
+/// Whether the worker of a release before 1.2 asks for a script. It stores what it gets without comparing the digest, so it would mix
+/// this release into its own. Refusing makes its installation fail, and the till keeps its last copy.
+fn is_stored_unchecked(path: &str, request: &HeaderMap) -> bool {
+    // A page asks for a script with the destination `script`, and a client that is no browser names none.
+    let is_fetched = request
+        .get("sec-fetch-dest")
+        .is_some_and(|it| it == "empty");
+    is_script(path) && is_fetched && !request.contains_key(DIGEST_HEADER)
+}
+
+fn is_script(path: &str) -> bool {
+    matches!(path.rsplit_once('.'), Some((_, "js")))
 }
 
 /// A script without the comments that begin a line, which are a fifth of a till's download. Line numbers stay the same.
@@ -279,6 +301,20 @@ mod tests {
             assert_eq!(again.status, status, "{path}");
             assert_eq!(again.headers["cache-control"], "no-cache");
         }
+    }
+
+    #[test]
+    fn a_worker_that_compares_no_digests_gets_no_script() {
+        let status = |path, request: &[_]| {
+            files(&[], vec![])
+                .answer(path, &headers(request), None)
+                .status
+        };
+        let fetched = ("sec-fetch-dest", "empty");
+        assert_eq!(status("/app.js", &[fetched]), 409);
+        assert_eq!(status("/app.js", &[fetched, (DIGEST_HEADER, "0")]), 200);
+        assert_eq!(status("/app.js", &[("sec-fetch-dest", "script")]), 200);
+        assert_eq!(status(CONTRACT, &[fetched]), 200);
     }
 
     #[test]

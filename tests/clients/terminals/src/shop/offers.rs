@@ -57,6 +57,12 @@ impl Shop<'_> {
             counter.knows_suspension,
         );
 
+        let at_ms = if answer.on_paper {
+            counter.clock.latest_ms(stage.now_ms())
+        } else {
+            stage.now_ms()
+        };
+
         let theirs: Vec<_> = self
             .sales
             .iter()
@@ -86,13 +92,16 @@ impl Shop<'_> {
             product: self.product,
             holder: &self.customer(&order.customer)?.holder,
             now: Taken {
-                at_ms: stage.now_ms(),
+                at_ms,
                 millionths: answer.granted.as_deref().map_or(Ok(asked), millionths)?,
             },
             own: own.map(|it| it.known_at(at)).collect(),
         };
         if answer.granted.is_none() {
-            let must_serve = link == Link::Down && theirs.is_empty() && is_suspended.is_none();
+            let must_serve = link == Link::Down
+                && theirs.is_empty()
+                && is_suspended.is_none()
+                && !answer.given_up;
             ensure!(
                 !(must_serve && offer.is_due_to_stranger()),
                 "a customer with a ration was refused in an outage"

@@ -5,18 +5,28 @@
 use std::sync::Arc;
 
 use data_encoding::HEXLOWER;
+use prost::Message;
+use prost_reflect::{DescriptorPool, DynamicMessage};
 use quorate_client::{
-    DeviceKey, HolderError, ListLine, NationalId, PaperListKey, PaperSale, Proxy, SaleLine,
+    DeviceKey, HolderError, ListLine, NationalId, Order, PaperListKey, PaperSale, Proxy, SaleLine,
     SaleRequest, SignedSlip, TerminalIdentity,
 };
 use quorate_link::{Env, Random, SealingSecret};
-use quorate_proto::{ids::RequestId, quantity::Amount, slip::signed_bytes, v1::ProgramSummary};
+use quorate_proto::{
+    FILE_DESCRIPTOR_SET, ids::RequestId, quantity::Amount, slip::signed_bytes, v1::ProgramSummary,
+};
+use quorate_terminal::{
+    KnownClock,
+    vectors::{Known, decide, ledger_time},
+};
 use serde_json::Value;
 
 const CARDS: &str = include_str!("../../proto/vectors/cards.json");
+const CLOCK: &str = include_str!("../../proto/vectors/clock.json");
 const EXTENDED_SLIPS: &str = include_str!("../../proto/vectors/extended-slips.json");
 const LIST_IDS: &str = include_str!("../../proto/vectors/list-ids.json");
 const LOGIN: &str = include_str!("../../proto/vectors/login.json");
+const OFFLINE_RULE: &str = include_str!("../../proto/vectors/offline-rule.json");
 const SEALING: &str = include_str!("../../proto/vectors/sealing.json");
 const SLIPS: &str = include_str!("../../proto/vectors/slips.json");
 
@@ -30,6 +40,75 @@ fn logins_are_signed_as_in_the_vectors() {
         let public = ed25519_dalek::VerifyingKey::from_bytes(&key.public()).unwrap();
         let verified = public.verify_strict(&bytes(&case["signed_bytes"]), &signature.into());
         assert!(verified.is_ok(), "{}", case["note"]);
+    }
+}
+
+#[test]
+fn the_ledgers_time_is_that_of_the_vectors() {
+    let vectors = parse(CLOCK);
+    for case in list(&vectors["cases"]) {
+        let number = |name: &str| case[name].as_i64().unwrap();
+        let known = KnownClock {
+            ahead_ms: number("ahead_ms"),
+            answered_at_ms: vectors["answered_at_ms"].as_i64().unwrap(),
+        };
+        let time = ledger_time(known, number("steady_ms"), number("machine_ms"));
+        let expected = (number("now_ms"), case["impossible_ms"].as_i64());
+        assert_eq!(time, expected, "{}", case["note"]);
+    }
+}
+
+#[test]
+fn offline_decisions_are_those_of_the_vectors() {
+    fn message<M: Message + Default>(contract: &DescriptorPool, name: &str, json: &Value) -> M {
+        let descriptor = contract.get_message_by_name(&format!("quorate.v1.{name}"));
+        let message = DynamicMessage::deserialize(descriptor.unwrap(), json).unwrap();
+        message.transcode_to().unwrap()
+    }
+    let (vectors, contract) = (
+        parse(OFFLINE_RULE),
+        DescriptorPool::decode(FILE_DESCRIPTOR_SET).unwrap(),
+    );
+    let lines = |json: &Value| {
+        let messages = list(json).iter().map(|it| message(&contract, "Line", it));
+        SaleLine::of_messages(&Vec::from_iter(messages))
+    };
+    let time_ms = |json: &Value| {
+        let time: jiff::Timestamp = json.as_str().unwrap().parse().unwrap();
+        time.as_millisecond()
+    };
+    let program: ProgramSummary = message(&contract, "ProgramSummary", &vectors["program"]);
+    let citizen = NationalId::new(NationalId::KR_RRN, vectors["id"].as_str().unwrap());
+    let by = TerminalIdentity {
+        site: "P-0001".parse().unwrap(),
+        device: "till-1".parse().unwrap(),
+        key: DeviceKey::from_seed(&[5; 32]),
+    };
+    for case in list(&vectors["cases"]) {
+        let named = |all: &str, name: &str| Some(&vectors[all][case[name].as_str()?]);
+        let sales = case["sales"].as_array().unwrap().iter();
+        let known = Known {
+            program: program.clone(),
+            period: named("periods", "period").map(|it| message(&contract, "RulePeriod", it)),
+            verdict: named("verdicts", "verdict").map(|it| message(&contract, "Verdict", it)),
+            sales: sales
+                .map(|it| (time_ms(&it["soldAt"]), lines(&it["lines"])))
+                .collect(),
+        };
+        let mut order = Order::single(citizen.clone(), program.id.parse().unwrap(), Amount::ONE);
+        order.lines = lines(&case["lines"]);
+        order.or_less = case["orLess"] == true;
+        order.exception = case["exception"].as_str().map(|it| it.parse().unwrap());
+        let decided = decide(&order, known, &by, time_ms(&vectors["now"]));
+        let expected = case["reason"]
+            .as_str()
+            .map_or_else(|| Ok(lines(&case["granted"])), Err);
+        assert_eq!(
+            decided.map_err(|it| it.name()),
+            expected,
+            "{}",
+            case["note"]
+        );
     }
 }
 

@@ -105,7 +105,7 @@ pub(crate) enum Command {
     /// Replay recorded stock levels through a cluster, and compare
     #[command(after_help = EXIT_CODES_HELP)]
     Replay(ReplayArgs),
-    /// Play faults against a gRPC terminal, and report which rules of the protocol it keeps; ends with exit code 6 unless it keeps all
+    /// Play faults against a terminal, and report which rules of the protocol it keeps; ends with exit code 6 unless it keeps all
     Sandbox(SandboxArgs),
     /// Print the texts of the public page and the till, as a language file to translate
     Language(LanguageArgs),

@@ -108,8 +108,6 @@ fn is_possible(earliest_ms: i64, at_ms: i64) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use serde_json::Value;
-
     use super::*;
 
     #[test]
@@ -137,26 +135,5 @@ mod tests {
         assert!(known.is_outdated(KnownClock::of_answer(0, known.answered_at_ms)));
         // The clock of the ledger was set back.
         assert!(known.is_outdated(at(5)));
-    }
-
-    #[test]
-    fn the_time_is_that_of_the_shared_vectors() {
-        let vectors = include_str!("../../../proto/vectors/clock.json");
-        let vectors: Value = serde_json::from_str(vectors).unwrap();
-        let cases = vectors["cases"].as_array().unwrap();
-        assert!(!cases.is_empty());
-        for case in cases {
-            let number = |name: &str| case[name].as_i64().unwrap();
-            let known = KnownClock {
-                ahead_ms: number("ahead_ms"),
-                answered_at_ms: vectors["answered_at_ms"].as_i64().unwrap(),
-            };
-            let expected = LedgerTime {
-                now_ms: number("now_ms"),
-                impossible_ms: case["impossible_ms"].as_i64(),
-            };
-            let time = known.ledger_time(number("steady_ms"), number("machine_ms"));
-            assert_eq!(time, expected, "{}", case["note"]);
-        }
     }
 }

@@ -68,6 +68,8 @@ mod settlement;
 mod slips;
 mod stored_void;
 mod undo;
+#[doc(hidden)]
+pub mod vectors;
 mod visit;
 
 pub use clock::KnownClock;

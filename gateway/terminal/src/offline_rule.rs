@@ -2,9 +2,6 @@
 //!
 //! The Python package and the till have the same function. `proto/vectors/offline-rule.json` has examples for all three.
 
-#[cfg(test)]
-mod tests;
-
 use quorate_client::{Holder, HolderError, NationalId, Order, Rejection, SaleLine};
 use quorate_proto::{
     quantity::{Amount, Counted},

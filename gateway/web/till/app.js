@@ -7,7 +7,7 @@ import * as journal from "./journal.js";
 import { focusCounter, listen } from "./keyboard.js";
 import { objectionsRecalled } from "./late.js";
 import { render } from "./libraries.js";
-import { isAnswering, learned } from "./machine.js";
+import { isAnswering, learned, timeRecalled } from "./machine.js";
 import { closeMenuOnBack } from "./menu.js";
 import { isReloadDue } from "./pace.js";
 import { amend, check, sell, settle, undo, writeDueSlips, writeSlip } from "./selling.js";
@@ -47,6 +47,7 @@ async function open() {
   }
   dispatch(learned, { ...facts, device: null, siteSales: [], listing: null });
   await readJournal();
+  dispatch(timeRecalled);
   dispatch(objectionsRecalled);
   dispatch(learned, { device: facts.device ?? undefined });
   if (facts.device) await look();

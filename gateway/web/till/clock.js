@@ -73,12 +73,14 @@ export function ledgerTime({ aheadMs, answeredAtMs }, steadyMs, machineMs) {
  * What a slip says about the time of a sale that is made now.
  * @param {Clock} clock
  * @param {ReturnType<typeof ledgerTime>} time
+ * @param {number} steadyMs since the answer
  * @param {number} machineMs
  * @returns {Dating}
  */
-export function datingOf({ answeredAtMs }, { nowMs, impossibleMs }, machineMs) {
+export function datingOf({ answeredAtMs }, { nowMs, impossibleMs }, steadyMs, machineMs) {
+  const earliestMs = answeredAtMs === null ? nowMs : answeredAtMs + Math.floor(steadyMs);
   const atMs = impossibleMs ?? nowMs;
-  return { atMs, answeredAtMs, aheadMs: machineMs - atMs, isImpossible: impossibleMs !== null };
+  return { atMs, answeredAtMs, earliestMs, aheadMs: machineMs - atMs, isImpossible: impossibleMs !== null };
 }
 
 /**

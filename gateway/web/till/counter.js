@@ -1,6 +1,6 @@
 // The events of the customer at the counter, from the first digit to the sale.
 
-import { catalogue, freePump, isAuthorised, isTheirs, onSale, settlementOf, takesLines, withLines } from "./books.js";
+import { catalogue, freePump, isAuthorised, isTheirs, onSale, settlementOf, takesLines, undecided, withLines } from "./books.js";
 import { msOf } from "./clock.js";
 import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
@@ -480,6 +480,17 @@ export const answerFound = ({ customer, unchecked }, serial) => ({
   customer: customer && { ...customer, unsure: undefined, answer: { kind: "selling" } },
   unchecked: unchecked.filter((it) => it.serial !== serial),
 });
+
+/**
+ * The sale about which a note asks. One question at a time leaves room for the next customer. The answer itself asks about a sale
+ * that is still at the counter, and an earlier one to that customer comes first, so that it is not made again.
+ * @param {State} state
+ */
+export function saleInQuestion(state) {
+  const { customer } = state;
+  const asked = undecided(state).filter((sale) => !(mayOffer(state) && sale.requestId === customer?.unsure?.requestId));
+  return asked.findLast((sale) => customer?.tag && sale.tag === customer.tag) ?? asked.at(-1);
+}
 
 /**
  * The clerk says that the goods of a sale in question were handed over.

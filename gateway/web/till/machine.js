@@ -162,9 +162,22 @@ export function timed(state, { machineMs, steadyMs }) {
   const { clock } = state.books;
   const answeredAtSteadyMs = clock === state.time.clock ? state.time.answeredAtSteadyMs : steadyMs;
   const ofLedger = ledgerTime(clock, steadyMs - answeredAtSteadyMs, machineMs);
-  const dating = datingOf(clock, ofLedger, machineMs);
+  const dating = datingOf(clock, ofLedger, steadyMs - answeredAtSteadyMs, machineMs);
   const time = { steadyMs, clock, answeredAtSteadyMs, dating };
   return { ...state, nowMs: ofLedger.nowMs, time, isClockWrong: needsSetting(clock, dating) };
+}
+
+/**
+ * The page has opened. Its steady clock goes on from the last sale since the last answer, so that time does not run backwards.
+ * @param {State} state
+ * @returns {Step}
+ */
+export function timeRecalled({ books, time }) {
+  const { answeredAtMs } = books.clock;
+  const passed = books.sales.map(({ dating }) =>
+    answeredAtMs && dating?.answeredAtMs === answeredAtMs ? dating.earliestMs - answeredAtMs : 0,
+  );
+  return { time: { ...time, answeredAtSteadyMs: time.answeredAtSteadyMs - Math.max(0, ...passed) } };
 }
 
 /** @type {(before: State, after: State) => boolean} */

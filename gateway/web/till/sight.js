@@ -3,8 +3,8 @@
 // Invariants: a confirmation or a tap counts only on the screen for which it was meant. A sale stands without a question only if the
 // screen has permitted its goods for long enough.
 
-import { isSold, undecided } from "./books.js";
-import { isScreen, questioned, termsOf } from "./counter.js";
+import { isSold } from "./books.js";
+import { isScreen, questioned, saleInQuestion, termsOf } from "./counter.js";
 
 /** @import { Sight, State, Step } from "./types.js" */
 
@@ -78,7 +78,7 @@ function hasWritten(before, after) {
 function buttonsOf(state) {
   const { task, notes, books } = state;
   const { name, hasButton = true, isWarning = false } = answerOf(state);
-  const messages = [undecided(state).at(-1)?.requestId, notes.length, books.sales.filter((it) => it.problem).length];
+  const messages = [saleInQuestion(state)?.requestId, notes.length, books.sales.filter((it) => it.problem).length];
   return {
     screen: [name, task?.kind, task?.sale?.requestId, ...messages].join(),
     hasButton: hasButton || task !== null || messages.some(Boolean),

@@ -42,7 +42,10 @@ export const undoAsked = (_state, sale) => ({ task: { kind: "undo", text: "", sa
  * @param {State} state
  */
 export function lastSale(state) {
+  /** @param {Sale} sale */
+  const orderOf = ({ dating, soldAtMs }) => dating?.earliestMs ?? soldAtMs;
   const own = listed(state).filter((sale) => isSold(sale) && !sale.isForeign);
+  own.sort((a, b) => orderOf(b) - orderOf(a));
   const shown = saleOnScreen(state) ?? state.customer?.unsure;
   // A sale whose call has not ended cannot be undone yet, and the one before it is not meant.
   if (!shown) return state.beingSent.length > 0 ? undefined : own[0];
@@ -124,7 +127,7 @@ export function taskConfirmed(state) {
   if (typeof work === "string") return { task: { ...task, problem: work }, isInTask: true };
   const isOnScreen = task.sale && [sold?.requestId, customer?.unsure?.requestId].includes(task.sale.requestId);
   // A finished visit cannot be raised. So its customer comes back to the screen, and the clerk can enter the right quantity.
-  const visitor = isOnScreen && task.sale?.isSettled && state.visitors[task.sale.requestId];
+  const visitor = !customer && task.sale?.isSettled && state.visitors[task.sale.requestId];
   return {
     ...(isOnScreen && FREE),
     ...(visitor && scanned(state, visitor)),

@@ -135,6 +135,7 @@
  * @typedef {object} Dating
  * @property {number} atMs
  * @property {number | null} answeredAtMs The last answer before the sale.
+ * @property {number} earliestMs That, plus what the steady clock has counted since. It orders the sales, whatever the wall clock does.
  * @property {number} aheadMs How far the machine's clock was ahead of `atMs`.
  * @property {boolean} isImpossible The machine's clock has jumped, so `atMs` must be corrected.
  */

@@ -3,14 +3,13 @@
 import { undecided } from "./books.js";
 import { fromZone, isExplained, msOf, toZone } from "./clock.js";
 import { isClockKnown } from "./connection.js";
-import { handedOver, saleOnScreen } from "./counter.js";
+import { handedOver, saleInQuestion, saleOnScreen } from "./counter.js";
 import { isKept } from "./enrol.js";
 import { customerName, described, html, moment, objectionText, problemText, refusalText, timeZone, wordFor } from "./format.js";
 import { isInstalled } from "./install.js";
 import { focusCounter } from "./keyboard.js";
 import { objectionDismissed, objectionTo } from "./late.js";
 import { dismissed, noted } from "./machine.js";
-import { mayOffer } from "./offer.js";
 import { canBeRedated, correctTime } from "./outbox.js";
 import { dismissProblem } from "./selling.js";
 import { dispatch, now, till } from "./store.js";
@@ -40,15 +39,18 @@ export function Notes() {
     (sale) => sale.problem && note(problemText(sale, sale.problem), () => dismissProblem(sale.requestId)),
   );
   const notes = state.notes.map((it) => note(textOf(it), () => dispatch(dismissed, it)));
-  // The answer itself asks about the sale at the counter. One question at a time leaves room for the next customer.
-  const asked = undecided(state).findLast((sale) => !(mayOffer(state) && sale.requestId === state.customer?.unsure?.requestId));
-  return [asked && question(asked), ...objections, ...problems, ...notes].filter(Boolean);
+  const asked = saleInQuestion(state);
+  return [asked && question(asked, undecided(state).length), ...objections, ...problems, ...notes].filter(Boolean);
 }
 
-/** @param {Sale} sale */
-function question(sale) {
+/**
+ * @param {Sale} sale
+ * @param {number} count of all questions
+ */
+function question(sale, count) {
   return html`<div class="note unsure" key=${sale.requestId}>
-    <p role="alert">${moment(sale.soldAtMs)} · ${described(sale)}. ${sale.isUnsure ? words.unsure : words.unseen}</p>
+    <p role="alert">${moment(sale.soldAtMs)} · ${described(sale)}. ${sale.isUnsure ? words.unsure : words.unseen}
+      ${count > 1 && html`<bdi>(1/${count})</bdi>`}</p>
     <button class="confirms" onClick=${() => dispatch(handedOver, sale)}>${words.handedOver}</button>
     <button onClick=${() => dispatch(undoAsked, sale)}>${words.undo}</button></div>`;
 }
@@ -68,7 +70,7 @@ export function Problems() {
     [...books.slips, ...books.resending].some((slip) => slip.deviceId !== books.device?.deviceId) && words.earlierSlips,
     ...[...rejections].map((rejection) => rejection && `${words.paper}: ${rejection}`),
   ];
-  return html`${warnings.filter(Boolean).map((warning) => html`<p class="warning">${warning}</p>`)}<${Misdated} />`;
+  return html`<${Misdated} />${warnings.filter(Boolean).map((warning) => html`<p class="warning">${warning}</p>`)}`;
 }
 
 /** Asks for the time of one slip after the other whose right time only the clerk can tell. */
@@ -77,6 +79,7 @@ function Misdated() {
   const slip = slips.find((slip) => isClockKnown && canBeRedated(slip) && !isExplained(slip, clock));
   const sale = sales.find((sale) => sale.requestId === slip?.requestId);
   if (!slip || !sale) return null;
+  const proposedMs = sale.dating?.earliestMs ?? msOf(slip.soldAt);
   /** @param {Event & { target: HTMLFormElement }} event */
   const submit = async (event) => {
     event.preventDefault();
@@ -88,6 +91,6 @@ function Misdated() {
   };
   return html`<form class="misdated" key=${slip.sequence} onSubmit=${submit}>
     <label>${words.soldWhen(described(sale))}
-      <input name="value" data-field="notice" type="datetime-local" required defaultValue=${toZone(msOf(slip.soldAt), timeZone())} /></label>
+      <input name="value" data-field="notice" type="datetime-local" required defaultValue=${toZone(proposedMs, timeZone())} /></label>
     <button class="confirms">${words.save}</button></form>`;
 }

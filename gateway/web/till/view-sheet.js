@@ -81,7 +81,7 @@ export function Closing() {
   const shifts = (state.task?.isClosed ? [last] : [present, last]).map((shift) => shift && ofShift(shift));
   return html`<article class="sheet closing">
     <${Head} title=${closing.title} atMs=${state.nowMs} />
-    <p><strong>${slips + unsent + open + problems === 0 ? closing.done : closing.notDone}</strong></p>
+    <p><strong>${slips + unsent > 0 ? closing.notDone : open + problems > 0 ? closing.unfinished : closing.done}</strong></p>
     ${state.isOnline ? (state.isBusy || isListBehind(state)) && html`<p>${words.listBehind}</p>` : html`<p>${closing.offline}</p>`}
     ${shifts}<section><h2>${words.today}</h2>
     <dl>${row(closing.site, words.sales(sales.site))}${row(closing.thisTill, words.sales(sales.own))}

@@ -81,7 +81,11 @@ async function reloadBlankPages() {
   }
 }
 
-addEventListener("install", (event) => event.waitUntil(complete().then(() => skipWaiting())));
+addEventListener("install", (event) => {
+  // Calls need no worker. One that wakes it while it is being replaced delays the next release, and can make a reload hang.
+  event.addRoutes?.({ condition: { requestMethod: "POST" }, source: "network" })?.catch(() => {});
+  event.waitUntil(complete().then(() => skipWaiting()));
+});
 
 addEventListener("activate", (event) => {
   const activated = Promise.all([removeOlderCopies(), clients.claim()]);

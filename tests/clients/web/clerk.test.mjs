@@ -244,3 +244,25 @@ test("a visit counts in the shift and at the till that finish it, and a correcti
   assert.deepEqual([figures(last), last.untilMs, next.fromMs], [[1, 0, 12_500], 5, 5]);
   assert.deepEqual(figures(shifts.withChange(next, finished, { ...finished, undoId: "void" })), [-1, 1, -12_500]);
 });
+
+test("a question about the customer at the counter comes first", () => {
+  const shop = served();
+  const unseen = (at) => ({ requestId: `sale-${at}`, tag: CUSTOMERS[at], quantity: 1, soldAtMs: NOW_MS - at, isUnseen: true });
+  shop.on(machine.learned, { sales: [0, 1].map(unseen) });
+  assert.equal(counter.saleInQuestion(shop.state).requestId, "sale-0");
+  shop.on(machine.pressed, "Escape");
+  assert.equal(counter.saleInQuestion(shop.state).requestId, "sale-1");
+});
+
+test("after a reload with a clock that has fallen back, time goes on from the last sale", () => {
+  const clock = { aheadMs: 0, answeredAtMs: NOW_MS + 86_400_000, isAsGateway: false };
+  const first = served();
+  first.on(machine.learned, { clock });
+  first.wait(60_000);
+  first.on(machine.pressed, "F12");
+  first.wait(1000);
+  const second = new Shop(0);
+  second.on(machine.learned, { clock, sales: first.state.books.sales });
+  second.on(machine.timeRecalled);
+  assert.deepEqual([first.state.sold.soldAtMs, second.state.nowMs], Array(2).fill(clock.answeredAtMs + 60_000));
+});

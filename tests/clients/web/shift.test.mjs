@@ -174,6 +174,8 @@ test("shifts last across midnight, and those of two tills add up", async (contex
   const [first, second] = [await open(context, "11000004", desktop), await open(context, "11000004")];
   const lorry = cards.today("lorry");
   await pump(first, lorry, "7.5");
+  // The answer to the settlement makes the till check this customer again.
+  await first.locator(".state.good").waitFor();
   await show(first, lorry.card);
   await tap(first, ".sell");
   await tap(first, ".settle .later");

@@ -146,6 +146,8 @@ async fn examine(
     let counter = Counter::new(args.command, context, layout.path("terminal.log"), env)?;
     children.start_servers(checklist).await?;
     populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
+    let addresses = front.addresses().join(" and ");
+    checklist.done(&format!("the terminal calls {addresses}"));
     let file = layout.context_file();
     let cluster = CliContext::from_file(&file, limits::CALL_TIME_MAX, output, env.clone())?;
     let mut scenes = Scene::value_variants().to_vec();

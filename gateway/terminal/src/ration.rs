@@ -45,10 +45,19 @@ impl Ration {
         let untold = today
             .iter()
             .filter(|rule| told.iter().all(|it| it.limit != rule.limit));
-        let bounds = told.iter().copied().chain(untold);
+        // An allowance of a rolling window begins with a sale that the ledger has. A slip that it lacks may be older.
+        let widened = told.iter().map(|&it| {
+            let same = today.iter().filter(|rule| rule.limit == it.limit);
+            let starts = same.map(|rule| rule.window_start_ms);
+            Allowance {
+                window_start_ms: starts.fold(it.window_start_ms, i64::min),
+                ..it.clone()
+            }
+        });
+        let bounds = widened.chain(untold.cloned());
         Self {
             left: bounds
-                .filter_map(|it| Some((it.limit.clone()?, memory.left_of(it)?)))
+                .filter_map(|it| Some((it.limit.clone()?, memory.left_of(&it)?)))
                 .collect(),
             is_refused: told.iter().any(|it| it.is_refusal()),
             is_rule_known: period.is_some(),

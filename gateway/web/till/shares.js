@@ -51,7 +51,9 @@ export function sharesOf(state, customer) {
     const allowed = allowance.allowed ? exact(allowance.allowed) : (today?.allowed ?? (before || ONE));
     // A verdict does not say by how much the ration is exceeded, so an own sale could give back what others have taken.
     const most = less(allowed, total(state, since(state, others, fromMs), limit));
-    const share = lessSales(state, { limit, fromMs, allowed, granted: most - less(most, before) }, own);
+    // An allowance of a rolling window begins with a sale that the ledger has. A slip that it lacks may be older.
+    const sinceMs = Math.min(fromMs, today?.fromMs ?? fromMs);
+    const share = lessSales(state, { limit, fromMs: sinceMs, allowed, granted: most - less(most, before) }, own);
     // Screens and receipts name the period, which only the rule has.
     return { ...share, toldAtMs: told?.atMs, ...(today && { limit: today.limit, fromMs: today.fromMs }) };
   });

@@ -78,15 +78,19 @@ def bounds_of(
     # The sales that were taken over since are own sales now, so they must not count in the answer too.
     listed = {it.request_id: counted_lines(it) for it in answer.purchases}
     taken_over = [replace(it, lines=listed.get(str(it.sale_id), ())) for it in customer.visits]
+    # The register may have changed since the card was printed.
+    holder = answer if answer.holder_class else citizen if isinstance(citizen, Card) else None
+    of_today = _limits_of(period, holder, citizen.birth_year) if period else ()
     for it in allowances_of(answer):
         if now * 1000 < it.window_end.ToMilliseconds():
             most = min(Fraction(it.remaining) + _used(program, it, taken_over), Fraction(it.allowed))
-            bounds.append(Bound(it.limit, most - _used(program, it, customer.visits), is_refusal=it.allowed == "0"))
+            # An allowance of a rolling window begins with a sale that the ledger has. A slip that it lacks may be older.
+            same = [today for today in of_today if _identity(today.limit) == _identity(it.limit)]
+            used = max([_used(program, it, customer.visits), *(_used(program, today, customer.visits) for today in same)])
+            bounds.append(Bound(it.limit, most - used, is_refusal=it.allowed == "0"))
     # An allowance replaces its limit, because it includes what an operator has granted.
     answered = {_identity(it.limit) for it in bounds}
-    # The register may have changed since the card was printed.
-    holder = answer if answer.holder_class else citizen if isinstance(citizen, Card) else None
-    for today in _limits_of(period, holder, citizen.birth_year) if period else ():
+    for today in of_today:
         if _identity(limit := today.limit) not in answered:
             most = Fraction(limit.amount or limit.sales) * (holder.members if holder and limit.per_member else 1)
             bounds.append(Bound(limit, most - _used(program, today, customer.visits)))

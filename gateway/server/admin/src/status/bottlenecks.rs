@@ -30,7 +30,8 @@ pub(super) fn find(status: &GetStatusResponse) -> Vec<Bottleneck> {
             servers,
         });
     }
-    let nodes = status.nodes.iter();
+    // More of what a drained node lacks would sell nothing more.
+    let nodes = status.nodes.iter().filter(|it| !it.drained);
     let busy = nodes.clone().filter(|it| is_busy(it.processor_percent));
     found.extend(by_zone(Kind::Nodes, busy, |nodes, named| {
         let most = nodes.iter().filter_map(|it| it.processor_percent).max();

@@ -164,7 +164,11 @@ export const reference = (requestId) => requestId.slice(0, 8).toUpperCase();
  */
 export function problemText(sale, { kind, reason, refusal, lines }) {
   const which = described(lines ? { ...sale, lines } : sale);
-  const what = { notSettled: words.ration.notSettled(which), notRecorded: words.notRecorded(which) };
+  const what = {
+    notSettled: words.ration.notSettled(which),
+    notRecorded: words.notRecorded(which),
+    notConfirmed: `${which}: ${words.outcomes[6]}.`,
+  };
   const why = reason ? explain(reason) : wordFor(words.whyNotUndone, refusal);
   // The ID that the clerk has entered may be the cause.
   const advice = sale.isForeign && why ? [] : [words.askOperator, words.receipt.reference(reference(sale.requestId))];

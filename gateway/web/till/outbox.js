@@ -18,6 +18,7 @@ import { explain, words } from "./words.js";
 /** `SlipOutcome` and `VoidRefusal` of the contract. */
 const REJECTED = 4;
 const NOT_DECIDED = 5;
+const AWAITS_CONFIRMATION = 6;
 const SALE_NOT_FOUND = 1;
 const ALREADY_VOIDED = 4;
 /** `SettleRefusal` of the contract: the sale is not found, too old, or smaller. A slip is recorded all the same. */
@@ -79,7 +80,8 @@ async function sendCorrections(isWanted) {
 /** @param {Slip[]} slips */
 async function sendSlips(slips) {
   await handInAll(slips, async (slip, { outcome, rejection, undoneAt }, isFinal) => {
-    const problem = (undoneAt || outcome === REJECTED) && { kind: "notRecorded", reason: undoneAt && "SALE_UNDONE" };
+    const refused = (undoneAt || outcome === REJECTED) && { kind: "notRecorded", reason: undoneAt && "SALE_UNDONE" };
+    const problem = refused || (outcome === AWAITS_CONFIRMATION && { kind: "notConfirmed" });
     if (isFinal) await journal.settle(slip, outcome, now(), problem);
     else if (rejection !== (slip.rejection ?? 0)) await journal.putSlip({ ...slip, rejection });
   });

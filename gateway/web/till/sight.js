@@ -21,13 +21,28 @@ export const NOTHING_SEEN = { screen: "", hasButton: false, deafUntilMs: 0, perm
 export const isTooEarly = ({ sight, time }) => time.steadyMs < sight.deafUntilMs;
 
 /**
+ * The page has drawn the screen of an event at `eventMs`. On a slow phone that takes a while, in which the clerk has seen nothing.
+ * @param {State} state
+ * @param {number} eventMs by the steady clock
+ * @returns {Step}
+ */
+export function drawn({ sight, time }, eventMs) {
+  const { deafUntilMs, permit } = sight;
+  /** @param {number} ms */
+  const later = (ms) => (ms > eventMs ? ms + time.steadyMs - eventMs : ms);
+  return {
+    sight: { ...sight, deafUntilMs: later(deafUntilMs), permit: permit && { ...permit, seenAtMs: later(permit.seenAtMs) } },
+  };
+}
+
+/**
  * Follows the screen through one event.
  * @param {State} before
  * @param {State} after
  * @returns {Step}
  */
 export function watched(before, after) {
-  const [{ sight }, { steadyMs }] = [before, after.time];
+  const [{ sight }, { steadyMs }] = [after, after.time];
   const { screen, hasButton, isWarning } = buttonsOf(after);
   const isInput = hasWritten(before, after);
   // What the clerk writes is theirs to confirm at once, and shows that no earlier tap is on its way.

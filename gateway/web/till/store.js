@@ -3,6 +3,7 @@
 import * as journal from "./journal.js";
 import { signal } from "./libraries.js";
 import { INITIAL, learned, timed, update } from "./machine.js";
+import { drawn } from "./sight.js";
 
 /** @import { Books, Effect, State, Step } from "./types.js" */
 
@@ -32,10 +33,13 @@ export function employ(all) {
  */
 export function dispatch(event, detail) {
   const { state, effects } = update(till.value, clocks(), event, /** @type {Detail} */ (detail));
+  const isNewScreen = state.sight.screen !== till.value.sight.screen;
   // The 300 keys of a card change nothing that the view shows, and drawing a long list for each would make a scan slow.
   if (isSameToView(till.value, state)) Object.assign(till.value, state);
   else till.value = state;
   for (const effect of effects) workers[effect.type](effect);
+  // The page is drawn in a microtask that is queued by now.
+  if (isNewScreen) queueMicrotask(() => dispatch(drawn, state.time.steadyMs));
 }
 
 /**

@@ -158,7 +158,7 @@
 /**
  * What the ledger has refused for good, so that it differs from what was handed over.
  * @typedef {object} Problem
- * @property {"notSettled" | "notUndone" | "notRecorded"} kind
+ * @property {"notSettled" | "notUndone" | "notRecorded" | "notConfirmed"} kind
  * @property {string} [reason] The error of the call.
  * @property {number} [refusal] `VoidRefusal` of the contract.
  * @property {Line[]} [lines] What was handed over, if the sale shows what the ledger counts.

@@ -165,7 +165,8 @@ const sendNow = () => inTill((_, { sync }) => sync.roundNow());
 
 /** Runs in the page. Notes the sales whose goods the screen permits for long enough. */
 function watchPermits(store) {
-  const COLOUR_MS = 250;
+  // A little less than the till allows for, because the two do not read the clock at the same instant.
+  const COLOUR_MS = 230;
   let [shown, sinceMs] = [undefined, 0];
   const permitted = new Set();
   const look = () => {

@@ -147,7 +147,7 @@ export function update(state, clocks, event, detail) {
   const objections = newObjections(state, next);
   const isMenuOpen = next.isMenuOpen && objections.length === 0 && !hasNewsAtCounter(state, next);
   const shown = { ...next, ...checking, isMenuOpen };
-  const { effects: questions = [], ...seen } = watched(state, shown);
+  const { effects: questions = [], ...seen } = watched(state, shown, Object.is(event, counter.checked));
   const work = [...effects, ...checks, ...objections, ...questions, ...cues(state, next, objections.length > 0)];
   return { state: { ...shown, ...seen }, effects: work };
 }

@@ -8,7 +8,7 @@ import { isScreen, questioned, saleInQuestion, termsOf } from "./counter.js";
 
 /** @import { Sight, State, Step } from "./types.js" */
 
-/** A finger that is on its way, or that taps twice, has arrived after this time. A colour is recognised in half of it. */
+/** A warning is read and a second tap has come after this time. In half of it, a colour is recognised and a finger stops. */
 export const READ_MS = 500;
 
 /** @type {Sight} */
@@ -39,15 +39,21 @@ export function drawn({ sight, time }, eventMs) {
  * Follows the screen through one event.
  * @param {State} before
  * @param {State} after
+ * @param {boolean} isAnswer the event is the end of a check, and no tap that a second one could follow
  * @returns {Step}
  */
-export function watched(before, after) {
+export function watched(before, after, isAnswer) {
   const [{ sight }, { steadyMs }] = [after, after.time];
   const { screen, hasButton, isWarning } = buttonsOf(after);
   const isInput = hasWritten(before, after);
   // What the clerk writes is theirs to confirm at once, and shows that no earlier tap is on its way.
   const needsReading = screen !== sight.screen && (isWarning || (sight.hasButton && !isInput));
-  const deafUntilMs = needsReading ? steadyMs + after.readMs : isInput && !isWarning ? 0 : sight.deafUntilMs;
+  const takesMs = isAnswer && !isWarning ? after.readMs / 2 : after.readMs;
+  const deafUntilMs = needsReading
+    ? Math.max(sight.deafUntilMs, steadyMs + takesMs)
+    : isInput && !isWarning
+      ? 0
+      : sight.deafUntilMs;
 
   const { permit, missed } = permitOf(sight.permit, after);
   return { ...(missed && questioned(after, missed)), sight: { screen, hasButton, deafUntilMs, permit } };

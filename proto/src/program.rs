@@ -34,11 +34,11 @@ pub use horizons::Horizons;
 pub use limit::{Allowance, Limit, Period};
 pub use options::{CardUse, Exception, Names};
 pub use product::{Measure, Product, StockLevels};
-pub(crate) use rule::optional_date;
 pub use rule::{
     BirthYearLimit, BirthYears, Digits, ProxyGround, Rotation, RotationDates, RotationDigit, Rule,
     RuleState, WindowKind,
 };
+pub(crate) use rule::{date, optional_date};
 pub use zone::ZoneRules;
 
 /// A valid program. See [`Program::new`].

@@ -9,6 +9,7 @@ pub mod scan;
 pub mod statement;
 
 mod digest;
+mod permit;
 
 use jiff::civil::Date;
 use minicbor::{Decode, Encode};
@@ -25,6 +26,7 @@ use crate::{
 };
 
 pub use digest::BatchDigest;
+pub use permit::NextPermit;
 
 /// A holder's row. It is a part of their record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
@@ -77,6 +79,13 @@ pub struct Entitlement {
     /// What the feed says of the holder. No decision depends on it. From cluster version 6 on.
     #[n(5)]
     pub reference: Option<FeedReference>,
+    /// The holder's own site. From cluster version 8 on.
+    #[n(6)]
+    pub site: Option<SiteCode>,
+    /// The permit that follows. On its days it replaces all other fields, so a decision asks [`Self::class_on`],
+    /// [`Self::members_on`] and [`Self::site_on`]. From cluster version 8 on.
+    #[n(7)]
+    pub next: Option<NextPermit>,
 }
 
 /// Sets one holder's row, but not the serial of their card.
@@ -230,36 +239,13 @@ impl Default for Entitlement {
             then: None,
             from: None,
             reference: None,
+            site: None,
+            next: None,
         }
     }
 }
 
 impl Entitlement {
-    /// The class on a local day.
-    #[must_use]
-    pub fn class_on(&self, date: Date) -> ClassId {
-        if self.from.is_some_and(|from| date < from) {
-            ClassId::other()
-        } else if self.until.is_some_and(|until| until < date) {
-            self.then.unwrap_or_else(ClassId::other)
-        } else {
-            self.class
-        }
-    }
-
-    /// The last day with a class other than [`ClassId::other`]; [`Date::MIN`] and [`Date::MAX`] for never and for ever.
-    #[must_use]
-    pub fn last_day(&self) -> Date {
-        let other = ClassId::other();
-        match self.until {
-            _ if self.class_on(Date::MAX) != other || self.then.is_some_and(|it| it != other) => {
-                Date::MAX
-            }
-            Some(until) if self.class != other => until,
-            _ => Date::MIN,
-        }
-    }
-
     /// Reads and checks the values of a row of this program.
     ///
     /// # Errors
@@ -300,6 +286,8 @@ impl Entitlement {
             then,
             from: None,
             reference: None,
+            site: None,
+            next: None,
         })
     }
 }

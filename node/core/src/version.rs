@@ -20,7 +20,12 @@ use quorate_proto::{
     ids::ClusterVersion,
     operation::OperationKind,
     program::Program,
-    register::{Entitlement, import::Step, scan::Job, statement::SchemeTag},
+    register::{
+        Entitlement,
+        import::Step,
+        scan::Job,
+        statement::{SchemeTag, Statement},
+    },
     sale::SaleRequest,
     stock::{OutboxKind, OutboxRow, StockAdjustment, StockChangeKind},
     version::SupportedVersions,
@@ -97,10 +102,10 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         CommandBody::ReviewListedSlip(review) => {
             needs(V::SIXTH, review.original.is_some()).max(V::FOURTH)
         }
-        CommandBody::CorrectRow(row) => scheme_since(row.statement.scheme),
+        CommandBody::CorrectRow(row) => statement_since(&row.statement),
         CommandBody::ImportRows(import) => {
-            let named = import.rows.iter().find_map(|it| it.statement.scheme);
-            scheme_since(named.or(import.stamp.scheme))
+            let rows = import.rows.iter().map(|it| statement_since(&it.statement));
+            latest(rows).max(scheme_since(import.stamp.scheme))
         }
         CommandBody::ScanRegister(scan) => match scan.job {
             Job::Count => V::SIXTH,
@@ -131,11 +136,17 @@ fn sale_since(sale: &SaleRequest) -> ClusterVersion {
 }
 
 const fn row_since(row: &Entitlement) -> ClusterVersion {
-    if row.from.is_some() || row.reference.is_some() {
+    if row.site.is_some() || row.next.is_some() {
+        ClusterVersion::EIGHTH
+    } else if row.from.is_some() || row.reference.is_some() {
         ClusterVersion::SIXTH
     } else {
         ClusterVersion::FIFTH
     }
+}
+
+fn statement_since(statement: &Statement) -> ClusterVersion {
+    row_since(&statement.values).max(scheme_since(statement.scheme))
 }
 
 /// The version of a command of numbered imports or ordered corrections.

@@ -250,7 +250,7 @@ impl<'b, C> Decode<'b, C> for Digits {
 }
 
 /// Encodes a date as the number yyyymmdd.
-pub(super) mod date {
+pub(crate) mod date {
     use jiff::civil::Date;
     use minicbor::{
         Decoder, Encoder,

@@ -297,6 +297,8 @@ mod tests {
             until: day(words[3]),
             then: words.get(4).map(|it| it.parse().unwrap()),
             reference: None,
+            site: None,
+            next: None,
         }
     }
 

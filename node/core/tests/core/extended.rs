@@ -189,6 +189,8 @@ pub(crate) fn entitlement(class: &str, members: u16, until: Option<&str>) -> Ent
         then: until.map(|_| "large".parse().unwrap()),
         from: None,
         reference: None,
+        site: None,
+        next: None,
     }
 }
 

@@ -145,6 +145,8 @@ pub(crate) fn entitlement(row: model::Entitlement) -> Entitlement {
             .map(class),
         from: row.first_day.map(date_of),
         reference: None,
+        site: None,
+        next: None,
     }
 }
 

@@ -115,7 +115,7 @@ impl<'p> Entitled<'p> {
                 rule.limits(claims.birth_year)
             },
             class: row.entitlement.class_on(date),
-            members: row.entitlement.members,
+            members: row.entitlement.members_on(date),
         })
     }
 

@@ -172,6 +172,8 @@ pub(super) fn entitlement(row: &Row) -> Entitlement {
         then: row.then.as_deref().map(parse),
         from: None,
         reference: None,
+        site: None,
+        next: None,
     }
 }
 

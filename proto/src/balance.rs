@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     grant::Grant,
     id_scheme::IdScheme,
-    ids::{CitizenKey, ProductId, ProgramId, RuleId},
+    ids::{CitizenKey, ProductId, ProgramId, RuleId, SiteCode},
     sale::{Balance, Claims, DenialDetail, DenialReason},
 };
 
@@ -52,6 +52,9 @@ pub struct BalanceAnswer {
     /// The shard's time, Unix milliseconds.
     #[n(5)]
     pub now_ms: i64,
+    /// The site at which the rule requires the holder to buy; `None`: any.
+    #[n(6)]
+    pub own_site: Option<SiteCode>,
 }
 
 /// The verdict on the smallest sale of one product.

@@ -10,6 +10,7 @@ mod error;
 mod horizons;
 mod limit;
 mod options;
+mod own_site;
 mod product;
 mod rule;
 #[doc(hidden)]
@@ -29,10 +30,11 @@ use crate::{
     sale::Sale,
 };
 
-pub use error::{LimitError, ProgramError, RuleError};
+pub use error::{LimitError, OwnSiteError, ProgramError, RuleError};
 pub use horizons::Horizons;
 pub use limit::{Allowance, Limit, Period};
 pub use options::{CardUse, Exception, Names};
+pub use own_site::OwnSite;
 pub use product::{Measure, Product, StockLevels};
 pub use rule::{
     BirthYearLimit, BirthYears, Digits, ProxyGround, Rotation, RotationDates, RotationDigit, Rule,
@@ -136,7 +138,9 @@ impl Program {
         }
         for (index, rule) in draft.rules.iter().enumerate() {
             checks::order(&draft.rules[..index], rule)?;
-            let checked = checks::rule(rule).and_then(|()| limit::check_all(rule, &draft));
+            let checked = checks::rule(rule)
+                .and_then(|()| limit::check_all(rule, &draft))
+                .and_then(|()| own_site::check(rule, &draft).map_err(RuleError::OwnSite));
             checked.map_err(|error| ProgramError::Rule {
                 rule: rule.id,
                 error,

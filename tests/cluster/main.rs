@@ -37,6 +37,7 @@ mod month;
 mod object_stores;
 mod operator_certificates;
 mod other_languages;
+mod own_site;
 mod page;
 mod paper;
 mod pepper;

@@ -13,7 +13,7 @@ use serde_json::Value;
 use crate::PROGRAM;
 
 /// Holders without a row of the register have no ration.
-const FUEL: &str = "\
+pub(crate) const FUEL: &str = "\
 id: fuel
 time_zone: Asia/Seoul
 erase_after_days: 730

@@ -225,6 +225,10 @@ impl Desk {
             "ApproveChange" => self.change(request, AdminClient::approve_change).await,
             "DiscardChange" => self.change(request, AdminClient::discard_change).await,
             "PutProgram" => self.change(request, AdminClient::put_program).await,
+            "PutSupplementedProgram" => {
+                self.change(request, AdminClient::put_supplemented_program)
+                    .await
+            }
             "CorrectSale" => self.change(request, AdminClient::correct_sale).await,
             "SettleSale" => self.change(request, AdminClient::settle_sale).await,
             "Grant" => self.change(request, AdminClient::grant).await,

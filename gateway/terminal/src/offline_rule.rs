@@ -6,7 +6,7 @@ use quorate_client::{Holder, HolderError, NationalId, Order, Rejection, SaleLine
 use quorate_proto::{
     quantity::{Amount, Counted},
     status::ErrorReason,
-    v1::{CardUse, DenialReason, ProgramSummary, RulePeriod},
+    v1::{CardUse, DenialDetail, DenialReason, ProgramSummary, RulePeriod},
 };
 
 use crate::{
@@ -88,6 +88,8 @@ impl Case<'_> {
         if lines[0].steps == 0 {
             let why = if ration.is_entitled(lines[0].product) {
                 "nothing of this product is left of the ration; to sell all the same, name a fixed quantity"
+            } else if ration.is_elsewhere() {
+                DenialDetail::NotOwnSite.text()
             } else {
                 "this holder has no ration of this product, or their card is blocked"
             };

@@ -8,7 +8,7 @@ use quorate_proto::{
     ids::ProductId,
     quantity::{Amount, Counted},
     time::unix_ms,
-    v1::{Limit, LimitOfPeriod, RulePeriod},
+    v1::{DenialDetail, Limit, LimitOfPeriod, RulePeriod},
 };
 
 use crate::{
@@ -24,6 +24,8 @@ pub(crate) struct Ration {
     left: Vec<(Limit, Counted)>,
     /// The ledger has said that the customer gets nothing.
     is_refused: bool,
+    /// It has said so because they must buy at another site.
+    is_elsewhere: bool,
     is_rule_known: bool,
 }
 
@@ -55,13 +57,22 @@ impl Ration {
             }
         });
         let bounds = widened.chain(untold.cloned());
+        let is_refused = told.iter().any(|it| it.is_refusal());
+        let verdict = memory.last_answer().and_then(|it| it.verdict.as_ref());
         Self {
             left: bounds
                 .filter_map(|it| Some((it.limit.clone()?, memory.left_of(&it)?)))
                 .collect(),
-            is_refused: told.iter().any(|it| it.is_refusal()),
+            is_refused,
+            is_elsewhere: is_refused
+                && verdict.is_some_and(|it| it.detail() == DenialDetail::NotOwnSite),
             is_rule_known: period.is_some(),
         }
+    }
+
+    /// Whether the ledger has said that the customer must buy at another site.
+    pub(crate) const fn is_elsewhere(&self) -> bool {
+        self.is_elsewhere
     }
 
     pub(crate) fn is_entitled(&self, product: ProductId) -> bool {
@@ -83,6 +94,9 @@ impl Ration {
 
     /// Why these lines do not fit, in the order of the ledger. `is_lifted`: an exception lifts the amounts and visits.
     pub(crate) fn objections(&self, lines: &[Measured], is_lifted: bool) -> Vec<Objection> {
+        if self.is_elsewhere {
+            return vec![Objection::NotOwnSite];
+        }
         if !lines.iter().all(|line| self.is_entitled(line.product)) {
             return vec![Objection::NotEntitled];
         }

@@ -58,6 +58,8 @@ pub enum Objection {
     OverAmount(Amount),
     /// The ledger has refused this card as blocked.
     CardBlocked,
+    /// The ledger has said that the holder must buy at another site.
+    NotOwnSite,
 }
 
 /// The rules of one program, as a journal keeps them.
@@ -83,6 +85,7 @@ impl Objection {
             Self::InvalidId(_) => return "INVALID_CITIZEN_ID",
             Self::CardRequired | Self::CardBlocked => DenialReason::IdSchemeNotAccepted,
             Self::AlreadyVisited => DenialReason::AlreadyVisited,
+            Self::NotOwnSite => DenialReason::SiteTypeNotAllowed,
         };
         reason.short_name()
     }
@@ -103,6 +106,7 @@ impl fmt::Display for Objection {
             Self::InvalidId(error) => write!(f, "{error}"),
             Self::CardRequired => f.write_str(DenialDetail::CardNotValid.text()),
             Self::CardBlocked => f.write_str("this card was refused as blocked"),
+            Self::NotOwnSite => f.write_str(DenialDetail::NotOwnSite.text()),
             Self::NotEntitled => f.write_str(DenialDetail::NotEntitled.text()),
             Self::AlreadyVisited => f.write_str(DenialReason::AlreadyVisited.text()),
             Self::OverAmount(left) => write!(f, "at most {left} is left of the ration"),

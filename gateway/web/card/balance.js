@@ -11,6 +11,7 @@
  * @property {number} detail a `quorate.v1.DenialDetail`
  * @property {number | null} next when a sale can be granted
  * @property {string} class
+ * @property {boolean} [hasOwnSite] the holder must buy at one site, which the page does not learn
  * @property {string} unit of the program
  * @property {string} timeZone
  * @property {Product[]} products
@@ -106,7 +107,11 @@ export function describe(balance, { words, language, locale, plurals }) {
     const goods = lines.map(({ product, quantity }) => `${productName(product)} ${amount(quantity, productOf(product)?.unit)}`);
     return [days.format(day), (isOpen ? words.ration.reserved : words.ration.sold)(goods.join(" + "))];
   };
-  const facts = [balance.next !== null && words.nextTime(moment(balance.next)), named("classes", balance.class) ?? balance.class];
+  const facts = [
+    balance.next !== null && words.nextTime(moment(balance.next)),
+    balance.hasOwnSite && words.ration.buyAtOwnSite,
+    named("classes", balance.class) ?? balance.class,
+  ];
   const verdict = [element("h2", [headline(balance, words)]), ...facts.filter(Boolean).map((it) => element("p", [it]))];
   return [
     element("div", verdict, balance.reason === 0 ? "verdict good" : "verdict"),

@@ -12,7 +12,7 @@ import { words } from "./words.js";
 /** @typedef {import("./programs.js").Program} Program */
 /** @typedef {import("./programs.js").Line} Line */
 /** @typedef {Line & { at: string }} Sale */
-/** @typedef {Sale & Record<"class" | "members" | "birth_year" | "id_digit" | "site_type" | "exception", string>} Values */
+/** @typedef {Sale & Record<"class" | "members" | "birth_year" | "id_digit" | "site_type" | "site" | "exception", string>} Values */
 /** @typedef {Values & { basket: Line[], bought: Sale[] }} Example `basket` has the further lines of the sale */
 
 /**
@@ -38,7 +38,7 @@ const examples = signal([]);
 const decided = signal({ pairs: [], problem: "" });
 
 /** The newest valid text, and its program. */
-let basis = /** @type {{ text: string, program: Program } | null} */ (null);
+let basis = /** @type {{ text: string, program: Program, hasOwnSites: boolean } | null} */ (null);
 
 /** The id of the program that the examples were made for. */
 let lastProgram = "";
@@ -57,6 +57,7 @@ const firstExample = (program) => ({
   birth_year: "1985",
   id_digit: "0",
   site_type: "01",
+  site: "own",
   exception: "",
   basket: [],
   bought: [],
@@ -124,7 +125,9 @@ function holderFields(program, example, change) {
   /** @type {(name: keyof Values, look: object) => unknown} */
   const field = (name, look) =>
     html`<${Field} ...${look} value=${example[name]} set=${(/** @type {string} */ typed) => change({ [name]: typed })} />`;
-  const hasRegister = listsLimits(program);
+  const hasRegister = listsLimits(program) || basis?.hasOwnSites;
+  const hasTypes = basis?.hasOwnSites || program.rules.some((rule) => rule.site_types.length > 0);
+  const sites = Object.entries({ own: words.example.ownShop, other: words.example.otherShop });
   const grounds = [["", "–"], ...program.exceptions.map(({ ground }) => [ground, nameOf(program, "grounds", ground)])];
   return [
     hasRegister && field("class", { label: words.desk.class, options: classOptions(program) }),
@@ -132,7 +135,8 @@ function holderFields(program, example, change) {
     program.id_schemes[0] === WITH_BIRTH_YEAR &&
       field("birth_year", { label: words.example.birthYear, input: { type: "number" } }),
     field("id_digit", { label: words.example.idDigit, options: [..."0123456789"].map((digit) => [digit, digit]) }),
-    program.rules.some((rule) => rule.site_types.length > 0) && field("site_type", { label: words.example.siteType }),
+    hasTypes && field("site_type", { label: words.example.siteType }),
+    basis?.hasOwnSites && field("site", { label: words.example.shop, options: sites }),
     grounds.length > 1 && field("exception", { label: words.example.exception, options: grounds }),
   ];
 }

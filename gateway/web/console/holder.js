@@ -90,11 +90,12 @@ function MayBuy({ subject, balance }) {
     const parts = [linesText(program, lines), day(date), number && words.desk.inCase(number)];
     return html`<dt>${words.desk.grant}</dt><dd>${parts.filter(Boolean).join(" · ")}</dd>`;
   });
+  const site = [balance.own_site_name, balance.own_site_code].filter(Boolean).join(" · ");
   const ids = rationed.map(({ product }) => product);
   return html`<section class="wide" aria-labelledby="may-buy">
     <h2 id="may-buy">${words.desk.mayBuy} <span class=${isGranted ? "HEALTH_OK" : "HEALTH_BAD"}>${answer(balance)}</span></h2>
     ${!isGranted && html`<p>${textOf(words.whyNot, cause || "other")}</p>`}
-    <dl class="facts">${products}${grants}</dl>
+    <dl class="facts">${site && html`<dt>${words.desk.mustBuyAt}</dt><dd>${site}</dd>`}${products}${grants}</dl>
     ${hasRole("support") && ids.length > 0 && correcting(words.task.grant, () => grant(subject, ids, balance.grants))}
   </section>`;
 }

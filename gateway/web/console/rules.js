@@ -21,6 +21,8 @@ import { words } from "./words.js";
  * A program for `PutProgram`, and how it differs from the cluster's.
  * @typedef {object} Version
  * @property {import("./programs.js").Program} program
+ * @property {object | null} supplement the keys that `program` cannot hold
+ * @property {boolean} needs_supplement this version or the cluster's has one
  * @property {string[]} differences
  * @property {import("./effect.js").Effect} effect
  * @property {boolean} must_be_immediate it changes a rule or a holiday that has begun, so the cluster takes it only at once
@@ -83,7 +85,8 @@ const showChecked = newestOnly((/** @type {Checked | null} */ answer, failure) =
   [checked.value, problem.value] = [answer, failure];
   if (isNewText && answer?.line_in_force) reveal(answer.line_in_force);
   isNewText = false;
-  tryOn(answer?.wanted ? { text: answer.text, program: answer.wanted.program } : null);
+  const wanted = answer?.wanted;
+  tryOn(wanted ? { text: answer.text, program: wanted.program, hasOwnSites: wanted.needs_supplement } : null);
 });
 
 function check() {
@@ -194,15 +197,16 @@ async function postpone(from) {
  * @param {Checked} basis
  * @param {Version} version
  */
-function put(title, basis, { program, differences, effect }) {
+function put(title, basis, { program, supplement, needs_supplement: isSupplemented, differences, effect }) {
   const [immediate, source] = [isImmediate.value, chosen.value];
   const warnings = basis.warnings.map(({ message }) => `${words.warning}: ${message}`);
+  const request = { program, expected_version: basis.version, immediate };
   ask({
     title: `${title}: ${program.id}`,
     name: program.id,
     plan: () => [...effectLines(effect), ...differences, ...warnings, ...(immediate ? [words.immediate] : [])],
-    method: "PutProgram",
-    request: () => ({ program, expected_version: basis.version, immediate }),
+    method: isSupplemented ? "PutSupplementedProgram" : "PutProgram",
+    request: () => (isSupplemented ? { request, ...(supplement && { supplement }) } : request),
     done({ version, awaits_approval: change }) {
       isImmediate.value = false;
       if (change > 0) return words.editor.awaits(change);

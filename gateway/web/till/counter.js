@@ -18,8 +18,10 @@ import { sharesOf } from "./shares.js";
 /** `DenialReason` and `DenialDetail` of the contract. */
 const OVER_LIMIT = 1;
 const ALREADY_VISITED = 3;
+const SITE_NOT_ALLOWED = 5;
 const NOT_ENTITLED = 1;
 const CARD_NOT_VALID = 2;
+const NOT_OWN_SITE = 3;
 
 /** @type {Choices} */
 const NO_CHOICES = {
@@ -295,6 +297,7 @@ export function refusalOfResumed({ customer, task, nowMs }) {
     return answer.kind === "no" && (detail || ![OVER_LIMIT, ALREADY_VISITED].includes(reason)) ? answer.verdict : null;
   }
   const isRefused = allowancesAt(memory?.told, nowMs).some((it) => it.allowed === "0");
+  if (isRefused && memory?.told?.isElsewhere) return { reason: SITE_NOT_ALLOWED, detail: NOT_OWN_SITE };
   return isRefused ? { reason: OVER_LIMIT, detail: memory?.told?.isBlocked ? CARD_NOT_VALID : NOT_ENTITLED } : null;
 }
 

@@ -137,8 +137,9 @@ export function described(sale) {
  */
 export function denialText({ reason, detail = 0 }) {
   if (!takesLines(onSale(till.value.books).program)) return words.reasons[reason];
-  const { notEntitled, cardBlocked, usedUp, notToday, noVisitLeft } = words.ration;
-  return [null, notEntitled, cardBlocked][detail] ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];
+  const { notEntitled, cardBlocked, notOwnSite, usedUp, notToday, noVisitLeft } = words.ration;
+  const ofDetail = [null, notEntitled, cardBlocked, notOwnSite][detail];
+  return ofDetail ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];
 }
 
 /**

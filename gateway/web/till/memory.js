@@ -10,6 +10,7 @@ import { msOf } from "./clock.js";
 /** `DenialReason` and `DenialDetail` of the contract. */
 const PROGRAM_CLOSED = 4;
 const CARD_NOT_VALID = 2;
+const NOT_OWN_SITE = 3;
 
 /** How long the till remembers if it knows no rule: as long as a slip can be recorded. */
 const WITHOUT_RULE_MS = 35 * 86_400_000;
@@ -78,7 +79,8 @@ export function withVerdict(memory, verdict, isUnsent) {
     .map(({ requestId, soldAt, product, quantity, lines }) => {
       return { requestId, soldAtMs: msOf(soldAt), product, quantity, ...(lines?.length && withLines(lines)) };
     });
-  return { sales, told: { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted, undone, others } };
+  const told = { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted, undone, others };
+  return { sales, told: verdict.detail === NOT_OWN_SITE ? { ...told, isElsewhere: true } : told };
 }
 
 /** @type {(sales: { requestId: string }[], sale: { requestId: string }) => boolean} */

@@ -13,6 +13,7 @@ import { counted, covers, ONE, sharesOf, stepOf, stepsLeft } from "./shares.js";
 /** `DenialReason` of the contract. */
 const OVER_LIMIT = 1;
 const ALREADY_VISITED = 3;
+const SITE_NOT_ALLOWED = 5;
 const ID_NOT_ACCEPTED = 9;
 
 /**
@@ -64,6 +65,7 @@ export function decide({ product, orLess, exception, lines: asked }, state, cust
   const denials = [
     isRefused && customer.memory?.told?.isBlocked && ID_NOT_ACCEPTED,
     !hasVerdict && rule && denialBy(rule, state, customer.reading),
+    isRefused && customer.memory?.told?.isElsewhere && SITE_NOT_ALLOWED,
     !isLifted && shares.some(({ limit, left }) => limit.sales > 0 && left < ONE) && ALREADY_VISITED,
     (isBeyond("left") || (!isLifted && lines.length === 0 && remaining === 0)) && OVER_LIMIT,
   ];

@@ -188,6 +188,7 @@
  * @property {string} [holderClass]
  * @property {number} [members]
  * @property {boolean} isBlocked The card was not valid.
+ * @property {boolean} [isElsewhere] The holder must buy at another site.
  * @property {Allowance[]} standings Its allowances.
  * @property {Remembered[]} counted The sales of this till as the answer has counted them.
  * @property {string[]} [undone] The request ids of those that the ledger had recorded, and no longer counted.

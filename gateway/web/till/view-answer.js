@@ -41,6 +41,7 @@ const { className, customerName, day, denialText, html, named, productName, quan
 /** `CardUse` and `DenialDetail` of the contract. */
 const CARDS_REQUIRED = 2;
 const NOT_ENTITLED = 1;
+const NOT_OWN_SITE = 3;
 
 /** A larger ration is shown as a number only. */
 const BOXES_MAX = 10;
@@ -197,7 +198,7 @@ function visitScreen(state, customer) {
   // A mistyped ID is usually that of somebody who is not registered.
   const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;
   const advice = reading.checkDigitFits ? mayBeMistyped && words.ration.checkId : words.readAgain;
-  const details = [next && words.nextTime(day(msOf(next))), advice];
+  const details = [next && words.nextTime(day(msOf(next))), advice, detail === NOT_OWN_SITE && words.ration.whichSite];
   const limits = hasBasket(state) && standings(state, sharesOf(state, customer));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
 }

@@ -19,9 +19,11 @@ import { words } from "./words.js";
 
 /** `DenialReason` and `DenialDetail` of the contract. */
 const OVER_LIMIT = 1;
+const SITE_NOT_ALLOWED = 5;
 const ID_NOT_ACCEPTED = 9;
 const NOT_ENTITLED = 1;
 const CARD_NOT_VALID = 2;
+const NOT_OWN_SITE = 3;
 
 /** What is left of a limit is shown to a thousandth, rounded down. */
 const SHOWN_DECIMALS = 3;
@@ -32,7 +34,7 @@ const SHOWN_DECIMALS = 3;
  * @param {Basket} basket
  * @returns {Screen}
  */
-export function basketOffered(state, { answer, reading, unsure }, basket) {
+export function basketOffered(state, { answer, reading, unsure, memory }, basket) {
   const { remaining, most, denial, fault, bought } = basket;
   const isPaper = answer.kind === "unanswered";
   const rows = rowsOf(state);
@@ -45,7 +47,11 @@ export function basketOffered(state, { answer, reading, unsure }, basket) {
   const known = basket.toldAtMs ? words.recalled(day(basket.toldAtMs)) : words.ration.onlyThisTill;
   const asked = rows.filter((row) => row.isActive || basket.lines.some((line) => line.product === row.product.id));
   const isBeyond = denial === OVER_LIMIT && asked.some((row) => row.left);
-  const detail = denial === ID_NOT_ACCEPTED ? CARD_NOT_VALID : denial === OVER_LIMIT && !basket.isEntitled ? NOT_ENTITLED : 0;
+  const detail = {
+    [ID_NOT_ACCEPTED]: CARD_NOT_VALID,
+    [SITE_NOT_ALLOWED]: memory?.told?.isElsewhere ? NOT_OWN_SITE : 0,
+    [OVER_LIMIT]: basket.isEntitled ? 0 : NOT_ENTITLED,
+  }[denial];
   const [headline, ...details] = [
     isBeyond ? words.ration.beyondRation : denial && denialText({ reason: denial, detail }),
     !reading.checkDigitFits && !unsure && words.readAgain,

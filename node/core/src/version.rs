@@ -278,6 +278,9 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
 }
 
 fn program_since(program: &Program) -> ClusterVersion {
+    if program.requires_own_sites() {
+        return ClusterVersion::EIGHTH;
+    }
     if program.is_extended() {
         return ClusterVersion::FIFTH;
     }

@@ -1,6 +1,7 @@
 //! Programs in the operators' contract: [`admin::Program`] from and to [`Program`].
 
 mod parts;
+mod supplement;
 
 use jiff::civil::Date;
 use thiserror::Error;
@@ -24,8 +25,21 @@ pub struct FieldError {
 impl TryFrom<admin::Program> for Program {
     type Error = FieldError;
 
-    /// Reads and checks a program. Its version is 0: the system shard assigns it.
+    /// As [`Program::from_contract`], for a program without a supplement.
     fn try_from(program: admin::Program) -> Result<Self, FieldError> {
+        Self::from_contract(program, None)
+    }
+}
+
+impl Program {
+    /// Reads and checks a program. Its version is 0: the system shard assigns it.
+    ///
+    /// # Errors
+    /// Names the field that is wrong.
+    pub fn from_contract(
+        program: admin::Program,
+        supplement: Option<&admin::ProgramSupplement>,
+    ) -> Result<Self, FieldError> {
         let products = program.products.into_iter().enumerate();
         let products = products.map(|(index, product)| {
             parts::read_product(&Field(format!("program.products[{index}]")), product)
@@ -34,7 +48,7 @@ impl TryFrom<admin::Program> for Program {
         let holidays = program.holidays.iter();
         let schemes = program.id_schemes.iter();
         let rules = program.rules.into_iter().enumerate();
-        let draft = ProgramDraft {
+        let mut draft = ProgramDraft {
             id: field.parse("id", &program.id)?,
             version: 0,
             time_zone: program.time_zone,
@@ -63,6 +77,9 @@ impl TryFrom<admin::Program> for Program {
             languages: program.languages.into_iter().map(Into::into).collect(),
             icon: optional(program.icon),
         };
+        if let Some(supplement) = supplement {
+            supplement::add(supplement, &program.id, &mut draft.rules)?;
+        }
         Self::new(draft).map_err(|why| FieldError {
             field: field.0,
             why: why.to_string(),
@@ -71,6 +88,7 @@ impl TryFrom<admin::Program> for Program {
 }
 
 impl From<&Program> for admin::Program {
+    /// Leaves out the [supplement](Program::supplement).
     fn from(program: &Program) -> Self {
         let products = program.products().iter().map(parts::write_product);
         Self {
@@ -209,6 +227,7 @@ fn read_rule(field: &Field, rule: admin::RuleVersion) -> Result<Rule, FieldError
                 parts::read_limit(&Field(format!("{}.allow[{index}]", field.0)), limit)
             })
             .collect::<Result<_, _>>()?,
+        own_site: None,
     })
 }
 
@@ -387,6 +406,55 @@ mod tests {
         assert_eq!(admin::Program::from(&read), program());
         let bytes = encoding::encode(&read);
         assert_eq!(encoding::decode("program", &bytes), Ok(read));
+    }
+
+    fn supplement() -> admin::ProgramSupplement {
+        let own_site = admin::OwnSite {
+            classes: vec!["other".to_owned()],
+            except_site_types: vec!["12".to_owned()],
+            except_grounds: Vec::new(),
+        };
+        admin::ProgramSupplement {
+            program: "mask".to_owned(),
+            rules: vec![admin::RuleSupplement {
+                rule: "rolling".to_owned(),
+                own_site: Some(own_site),
+            }],
+        }
+    }
+
+    #[test]
+    fn a_supplement_is_the_same_after_conversion_and_encoding() {
+        assert_eq!(Program::try_from(program()).unwrap().supplement(), None);
+        let read = Program::from_contract(program(), Some(&supplement())).unwrap();
+        assert!(read.is_extended());
+        assert_eq!(admin::Program::from(&read), program());
+        assert_eq!(read.supplement(), Some(supplement()));
+        let bytes = encoding::encode(&read);
+        assert_eq!(encoding::decode("program", &bytes), Ok(read));
+    }
+
+    #[test]
+    fn a_supplement_that_does_not_fit_is_refused() {
+        type Break = fn(&mut admin::ProgramSupplement);
+        let cases: [(Break, &str); 4] = [
+            (|it| it.program.clear(), "supplement.program"),
+            (|it| it.rules[0].rule.push('x'), "supplement.rules[0].rule"),
+            (
+                |it| it.rules.push(it.rules[0].clone()),
+                "supplement.rules[1].rule",
+            ),
+            (
+                |it| it.rules[0].own_site.as_mut().unwrap().except_site_types[0].clear(),
+                "supplement.rules[0].own_site.except_site_types",
+            ),
+        ];
+        for (break_it, field) in cases {
+            let mut supplement = supplement();
+            break_it(&mut supplement);
+            let error = Program::from_contract(program(), Some(&supplement)).unwrap_err();
+            assert_eq!(error.field, field);
+        }
     }
 
     #[test]

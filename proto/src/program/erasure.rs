@@ -71,6 +71,7 @@ impl Program {
             proxies: Vec::new(),
             birth_year_limits: Vec::new(),
             allow: Vec::new(),
+            own_site: None,
             ..self.rules()[0].clone()
         };
         let rest = Self::new(ProgramDraft {

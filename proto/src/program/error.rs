@@ -260,6 +260,33 @@ pub enum RuleError {
     /// Both forms of a rotation.
     #[error("a rotation has either `days` or `dates`")]
     Rotation,
+    /// The clause about the holder's site is not valid.
+    #[error("`own_site`: {0}")]
+    OwnSite(OwnSiteError),
+}
+
+/// Why the clause `own_site` of a rule is not valid.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[non_exhaustive]
+pub enum OwnSiteError {
+    /// A list has an item twice.
+    #[error("a class, a site type or a ground is listed twice")]
+    Twice,
+    /// The program has no such class.
+    #[error("{class} is not among the program's classes")]
+    UnknownClass {
+        /// The class.
+        class: ClassId,
+    },
+    /// Too many grounds.
+    #[error("at most {} grounds can be listed", limits::EXCEPTIONS_MAX)]
+    GroundCount,
+    /// The program has no such exception.
+    #[error("{ground} is not among the program's exceptions")]
+    UnknownGround {
+        /// The ground.
+        ground: GroundId,
+    },
 }
 
 /// Why an entry of a rule's list `allow` is not valid.

@@ -224,6 +224,7 @@ pub(super) fn uses_a_later_key(draft: &ProgramDraft) -> bool {
     });
     let in_rules = rules.iter().any(|rule| {
         !rule.allow.is_empty()
+            || rule.own_site.is_some()
             || rule
                 .rotation
                 .is_some_and(|rotation| rotation.dates.is_some())

@@ -3,7 +3,7 @@
 use jiff::{ToSpan as _, civil::Date};
 use minicbor::{Decode, Encode};
 
-use super::Limit;
+use super::{Limit, OwnSite};
 use crate::{
     encoding::added_list,
     ids::{GroundId, RuleId, SiteType},
@@ -55,6 +55,9 @@ pub struct Rule {
     /// [`Rule::limits`].
     #[cbor(n(13), with = "added_list", has_nil)]
     pub allow: Vec<Limit>,
+    /// `None`: holders may buy at any site that may sell.
+    #[n(14)]
+    pub own_site: Option<OwnSite>,
 }
 
 /// Whether a rule is enforced.

@@ -27,6 +27,7 @@ pub fn rule(id: &str, effective_from_ms: i64, limit: u32) -> Rule {
         state: RuleState::Active,
         closed: false,
         allow: Vec::new(),
+        own_site: None,
     }
 }
 

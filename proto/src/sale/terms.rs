@@ -161,6 +161,8 @@ closed_enum! {
         NotEntitled = "this holder has no ration of this product",
         /// The card was blocked, or the program requires one and none was shown.
         CardNotValid = "a valid card is required",
+        /// The rule ties the holder to another site.
+        NotOwnSite = "this holder must buy at their own site",
     }
 }
 

@@ -14,11 +14,14 @@ const [machine, clock, rule, memory, books, ids] = await Promise.all(
 );
 
 /** `DenialReason` of the contract. */
-const REASONS = [null, "OVER_LIMIT", "NOT_YOUR_DAY", "ALREADY_VISITED", "PROGRAM_CLOSED"];
+const REASONS = [null, "OVER_LIMIT", "NOT_YOUR_DAY", "ALREADY_VISITED", "PROGRAM_CLOSED", "SITE_TYPE_NOT_ALLOWED"];
+/** `DenialDetail` of the contract. */
+const NOT_OWN_SITE = 3;
 
 /** Reads times and reasons as the till gets them from a gateway. */
 function asMessage(_, value) {
   if (/^\d{4}-\d\d-\d\dT/.test(value)) return { seconds: Date.parse(value) / 1000, nanos: 0 };
+  if (value === "DENIAL_DETAIL_NOT_OWN_SITE") return NOT_OWN_SITE;
   return /^DENIAL_REASON_/.test(value) ? REASONS.indexOf(value.replace("DENIAL_REASON_", "")) : value;
 }
 

@@ -113,3 +113,20 @@ test("a change of the rule in force can start later, as a new rule", async () =>
   await apply("From 2026-03-21 06:00", 4);
   assert.deepEqual(["2026-03-21T05:59", "2026-03-21T06:00"].map(litresAt), ["15", "20"]);
 });
+
+test("a rule that ties holders to their shop is tried on an example, and applied whole", async () => {
+  await says("the cluster has this program");
+  const { version } = quorate("admin", "program", "show", PROGRAM);
+  const editor = page.locator("#yaml");
+  const text = await editor.inputValue();
+  const indent = text.match(/^( *)- id: .*\n +from:/m)[1];
+  const rule = "{id: tied, from: 2026-12-01T00:00, largest_sale: 20, allow: [{amount: 20, per: week}], own_site: required}";
+  await editor.fill(`${text.trimEnd()}\n${indent}- ${rule}\n`);
+  await row("at another site than their own").waitFor();
+  const example = page.locator("li.example").first();
+  await example.locator("input[type=datetime-local]").fill("2026-12-02T10:00");
+  await example.locator("select", { hasText: "Another one" }).selectOption("other");
+  await example.getByText("The holder had to buy at their own shop.").waitFor();
+  await apply("at another site than their own", version + 1);
+  assert.equal(quorate("admin", "program", "show", PROGRAM).supplement.rules[0].rule, "tied");
+});

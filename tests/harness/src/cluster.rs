@@ -430,7 +430,7 @@ impl Cluster {
             ..admin::Program::default()
         };
         let founder = self.founder()?;
-        founder.apply_program(&program).await?;
+        founder.apply_program(&program.try_into()?).await?;
         founder.import_sites(&SITES.map(site)).await?;
         for site in SITES {
             founder.enrol(&self.identity_at(site)).await?;

@@ -30,7 +30,14 @@ pub fn with_shadows(current: &Program, wanted: &Program) -> Result<Program, Fail
     }
     let lacks_class = wanted.classes().iter().any(|it| !current.has_class(*it));
     let lacks_product = wanted.product_ids().any(|it| !current.has_product(it));
+    let lacks_ground = wanted
+        .exceptions()
+        .iter()
+        .any(|it| current.exception(it.ground).is_none());
     build(draft).map_err(|failure| {
+        if wanted.requires_own_sites() && (lacks_class || lacks_ground) {
+            return failure.next("`shadow` only adds rules; to add a class or an exception too, give the new rule `state: shadow` and `apply` the file");
+        }
         if !wanted.lists_limits() || !(lacks_class || lacks_product) {
             return failure;
         }

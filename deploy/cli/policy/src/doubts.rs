@@ -98,6 +98,7 @@ fn of_rule(program: &Program, rule: &Rule, earlier: &[Rule]) -> Vec<Remark> {
         doubts.extend(allow::of_rule(program, rule));
     }
     doubts.extend(site_types(program, rule));
+    doubts.extend(own_site(rule));
     doubts.extend(notes(rule));
     doubts.extend(births::of_rule(program, rule));
     doubts.extend(days::of_rule(program, rule));
@@ -180,19 +181,39 @@ fn largest_sale(rule: &Rule) -> Option<Remark> {
 /// A type that the program names in some language is meant.
 fn site_types(program: &Program, rule: &Rule) -> impl Iterator<Item = Remark> {
     let usual = [SiteType::PHARMACY, SiteType::POST_OFFICE, SiteType::MART];
-    let listed = rule.site_types.iter().enumerate();
+    let exempt = rule.own_site.iter().flat_map(|it| &it.except_site_types);
+    let exempt = exempt
+        .enumerate()
+        .map(|it| ("own_site.except_site_types", it));
+    let listed = rule
+        .site_types
+        .iter()
+        .enumerate()
+        .map(|it| ("site_types", it));
     let is_named = |site_type: &SiteType| {
         let mut languages = program.languages().iter();
         languages.any(|names| names.site_types.contains_key(&site_type.to_string()))
     };
-    let unknown = listed.filter(move |(_, it)| !usual.contains(it) && !is_named(it));
-    unknown.map(|(index, unknown)| {
+    let unknown = listed
+        .chain(exempt)
+        .filter(move |(_, (_, it))| !usual.contains(it) && !is_named(it));
+    unknown.map(|(key, (index, unknown))| {
         let message = format!(
             "the site type {unknown} is none of 01 (pharmacies), 02 (post offices) and 03 (marts); only sites that are imported \
              with it match"
         );
-        Remark::new(format!("site_types.{index}"), message)
+        Remark::new(format!("{key}.{index}"), message)
     })
+}
+
+/// `except_site_types` does not add to the types that may sell.
+fn own_site(rule: &Rule) -> Option<Remark> {
+    let mut exempt = rule.own_site.as_ref()?.except_site_types.iter();
+    let barred = exempt.find(|it| !rule.site_types.is_empty() && !rule.site_types.contains(it))?;
+    let message = format!(
+        "`site_types` lacks {barred}, so such sites may sell to nobody, despite `except_site_types`"
+    );
+    Some(Remark::new("own_site.except_site_types", message))
 }
 
 /// The doubt about a clause that needs what the IDs of some schemes do not give.

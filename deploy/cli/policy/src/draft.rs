@@ -9,7 +9,7 @@ use quorate_proto::{
     ids::{GroundId, ProgramId, RuleId, SiteType},
     limits::LABEL_BYTES_MAX,
     program::{
-        BirthYearLimit, BirthYears, Digits, Limit, ProgramDraft, ProxyGround, Rotation,
+        BirthYearLimit, BirthYears, Digits, Limit, OwnSite, ProgramDraft, ProxyGround, Rotation,
         RotationDates, RotationDigit, Rule, RuleState, WindowKind,
     },
     text::composed,
@@ -18,6 +18,8 @@ use quorate_proto::{
 use crate::{
     allow, goods, holders, languages,
     lines::Lines,
+    name_or::NameOr,
+    own_site,
     remark::Remark,
     schema::{
         DaysEntry, DigitEntry, ProgramFile, ProxyDay, RotationDatesEntry, RotationEntry, RuleEntry,
@@ -69,7 +71,8 @@ pub(super) fn draft(file: &ProgramFile, lines: &Lines) -> Result<Drafted, Remark
         own.extend(not_inherited(entry, &file.rules[..index], is_written));
         let start = start(&entry.from, &zone, &mut own).map_err(in_rule)?;
         let allow = allow::limits(entry, &is_written, &mut own).map_err(in_rule)?;
-        rules.push(rule(entry, start.written_ms, allow, &mut own).map_err(in_rule)?);
+        let own_site = own_site::read(entry, is_written).map_err(in_rule)?;
+        rules.push(rule(entry, start.written_ms, allow, own_site, &mut own).map_err(in_rule)?);
         starts.push(start);
         doubts.extend(own.into_iter().map(in_rule));
     }
@@ -127,6 +130,7 @@ fn rule(
     entry: &RuleEntry,
     from_ms: i64,
     allow: Vec<Limit>,
+    own_site: Option<OwnSite>,
     doubts: &mut Vec<Remark>,
 ) -> Result<Rule, Remark> {
     let needed = |key: &str| Remark::new(key, format!("`{key}` is missing"));
@@ -183,6 +187,7 @@ fn rule(
         },
         closed: entry.closed,
         allow,
+        own_site,
     })
 }
 
@@ -240,7 +245,16 @@ fn not_inherited(
         );
         Remark::new(key, message)
     });
-    remarks.collect()
+    let mut remarks: Vec<_> = remarks.collect();
+    let is_required = |own: &NameOr<_>| !matches!(own, NameOr::Name(name) if name == "none");
+    if entry.own_site.is_none() && before.own_site.as_ref().is_some_and(is_required) {
+        let message = format!(
+            "it does not inherit the `own_site` of rule {}, so holders may buy at any site; repeat it, or write `own_site: none`",
+            before.id
+        );
+        remarks.push(Remark::new("own_site", message));
+    }
+    remarks
 }
 
 impl DaysEntry {

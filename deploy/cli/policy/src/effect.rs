@@ -8,6 +8,7 @@
 mod conditions;
 mod days;
 mod holders;
+mod own_site;
 mod rations;
 mod side;
 #[cfg(test)]
@@ -79,6 +80,8 @@ enum Topic {
     },
     LargestSale,
     SiteTypes(Vec<SiteType>),
+    /// Sales to holders of these classes at another site than their own.
+    OwnSite(Vec<ClassId>),
     Proxy {
         ground: GroundId,
         born: Vec<Born>,

@@ -21,6 +21,7 @@ mod in_file;
 mod languages;
 mod lines;
 mod name_or;
+mod own_site;
 mod remark;
 mod schema;
 pub mod shipped;
@@ -76,3 +77,6 @@ mod shipped_tests;
 
 #[cfg(test)]
 mod allow_tests;
+
+#[cfg(test)]
+mod own_site_tests;

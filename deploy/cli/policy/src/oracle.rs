@@ -89,6 +89,7 @@ fn explain(program: &Program, case: &Case, hour: i8) -> ledger::Explanation {
             id_digit: Some(3),
         },
         site_type: SiteType::try_from(case.site_type).unwrap(),
+        is_elsewhere: false,
         proxy: None,
         lines: vec![std::num::NonZeroU32::new(case.quantity).unwrap().into()],
         or_less: false,
@@ -240,6 +241,7 @@ fn proxies_and_their_day() {
                 id_digit: None,
             },
             site_type: SiteType::PHARMACY,
+            is_elsewhere: false,
             proxy: Some(Proxy {
                 ground: ground.parse().unwrap(),
                 buyer: buyer.map(|year| Claims {

@@ -2,7 +2,7 @@
 
 use std::{fmt, path::Path};
 
-use quorate_proto::program::{LimitError, ProgramDraft, ProgramError, RuleError};
+use quorate_proto::program::{LimitError, OwnSiteError, ProgramDraft, ProgramError, RuleError};
 use serde::Serialize;
 
 use crate::text::listed;
@@ -86,6 +86,14 @@ impl Remark {
                 error: RuleError::Entry { error, .. },
                 ..
             } => advice_on_entry(error, draft),
+            ProgramError::Rule {
+                error: RuleError::OwnSite(OwnSiteError::UnknownClass { class }),
+                ..
+            } => advice_on_entry(LimitError::UnknownClass { class }, draft),
+            ProgramError::Rule {
+                error: RuleError::OwnSite(OwnSiteError::UnknownGround { .. }),
+                ..
+            } => "; list it under `exceptions`".to_owned(),
             _ => String::new(),
         };
         Self::new(key, format!("{error}{advice}"))
@@ -122,6 +130,9 @@ fn key_of(error: RuleError) -> String {
         RuleError::Window => "window",
         RuleError::BirthYearLimits => "limits",
         RuleError::SiteTypes => "site_types",
+        RuleError::OwnSite(OwnSiteError::UnknownClass { .. }) => "own_site.for",
+        RuleError::OwnSite(OwnSiteError::UnknownGround { .. }) => "own_site.except_grounds",
+        RuleError::OwnSite(_) => "own_site",
         RuleError::ProxyCount | RuleError::Proxy { .. } => "proxies",
     };
     key.to_owned()

@@ -194,6 +194,9 @@ pub(crate) struct RuleEntry {
     /// names. Default: all.
     #[serde(default)]
     pub(crate) site_types: Vec<String>,
+    /// Whether holders must buy at the site that the register names for them: "required", "none", or a section that says for whom and
+    /// with which exceptions. A holder without a site may buy anywhere. Needs cluster version 8. Default: none.
+    pub(crate) own_site: Option<NameOr<OwnSiteEntry>>,
     /// The grounds on which somebody may buy for another person, at most `PROXIES_MAX`. The sale counts against the
     /// recipient's ration. Default: nobody may.
     #[serde(default)]
@@ -207,6 +210,20 @@ pub(crate) struct RuleEntry {
     /// Whether all sales are denied from `from` on: a pause, or the end of the program.
     #[serde(default)]
     pub(crate) closed: bool,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct OwnSiteEntry {
+    /// The classes that must buy at their own site. Default: all holders.
+    #[serde(default, rename = "for")]
+    pub(crate) classes: Vec<String>,
+    /// The types of site that may sell to every holder, two digits each. Default: none.
+    #[serde(default)]
+    pub(crate) except_site_types: Vec<String>,
+    /// The grounds of the `exceptions` with which any site may sell. Default: none.
+    #[serde(default)]
+    pub(crate) except_grounds: Vec<String>,
 }
 
 #[derive(Debug, Deserialize)]

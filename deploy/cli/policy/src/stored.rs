@@ -5,7 +5,10 @@ use std::time::Duration;
 use quorate_client::{AdminClient, Operator};
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
-    admin::{self, GetProgramVersionRequest, ListProgramsRequest, ListProgramsResponse},
+    admin::{
+        self, GetProgramVersionRequest, ListProgramsRequest, ListProgramsResponse,
+        PutProgramRequest, PutProgramResponse, PutSupplementedProgramRequest,
+    },
     ids::ProgramId,
     program::Program,
     time::unix_ms,
@@ -29,7 +32,8 @@ impl Stored {
 
     /// Reads a gateway's list.
     pub fn of(listed: ListProgramsResponse) -> Result<Self, Failure> {
-        let programs = listed.programs.into_iter().map(read);
+        let programs = listed.programs.iter();
+        let programs = programs.map(|it| read(it.clone(), listed.supplement_of(&it.id)));
         Ok(Self {
             programs: programs.collect::<Result<_, Failure>>()?,
             default: listed.default_program.parse().ok(),
@@ -83,24 +87,65 @@ pub async fn earlier(
         version,
     };
     let answer = operator.call(request, AdminClient::get_program_version, time_limit);
-    read(answer.await?.program.ok_or_else(|| {
+    let answer = answer.await?;
+    let program = answer.program.ok_or_else(|| {
         Failure::usage(format!(
             "the cluster does not have version {version} of program {id}: it keeps a replaced version as long as the program's \
              sales, and none that was replaced before cluster version 6"
         ))
         .next("apply the file of that version")
-    })?)
+    })?;
+    read(program, answer.supplement.as_ref())
+}
+
+/// Sends `wanted` to a cluster that has `current`. A program without a supplement goes by the call that every release knows.
+pub async fn put(
+    (current, wanted): (Option<&Program>, &Program),
+    expected_version: u64,
+    immediate: bool,
+    operator: &Operator,
+    time_limit: Duration,
+) -> Result<PutProgramResponse, Failure> {
+    let request = PutProgramRequest {
+        program: Some(wanted.into()),
+        expected_version,
+        immediate,
+    };
+    if !needs_supplement(current, wanted) {
+        return Ok(operator
+            .change(request, AdminClient::put_program, time_limit)
+            .await?);
+    }
+    let mut supplemented = PutSupplementedProgramRequest::default();
+    (supplemented.request, supplemented.supplement) = (Some(request), wanted.supplement());
+    let method = AdminClient::put_supplemented_program;
+    Ok(operator.change(supplemented, method, time_limit).await?)
+}
+
+/// Whether only `PutSupplementedProgram` can replace `current` by `wanted`.
+pub fn needs_supplement(current: Option<&Program>, wanted: &Program) -> bool {
+    current
+        .into_iter()
+        .chain([wanted])
+        .any(|it| it.supplement().is_some())
 }
 
 /// The version of a program that a change would put; `None`: it is another kind of change, or this build cannot read it.
 pub fn proposed(change: &admin::PendingChange) -> Option<Program> {
     let is_version = !change.is_removed && !change.becomes_default;
-    read(change.program.clone().filter(|_| is_version)?).ok()
+    read(
+        change.program.clone().filter(|_| is_version)?,
+        change.supplement.as_ref(),
+    )
+    .ok()
 }
 
-fn read(program: admin::Program) -> Result<Program, Failure> {
+fn read(
+    program: admin::Program,
+    supplement: Option<&admin::ProgramSupplement>,
+) -> Result<Program, Failure> {
     let version = program.version;
-    let program = Program::try_from(program).map_err(|error| {
+    let program = Program::from_contract(program, supplement).map_err(|error| {
         Failure::unexpected(format!("cannot read the cluster's program: {error}"))
             .next("use a quorate of the gateway's version")
     })?;

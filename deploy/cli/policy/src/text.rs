@@ -141,6 +141,11 @@ fn section(program: &Program, rule: &Rule) -> Section {
         fact("proxy notes", notes.join("; ")),
         fact("proxy day", proxy_day),
     ]);
+    facts.extend(
+        rule.own_site
+            .iter()
+            .map(|it| fact("own site", crate::own_site::sentence(it))),
+    );
     if !rule.allow.is_empty() {
         facts.retain(|(_, value)| !value.is_empty());
     }

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use jiff::Timestamp;
 use quorate_proto::{
     admin::{self, rule_version::Window},
-    program::{Limit, Period, Program},
+    program::{Limit, OwnSite, Period, Program, Rule},
     v1::{self, id_check::Kind},
 };
 use serde_json::Value;
@@ -35,7 +35,7 @@ pub fn write(program: &Program) -> String {
         map([("ground", text(&it.ground)), ("lifts_limits", lifts)])
     });
     let rules = stored.rules.iter().zip(program.rules());
-    let rules = rules.map(|(message, it)| rule(program, message, &it.allow));
+    let rules = rules.map(|(message, it)| rule(program, message, it));
     let lines = block([
         ("id", text(&stored.id)),
         ("time_zone", text(&stored.time_zone)),
@@ -105,7 +105,7 @@ fn named<'a>(names: impl IntoIterator<Item = (&'a String, &'a String)>) -> Strin
     enclosed('{', pairs, '}')
 }
 
-fn rule(program: &Program, rule: &admin::RuleVersion, allow: &[Limit]) -> String {
+fn rule(program: &Program, rule: &admin::RuleVersion, checked: &Rule) -> String {
     let window = match rule.window.as_ref().filter(|_| rule.allow.is_empty()) {
         None => String::new(),
         Some(Window::CalendarWeek(_)) => "calendar-week".to_owned(),
@@ -144,11 +144,29 @@ fn rule(program: &Program, rule: &admin::RuleVersion, allow: &[Limit]) -> String
         ("largest_sale", positive(rule.sale_quantity_max)),
         ("window", window),
         ("visit", word(rule.single_visit, "single")),
-        ("allow", items(allow.iter().map(limit))),
+        ("allow", items(checked.allow.iter().map(limit))),
         ("rotation", optional(rule.rotation.as_ref().map(rotation))),
         ("site_types", texts(&rule.site_types)),
+        (
+            "own_site",
+            optional(checked.own_site.as_ref().map(own_site)),
+        ),
         ("proxies", items(proxies)),
         ("proxy_day", word(rule.proxy_either_day, "either")),
+    ])
+}
+
+fn own_site(own: &OwnSite) -> String {
+    fn names(ids: &[impl Display]) -> String {
+        texts(&Vec::from_iter(ids.iter().map(ToString::to_string)))
+    }
+    if *own == OwnSite::default() {
+        return "required".to_owned();
+    }
+    map([
+        ("for", names(&own.classes)),
+        ("except_site_types", names(&own.except_site_types)),
+        ("except_grounds", names(&own.except_grounds)),
     ])
 }
 

@@ -10,12 +10,14 @@ use quorate_common::{
     exit::{Exit, Failure},
 };
 use quorate_link::Env;
+use quorate_policy::stored;
 use quorate_proto::{
     admin::{
         self, ExpectArchiveRequest, FoundClusterRequest, GetStatusRequest, GetStatusResponse,
-        GetUpgradeRequest, PutProgramRequest, SetImportGuardsRequest,
+        GetUpgradeRequest, SetImportGuardsRequest,
     },
     limits::MASS_CHANGE_PERCENT_DEFAULT,
+    program::Program,
     v1::GetStockRequest,
 };
 
@@ -150,23 +152,24 @@ impl Founder {
     }
 
     /// Ends when every shard has the program. One that the cluster has already stays as it is.
-    pub async fn apply_program(&self, program: &admin::Program) -> Result<(), Failure> {
+    pub async fn apply_program(&self, program: &Program) -> Result<(), Failure> {
         self.until_done(|| async {
             let status = self.status().await?;
-            match status.programs.iter().find(|it| it.program == program.id) {
+            match status
+                .programs
+                .iter()
+                .find(|it| it.program == program.id().as_str())
+            {
                 Some(known) if known.shards_current == known.shards_total => return Ok(()),
                 Some(_) => {}
                 None => {
-                    let request = PutProgramRequest {
-                        program: Some(program.clone()),
-                        ..PutProgramRequest::default()
-                    };
-                    self.operator
-                        .change(request, AdminClient::put_program, self.time_limit)
-                        .await?;
+                    stored::put((None, program), 0, false, &self.operator, self.time_limit).await?;
                 }
             }
-            Err(not_yet(format!("some shards lack program {}", program.id)))
+            Err(not_yet(format!(
+                "some shards lack program {}",
+                program.id()
+            )))
         })
         .await
     }

@@ -162,7 +162,7 @@ async fn fill(
         let program = quorate_policy::load(&path)?;
         languages = program.languages().to_vec();
         let name = format!("applying program {}", program.id());
-        step(&name, founder.apply_program(&(&program).into()), output).await?;
+        step(&name, founder.apply_program(&program), output).await?;
         if let Some(register) = FirstDay::read(&dir.path(""))?.register {
             let name = format!("importing {}", register.file.display());
             let rows = step(&name, register.import(&program, operator), output).await?;

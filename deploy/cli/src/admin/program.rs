@@ -199,7 +199,7 @@ pub(crate) async fn run(
 fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
     let file = ProgramInFile::load(file)?;
     let (program, warnings) = (file.program(), Warnings::show(file.warnings(), output));
-    let result = warnings.added_to(json::value(&admin::Program::from(program)));
+    let result = warnings.added_to(to_json(program));
     output.print(&result, |painter| {
         let rules = counted(program.rules().len(), "rule");
         let headline = format!("{} is valid: {rules}", program.id());
@@ -353,8 +353,17 @@ async fn list(context: &CliContext) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
+/// The program as the contract has it, with its supplement if it has one.
+fn to_json(program: &Program) -> serde_json::Value {
+    let mut result = json::value(&admin::Program::from(program));
+    if let Some(supplement) = program.supplement() {
+        result["supplement"] = json::value(&supplement);
+    }
+    result
+}
+
 fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
-    output.print_message(&admin::Program::from(program), |painter| {
+    output.print(&to_json(program), |painter| {
         let sections = text::sections(program).into_iter();
         let texts = sections.map(|section| {
             let name = painter.paint(Style::Strong, &section.name);
@@ -369,7 +378,7 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
 
 fn show_file(program: &Program, output: Output) -> Result<Exit, Failure> {
     let text = yaml::write(program);
-    let mut result = json::value(&admin::Program::from(program));
+    let mut result = to_json(program);
     result["yaml"] = text.as_str().into();
     output.print(&result, |_| text)?;
     Ok(Exit::Ok)

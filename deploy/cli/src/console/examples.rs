@@ -37,6 +37,9 @@ struct Example {
     birth_year: String,
     id_digit: String,
     site_type: String,
+    /// "other": the register names another site for the holder.
+    #[serde(default)]
+    site: String,
     /// Empty: none.
     exception: String,
     /// The further lines of a basket.
@@ -146,6 +149,7 @@ impl Example {
                 id_digit: id_digit.filter(|_| has_digit),
             },
             site_type: SiteType::parse(&self.site_type).map_err(|error| error.to_string())?,
+            is_elsewhere: self.site == "other",
             proxy: None,
             lines,
             or_less: false,

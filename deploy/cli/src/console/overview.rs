@@ -85,7 +85,10 @@ impl Desk {
             join_all(admission),
         );
         let listed = programs?;
-        let programs = listed.programs;
+        let read = |it: &admin::Program| {
+            Program::from_contract(it.clone(), listed.supplement_of(&it.id)).ok()
+        };
+        let programs: Vec<_> = listed.programs.iter().filter_map(read).collect();
         let changes = changes?;
         let pending = changes.changes.iter();
         let pending = pending.map(|change| with_differences(change, &programs));
@@ -95,10 +98,8 @@ impl Desk {
         let admission = admission.iter().flatten().map(json::value);
         let status = status?;
         let (ca_pem, cert_pem) = (&self.certificate.ca_pem, &self.certificate.cert_pem);
-        let is_extended = |it: &&admin::Program| {
-            Program::try_from((*it).clone()).is_ok_and(|it| it.is_extended())
-        };
-        let extended: Vec<_> = programs.iter().filter(is_extended).collect();
+        let extended = programs.iter().filter(|it| it.is_extended());
+        let extended: Vec<_> = extended.map(admin::Program::from).collect();
         let default = extended.iter().find(|it| it.id == listed.default_program);
         Ok(json!({
             "status": json::value(&status),
@@ -122,27 +123,24 @@ impl Desk {
 }
 
 /// A program and each of its rules, as `quorate admin program` shows them.
-fn rules(program: &admin::Program) -> Vec<Value> {
-    let parsed = Program::try_from(program.clone());
-    let sections = parsed.iter().flat_map(text::sections);
+fn rules(program: &Program) -> Vec<Value> {
+    let sections = text::sections(program).into_iter();
     sections
         .map(|section| json!({ "name": section.name, "facts": section.facts }))
         .collect()
 }
 
 /// A change that awaits approval, as lines that say what it would change.
-fn with_differences(change: &PendingChange, programs: &[admin::Program]) -> Value {
+fn with_differences(change: &PendingChange, programs: &[Program]) -> Value {
     let wanted = change.program.as_ref();
-    let wanted = wanted.and_then(|program| Program::try_from(program.clone()).ok());
+    let wanted =
+        wanted.and_then(|it| Program::from_contract(it.clone(), change.supplement.as_ref()).ok());
     let differences = wanted.as_ref().map(|wanted| {
         if change.is_removed {
             return vec![text::removal(wanted.id().as_str())];
         }
-        let current = programs
-            .iter()
-            .find(|program| program.id == wanted.id().as_str());
-        let current = current.and_then(|program| Program::try_from(program.clone()).ok());
-        text::differences(current.as_ref(), wanted)
+        let current = programs.iter().find(|program| program.id() == wanted.id());
+        text::differences(current, wanted)
     });
     json!({
         "number": change.number,
@@ -166,14 +164,13 @@ mod tests {
     fn a_pending_change_says_what_it_would_change() {
         let text = "id: mask\ntime_zone: Asia/Seoul\nid_schemes: [KR-RRN]\nrules:\n  \
                     - {id: a, from: 2020-03-09T00:00, limit: 2, largest_sale: 2, window: calendar-week}\n";
-        let read = |text: &str| {
-            let program = quorate_policy::parse(Path::new("p.yaml"), text).unwrap();
-            admin::Program::from(&program)
-        };
+        let read = |text: &str| quorate_policy::parse(Path::new("p.yaml"), text).unwrap();
+        let wanted = read(&text.replace("limit: 2", "own_site: required, limit: 3"));
         let change = PendingChange {
             number: 7,
             operator: "kim".to_owned(),
-            program: Some(read(&text.replace("limit: 2", "limit: 3"))),
+            program: Some((&wanted).into()),
+            supplement: wanted.supplement(),
             immediate: false,
             becomes_default: false,
             is_removed: false,
@@ -182,7 +179,10 @@ mod tests {
         assert_eq!(shown["program"], "mask");
         assert_eq!(
             shown["differences"],
-            json!(["~ rule a: limit \"2\" → \"3\""])
+            json!([
+                "~ rule a: limit \"2\" → \"3\"",
+                "~ rule a: own site \"\" → \"required\""
+            ])
         );
         let default = PendingChange {
             becomes_default: true,

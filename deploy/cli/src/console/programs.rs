@@ -145,6 +145,8 @@ fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64)
     let version = |program: &Program| {
         json!({
             "program": json::value(&admin::Program::from(program)),
+            "supplement": program.supplement().as_ref().map(json::value),
+            "needs_supplement": stored::needs_supplement(current, program),
             "differences": text::differences(current, program),
             "effect": Effect::of(current, program, now_ms).to_json(),
             "must_be_immediate": current.is_some_and(|it| must_be_immediate(it, program, now_ms)),

@@ -72,20 +72,21 @@ pub(crate) async fn id_schemes(
 ) -> Result<Option<ProgramSummary>, Failure> {
     let (operator, method) = (context.operator()?, AdminClient::list_programs);
     let listed = operator.call(ListProgramsRequest {}, method, context.time_limit);
-    let programs = match listed.await {
-        Ok(listed) => listed.programs,
+    let listed = match listed.await {
+        Ok(listed) => listed,
         // The command's own call says what is wrong.
         Err(AdminError::Rejected(_)) => return Ok(None),
         Err(error) => return Err(error.into()),
     };
-    let found = programs.into_iter().find(|it| it.id == program.as_str());
+    let found = listed.programs.iter().find(|it| it.id == program.as_str());
     Ok(found.map(|found| {
         let defined = found.id_scheme_definitions.iter().map(|it| &it.name);
         ProgramSummary {
             id: found.id.clone(),
             id_schemes: found.id_schemes.iter().chain(defined).cloned().collect(),
             id_scheme_definitions: found.id_scheme_definitions.clone(),
-            extended: Program::try_from(found).is_ok_and(|it| it.is_extended()),
+            extended: Program::from_contract(found.clone(), listed.supplement_of(&found.id))
+                .is_ok_and(|it| it.is_extended()),
             ..ProgramSummary::default()
         }
     }))

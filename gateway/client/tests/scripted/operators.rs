@@ -196,6 +196,13 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn put_supplemented_program(
+        &self,
+        _: Request<admin::PutSupplementedProgramRequest>,
+    ) -> Result<Response<admin::PutProgramResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn list_programs(
         &self,
         _: Request<admin::ListProgramsRequest>,

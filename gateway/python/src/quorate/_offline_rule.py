@@ -56,6 +56,8 @@ def _apply_ration(
     is_refused = any(it.is_refusal for it in bounds)
     if is_refused and customer.answer.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
         return replace(granted, reason="ID_SCHEME_NOT_ACCEPTED", detail="CARD_NOT_VALID")
+    if is_refused and customer.answer.detail == ration.DENIAL_DETAIL_NOT_OWN_SITE:
+        return replace(granted, reason="SITE_TYPE_NOT_ALLOWED", detail="NOT_OWN_SITE")
     is_lifted = any(it.lifts_limits and it.ground == order.exception for it in program.exceptions)
     binding = [] if is_lifted else bounds
     lines = (_as_much_as_fits(order.lines[0], program, period, binding),) if order.or_less else order.lines

@@ -48,7 +48,7 @@ class Decision:
     verdict: ration.Verdict | None = field(default=None, repr=False)
     """The ledger's answer, with the limit and the earlier purchases. `None`: the terminal decided without a gateway."""
     detail: str | None = None
-    """Says more than `reason`, such as "NOT_ENTITLED" or "CARD_NOT_VALID"."""
+    """Says more than `reason`, such as "NOT_ENTITLED", "CARD_NOT_VALID" or "NOT_OWN_SITE"."""
     lines: tuple[Line, ...] = ()
     """What is granted, what was asked for if it is denied, or what was handed over if it is "SETTLED". With `or_less`, hand over
     no more than is granted."""

@@ -104,17 +104,16 @@ fn pending(pending: &cluster::PendingChange, map: &ShardMap) -> PendingChange {
     let (program, immediate) = match &pending.change {
         ProtectedChange::Program {
             program, immediate, ..
-        } => (Some(Program::from(program)), *immediate),
+        } => (Some(program), *immediate),
         ProtectedChange::DefaultProgram { program }
-        | ProtectedChange::RemoveProgram { program } => {
-            (map.program(program).map(Program::from), false)
-        }
+        | ProtectedChange::RemoveProgram { program } => (map.program(program), false),
         ProtectedChange::RequireApproval { .. } => (None, false),
     };
     PendingChange {
         number: pending.number,
         operator: actor::name(&pending.operator).to_owned(),
-        program,
+        program: program.map(Program::from),
+        supplement: program.and_then(quorate_proto::program::Program::supplement),
         immediate,
         is_removed: matches!(pending.change, ProtectedChange::RemoveProgram { .. }),
         becomes_default: matches!(pending.change, ProtectedChange::DefaultProgram { .. }),

@@ -26,10 +26,34 @@ use tonic::Status;
 use super::{Admitted, awaited, changes};
 use crate::limits;
 
+/// What the audit log says that a request is about.
+pub(super) fn subject(request: Option<&PutProgramRequest>) -> String {
+    let program = request.and_then(|it| it.program.as_ref());
+    format!("program {}", program.map_or("", |it| &it.id))
+}
+
+/// As [`put`], for a caller that may not know supplements, and would drop the stored one without noticing.
+pub(super) async fn put_plain(
+    shared: &Shared,
+    request: PutProgramRequest,
+    admitted: &Admitted,
+) -> Result<PutProgramResponse, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    let id = request.program.as_ref().and_then(|it| it.id.parse().ok());
+    let stored = id.and_then(|id| map.program(&id));
+    if stored.and_then(Program::supplement).is_some() {
+        let why = "the stored program has `own_site`, which this call would drop: use a quorate of the gateway's version, or \
+                   the call PutSupplementedProgram";
+        return Err(errors::invalid("program", why));
+    }
+    put(shared, request, None, admitted).await
+}
+
 /// Adds a program or its next version.
 pub(super) async fn put(
     shared: &Shared,
     request: PutProgramRequest,
+    supplement: Option<&admin::ProgramSupplement>,
     admitted: &Admitted,
 ) -> Result<PutProgramResponse, Status> {
     let mut program = request
@@ -51,7 +75,7 @@ pub(super) async fn put(
         // A client that does not know the field must not shorten the period.
         program.erase_after_days = stored.and_then(Program::erase_after_days).map(u32::from);
     }
-    let mut program = Program::try_from(program)
+    let mut program = Program::from_contract(program, supplement)
         .map_err(|error| errors::invalid(&error.field, error.to_string()))?;
     if let Some(stored) = stored {
         program = program.without_rules_dropped_from(stored, shared.env().unix_ms());
@@ -169,6 +193,11 @@ pub(super) async fn decide(
 pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
     ListProgramsResponse {
         programs: map.programs().iter().map(admin::Program::from).collect(),
+        supplements: map
+            .programs()
+            .iter()
+            .filter_map(Program::supplement)
+            .collect(),
         default_program: default_id(map),
         sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
         removed_programs: map
@@ -190,6 +219,7 @@ pub(super) async fn version(
     let (present, version) = (parse::program(map, &request.program)?, request.version);
     let response = |program: Option<&Program>| admin::GetProgramVersionResponse {
         program: program.map(admin::Program::from),
+        supplement: program.and_then(Program::supplement),
     };
     if version == present.version() {
         return Ok(response(Some(present)));

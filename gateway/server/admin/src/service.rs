@@ -255,12 +255,21 @@ impl Admin for AdminService {
         &self,
         request: Request<admin::PutProgramRequest>,
     ) -> Reply<admin::PutProgramResponse> {
-        let subject = |it: &admin::PutProgramRequest| {
-            let id = it.program.as_ref().map(|program| &*program.id);
-            format!("program {}", id.unwrap_or_default())
-        };
+        let subject = |it: &admin::PutProgramRequest| program::subject(Some(it));
         let (request, admitted) = self.audited(request, subject).await?;
-        let response = program::put(&self.shared, request, &admitted).await?;
+        let response = program::put_plain(&self.shared, request, &admitted).await?;
+        Ok(Response::new(response))
+    }
+
+    async fn put_supplemented_program(
+        &self,
+        request: Request<admin::PutSupplementedProgramRequest>,
+    ) -> Reply<admin::PutProgramResponse> {
+        let subject =
+            |it: &admin::PutSupplementedProgramRequest| program::subject(it.request.as_ref());
+        let (put, admitted) = self.audited(request, subject).await?;
+        let (request, supplement) = (put.request.unwrap_or_default(), put.supplement.as_ref());
+        let response = program::put(&self.shared, request, supplement, &admitted).await?;
         Ok(Response::new(response))
     }
 

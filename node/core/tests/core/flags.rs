@@ -16,10 +16,10 @@ use crate::{
 };
 
 /// A product, its steps, those beyond the ration, and the reason.
-type Fault = (String, u32, u32, DenialReason, Option<DenialDetail>);
+pub(crate) type Fault = (String, u32, u32, DenialReason, Option<DenialDetail>);
 
 impl Shard {
-    fn faults(&mut self) -> Vec<Fault> {
+    pub(crate) fn faults(&mut self) -> Vec<Fault> {
         self.settle();
         let sold = TimeRange {
             from_ms: 0,

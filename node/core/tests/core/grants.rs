@@ -158,6 +158,7 @@ fn explain_counts_grants() {
         id_scheme: IdScheme::KrRrn,
         claims: CLAIMS,
         site_type: SiteType::PHARMACY,
+        is_elsewhere: false,
         proxy: None,
         lines: vec![sale_request(7, 2, 1).goods],
         or_less: false,

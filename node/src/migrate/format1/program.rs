@@ -78,6 +78,7 @@ fn rule(old: stored::Rule) -> Result<Rule, DecodeError> {
         },
         closed: old.closed,
         allow: Vec::new(),
+        own_site: None,
     })
 }
 

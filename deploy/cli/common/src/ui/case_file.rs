@@ -124,7 +124,10 @@ pub fn granted(program: &Program, answer: &GrantResponse, painter: Painter) -> S
 /// "yes", or why not and from when.
 fn may_buy(program: &Program, balance: &HolderBalance) -> String {
     if balance.decision() == Decision::Granted {
-        return "yes".to_owned();
+        return match &*balance.own_site_code {
+            "" => "yes".to_owned(),
+            site => format!("yes, at their own site {site}"),
+        };
     }
     let why = if balance.is_held {
         "the holder is on hold"

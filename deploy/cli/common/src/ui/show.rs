@@ -361,7 +361,7 @@ pub fn denials_in_words(counts: &[DenialCount]) -> String {
             DenialReason::NotYourDay => "not on their day",
             DenialReason::AlreadyVisited => "after their last visit was used",
             DenialReason::ProgramClosed => "while the program was closed",
-            DenialReason::SiteTypeNotAllowed => "at a type of site that may not sell",
+            DenialReason::SiteTypeNotAllowed => "at a site that may not sell to the holder",
             DenialReason::ProxyNotAllowed => "by somebody who may not buy for the holder",
             DenialReason::QuantityTooLarge => "above the largest sale",
             DenialReason::SiteSuspended => "at a suspended site",

@@ -10,7 +10,7 @@ use quorate_proto::{
 };
 
 use super::{
-    Change, Topic, holders,
+    Change, Topic, holders, own_site,
     side::{Side, site_types, switch},
 };
 use crate::text::{allow::with_unit, listed, options};
@@ -22,6 +22,7 @@ pub(super) fn changes<'i>(was: &Side<'i>, is: &Side<'i>) -> Result<Vec<Change>, 
     let sides = [was, is];
     let mut changes = Vec::from_iter(largest_sale(sides)?);
     changes.extend(sites(sides)?);
+    changes.extend(own_site::changes(sides));
     changes.extend(proxies(sides)?);
     changes.extend(buyers_day(sides));
     changes.extend(ids_and_cards(sides)?);

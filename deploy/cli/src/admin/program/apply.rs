@@ -8,9 +8,12 @@ use quorate_common::{
     exit::{Exit, Failure},
     ui::{json, output::Style, progress},
 };
-use quorate_policy::{Warning, stored::Stored};
+use quorate_policy::{
+    Warning,
+    stored::{self, Stored},
+};
 use quorate_proto::{
-    admin::{GetStatusRequest, ProgramStatus, PutProgramRequest},
+    admin::{GetStatusRequest, ProgramStatus},
     ids::ProgramId,
     program::Program,
 };
@@ -66,12 +69,14 @@ impl<'a> Put<'a> {
             let what = format!("program {id} is left as it was, because it would change at once");
             return Err(Failure::usage(what).next(advice));
         }
-        let request = PutProgramRequest {
-            program: Some(self.program.into()),
-            expected_version: self.expected_version,
-            immediate: self.immediate,
-        };
-        let put = operator.change(request, AdminClient::put_program, context.time_limit);
+        let versions = (before.find(id), self.program);
+        let put = stored::put(
+            versions,
+            self.expected_version,
+            self.immediate,
+            &operator,
+            context.time_limit,
+        );
         let put = put.await?;
         if put.awaits_approval != 0 {
             let result = warnings.added_to(preview.added_to(json::value(&put)));

@@ -78,10 +78,11 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
         let wanted = &program.id;
         return Ok(format!("~ default program: {present:?} → {wanted:?}"));
     }
-    let wanted = Program::try_from(program.clone()).map_err(|error| {
-        Failure::unexpected(format!("cannot read the changed program: {error}"))
-            .next("use a quorate of the gateway's version")
-    })?;
+    let wanted =
+        Program::from_contract(program.clone(), change.supplement.as_ref()).map_err(|error| {
+            Failure::unexpected(format!("cannot read the changed program: {error}"))
+                .next("use a quorate of the gateway's version")
+        })?;
     let mut lines = vec![format!("program {}", wanted.id())];
     lines.extend(text::differences(stored.find(wanted.id()), &wanted));
     let warnings = quorate_policy::warnings(&wanted).into_iter();

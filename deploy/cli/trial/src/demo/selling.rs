@@ -225,6 +225,7 @@ fn judge(
         id_scheme: holder.scheme.parse().unwrap_or(IdScheme::Defined),
         claims: holder.claims,
         site_type: sites::site_type(program),
+        is_elsewhere: false,
         proxy: None,
         lines: vec![Goods {
             quantity: NonZeroU32::new(steps)?,

@@ -164,9 +164,10 @@ async fn find_program(id: ProgramId, context: &CliContext) -> Result<Program, Fa
     let listed = context
         .admin(ListProgramsRequest {}, AdminClient::list_programs)
         .await?;
-    let found = listed.programs.into_iter().find(|it| it.id == id.as_str());
+    let found = listed.programs.iter().find(|it| it.id == id.as_str());
     let found = found.ok_or_else(|| Failure::usage(format!("the cluster has no program {id}")))?;
-    Program::try_from(found).map_err(|error| Failure::unexpected(error.to_string()))
+    Program::from_contract(found.clone(), listed.supplement_of(&found.id))
+        .map_err(|error| Failure::unexpected(error.to_string()))
 }
 
 fn korean(id: ProgramId, seed: u64) -> Holders {

@@ -120,6 +120,7 @@ const ADMIN: &[Method] = &[
 
     // Programs.
     operators("PutProgram", &[RuleMaker], "put-program"),
+    operators("PutSupplementedProgram", &[RuleMaker], "put-program").since_for(EIGHTH, "supplement"),
     operators("ApproveChange", &[RuleMaker], "approve-change"),
     operators("DiscardChange", &[RuleMaker], "discard-change"),
     operators("SetDefaultProgram", &[RuleMaker], "set-default-program").since_for(THIRD, "program"),

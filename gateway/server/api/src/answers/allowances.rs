@@ -68,7 +68,11 @@ impl Outlook<'_> {
     /// The limits that apply to the holder, as the verdict has them.
     fn shares<'l>(&self, limits: &'l [Limit]) -> Vec<Share<'l>> {
         let details = self.verdict.details.as_deref();
-        if details.is_some_and(|it| it.detail == Some(DenialDetail::CardNotValid)) {
+        let detail = details.and_then(|it| it.detail);
+        if matches!(
+            detail,
+            Some(DenialDetail::CardNotValid | DenialDetail::NotOwnSite)
+        ) {
             return Vec::new();
         }
         let Some(balance) = details.and_then(|it| it.balance.as_ref()) else {
@@ -118,7 +122,7 @@ impl Outlook<'_> {
         })
     }
 
-    /// For a holder on hold, one without a ration, and a blocked card.
+    /// For a holder on hold, one without a ration, one of another site, and a blocked card.
     fn refusal(&self) -> v1::Standing {
         let start_ms = self.verdict.decided_at_ms;
         let end_ms = start_ms.saturating_add(limits::REFUSAL_HOLDS_MS);

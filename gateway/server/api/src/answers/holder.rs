@@ -21,6 +21,8 @@ pub(crate) fn holder_balance(answer: &BalanceAnswer, program: &Program) -> v1::H
     let limits = balance.map(|it| standings(&it.standings, None, answer.rule, program));
     let grants = answer.grants.iter().rev().map(|it| grant(it, program));
     v1::HolderBalance {
+        own_site_code: answer.own_site.map(|it| it.to_string()).unwrap_or_default(),
+        own_site_name: String::new(),
         decision: best.decision,
         reason: best.reason,
         detail: best.detail,

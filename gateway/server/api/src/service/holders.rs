@@ -79,7 +79,13 @@ pub async fn balance(
     let answer = read(shared, person, deadline).await?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, person.record.program.as_str())?;
-    Ok(answers::holder_balance(&answer, program))
+    let site = answer.own_site.and_then(|code| shared.snapshot.site(&code));
+    Ok(HolderBalance {
+        own_site_name: site
+            .map(|it| it.profile.name.to_string())
+            .unwrap_or_default(),
+        ..answers::holder_balance(&answer, program)
+    })
 }
 
 /// The first page of the holder's sales, whatever card was shown.

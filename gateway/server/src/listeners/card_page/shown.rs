@@ -49,6 +49,8 @@ pub(super) fn json(balance: &HolderBalance, sales: &[Sale], program: &Program) -
         "detail": balance.detail,
         "next": ms(balance.next_eligible_time),
         "class": balance.holder_class,
+        // Which site it is would tell the finder of a card where its holder lives.
+        "hasOwnSite": !balance.own_site_code.is_empty(),
         "unit": balance.unit,
         "timeZone": balance.time_zone,
         "products": Value::from_iter(products),
@@ -82,6 +84,24 @@ mod tests {
     };
 
     use super::*;
+
+    #[test]
+    fn the_page_does_not_learn_which_site_is_the_holders() {
+        let draft = sample::draft(vec![sample::rule("r1", 0, 2)]);
+        let balance = HolderBalance {
+            own_site_code: "S-0042".to_owned(),
+            own_site_name: "Hill Street".to_owned(),
+            ..HolderBalance::default()
+        };
+        let shown = json(
+            &balance,
+            &[],
+            &Program::new(draft).expect("a valid program"),
+        );
+        assert_eq!(shown["hasOwnSite"], true);
+        let text = shown.to_string();
+        assert!(!text.contains("S-0042") && !text.contains("Hill"), "{text}");
+    }
 
     #[test]
     fn a_limit_has_the_unit_that_only_its_products_name() {

@@ -54,7 +54,13 @@ pub(crate) fn of(
         let verdict = ProductVerdict::new(line.product, judged.denied, judged.detail, next_ms);
         answer.products.push(verdict);
     }
-    answer.balance = Ration::at(rule, known, &holder, at_ms)?.map(|it| it.balance(&lines));
+    if let Some((rule, ration)) = rule.zip(Ration::at(rule, known, &holder, at_ms)?) {
+        answer.balance = Some(ration.balance(&lines));
+        answer.own_site = ration
+            .entitled
+            .own_site_clause(rule)
+            .and(ration.entitled.site);
+    }
     answer.is_held = holder.row.is_held();
     answer.grants.clone_from(&account.record.grants);
     Ok(answer)

@@ -13,7 +13,7 @@ use quorate_proto::{
 
 use super::{
     eligible,
-    judge::{self, Asked, Judgement},
+    judge::{self, Asked, Judgement, Place},
     ration::{self, Holder, Line, Ration},
 };
 use crate::{error::CoreError, ledger::rows::KnownProgram};
@@ -39,6 +39,8 @@ pub struct Situation {
     pub claims: Claims,
     /// Where.
     pub site_type: SiteType,
+    /// Whether the register names another site for the person. The site in `row` is ignored.
+    pub is_elsewhere: bool,
     /// Who buys for the person, if it is a proxy.
     pub proxy: Option<Proxy>,
     /// One or more, each of a product of the program, in its steps.
@@ -97,6 +99,11 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
         id_scheme: situation.id_scheme,
         card_serial: situation.card_serial,
         site_type: Some(situation.site_type),
+        place: if situation.is_elsewhere {
+            Place::Elsewhere
+        } else {
+            Place::Own
+        },
         site_suspended: false,
         proxy: situation.proxy,
         lines: lines
@@ -104,6 +111,7 @@ pub fn explain(program: &Program, situation: &Situation) -> Result<Explanation, 
             .collect(),
         or_less: situation.or_less,
         lifts_limits: exception.is_some_and(|it| it.lifts_limits),
+        exception: exception.map(|it| it.ground),
     };
     let mut grants = Vec::new();
     for &(at_ms, product, steps) in &situation.granted {
@@ -177,6 +185,9 @@ fn clause(
                 accepted.join(", "),
                 asked.id_scheme
             )
+        }
+        Some(DenialReason::SiteTypeNotAllowed) if judged.detail.is_some() => {
+            "own site: the register names another site for this holder".to_owned()
         }
         Some(DenialReason::SiteTypeNotAllowed) => {
             let allowed: Vec<_> = rule.site_types.iter().map(ToString::to_string).collect();

@@ -10,7 +10,7 @@ use quorate_proto::{
 };
 
 use super::{
-    judge::{self, Asked},
+    judge::{self, Asked, Place},
     ration::{Holder, Line},
 };
 use crate::{error::CoreError, ledger::rows::KnownProgram};
@@ -74,11 +74,13 @@ impl Inquiry {
             id_scheme: question.id_scheme,
             card_serial: question.has_card.then_some(0),
             site_type: Some(question.site_type),
+            place: Place::Own,
             site_suspended: false,
             proxy: question.proxy,
             lines: vec![Line::new(self.program(), Some(question.product), 0)],
             or_less: false,
             lifts_limits: false,
+            exception: None,
         };
         let holder = Holder {
             claims: question.claims,

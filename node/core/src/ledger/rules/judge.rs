@@ -5,13 +5,13 @@
 
 use quorate_proto::{
     id_scheme::IdScheme,
-    ids::SiteType,
+    ids::{GroundId, SiteCode, SiteType},
     program::{CardUse, Program, Rotation, RotationDigit, Rule},
     quantity::{Amount, Counted},
     sale::{Claims, DenialDetail, DenialReason, Proxy, SaleRequest, Window},
 };
 
-use super::ration::{Holder, Line, Ration};
+use super::ration::{Entitled, Holder, Line, Ration};
 use crate::{error::CoreError, ledger::rows::KnownProgram};
 
 /// The parts of a sale that a rule depends on.
@@ -22,6 +22,7 @@ pub(crate) struct Asked {
     pub(crate) card_serial: Option<u32>,
     /// `None`: any site that may sell.
     pub(crate) site_type: Option<SiteType>,
+    pub(crate) place: Place,
     pub(crate) site_suspended: bool,
     pub(crate) proxy: Option<Proxy>,
     /// One or more.
@@ -30,6 +31,18 @@ pub(crate) struct Asked {
     pub(crate) or_less: bool,
     /// An exception was stated that lifts the amounts and visits.
     pub(crate) lifts_limits: bool,
+    /// The ground that was stated, if the program lists it.
+    pub(crate) exception: Option<GroundId>,
+}
+
+/// Where a sale is made.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    Site(SiteCode),
+    /// An imagined sale at the holder's site.
+    Own,
+    /// An imagined sale to a holder who belongs to another site.
+    Elsewhere,
 }
 
 /// What a rule allows and decides at an instant.
@@ -57,6 +70,7 @@ impl Asked {
             id_scheme: sale.id_scheme,
             card_serial: terms.and_then(|terms| terms.card_serial),
             site_type: Some(sale.site.site_type),
+            place: Place::Site(sale.site.code),
             site_suspended: sale.site_suspended,
             proxy: sale.proxy,
             lines: lines
@@ -64,10 +78,11 @@ impl Asked {
                 .collect(),
             or_less: terms.is_some_and(|terms| terms.or_less),
             lifts_limits: exception.is_some_and(|it| it.lifts_limits),
+            exception: exception.map(|it| it.ground),
         }
     }
 
-    /// The holder asks in person, with a valid card, at any site that may sell.
+    /// The holder asks in person, with a valid card, at any site that may sell to them.
     pub(crate) fn in_person(
         program: &Program,
         id_scheme: IdScheme,
@@ -78,11 +93,13 @@ impl Asked {
             id_scheme,
             card_serial: program.cards().map(|_| holder.row.card_serial),
             site_type: None,
+            place: Place::Own,
             site_suspended: false,
             proxy: None,
             lines,
             or_less: false,
             lifts_limits: false,
+            exception: None,
         }
     }
 
@@ -178,6 +195,9 @@ pub(crate) fn judge_by<'p>(
         Some(DenialReason::SiteSuspended)
     } else if !asked.site_type.is_none_or(|it| admits_site(in_force, it)) {
         Some(DenialReason::SiteTypeNotAllowed)
+    } else if is_tied_elsewhere(in_force, asked, &ration.entitled) {
+        detail = Some(DenialDetail::NotOwnSite);
+        Some(DenialReason::SiteTypeNotAllowed)
     } else if !admits_proxy(in_force, asked, holder.claims) {
         Some(DenialReason::ProxyNotAllowed)
     } else if !lines.iter().all(is_rationed) {
@@ -223,6 +243,22 @@ pub(crate) fn has_valid_card(program: &Program, asked: &Asked, holder: &Holder<'
 
 fn admits_site(rule: &Rule, site_type: SiteType) -> bool {
     rule.site_types.is_empty() || rule.site_types.contains(&site_type)
+}
+
+/// Whether the rule requires the holder to buy at another site than this one.
+fn is_tied_elsewhere(rule: &Rule, asked: &Asked, entitled: &Entitled<'_>) -> bool {
+    let Some(own) = entitled.own_site_clause(rule) else {
+        return false;
+    };
+    let is_elsewhere = match asked.place {
+        Place::Site(code) => entitled.site.is_some_and(|site| site != code),
+        Place::Own => false,
+        Place::Elsewhere => true,
+    };
+    is_elsewhere
+        && !asked
+            .site_type
+            .is_some_and(|it| own.exempts(it, asked.exception))
 }
 
 fn admits_proxy(rule: &Rule, asked: &Asked, claims: Claims) -> bool {

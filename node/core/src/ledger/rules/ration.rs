@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use jiff::civil::Date;
 use quorate_proto::{
     grant::Grant,
-    ids::{ClassId, ProductId},
-    program::{Limit, Program, Rule},
+    ids::{ClassId, ProductId, SiteCode},
+    program::{Limit, OwnSite, Program, Rule},
     quantity::{Amount, Counted},
     register::RegisterRow,
     sale::{Balance, Claims, Sale, Standing, Window},
@@ -44,6 +44,8 @@ pub(crate) struct Entitled<'p> {
     limits: Cow<'p, [Limit]>,
     pub(crate) class: ClassId,
     pub(crate) members: u16,
+    /// The site that the register names, whether or not the rule requires it.
+    pub(crate) site: Option<SiteCode>,
 }
 
 /// Those limits, and what is left of each.
@@ -116,6 +118,7 @@ impl<'p> Entitled<'p> {
             },
             class: row.entitlement.class_on(date),
             members: row.entitlement.members_on(date),
+            site: row.entitlement.site_on(date),
         })
     }
 
@@ -123,6 +126,11 @@ impl<'p> Entitled<'p> {
     pub(crate) fn limits(&self) -> impl Iterator<Item = (usize, &Limit)> {
         let all = self.limits.iter().enumerate();
         all.filter(|(_, limit)| limit.is_for(self.class))
+    }
+
+    /// The rule's clause about the holder's site, if it applies to their class.
+    pub(crate) fn own_site_clause<'r>(&self, rule: &'r Rule) -> Option<&'r OwnSite> {
+        rule.own_site.as_ref().filter(|it| it.is_for(self.class))
     }
 
     /// What a limit allows on these days. A grant adds what a sale of the same lines would take.

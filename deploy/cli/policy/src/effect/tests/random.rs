@@ -8,8 +8,8 @@ use quorate_proto::{
     id_scheme::IdScheme,
     ids::SiteType,
     program::{
-        Allowance, BirthYearLimit, BirthYears, CardUse, Digits, Exception, Limit, Period, Product,
-        Program, ProgramDraft, ProxyGround, Rotation, RotationDates, RotationDigit, Rule,
+        Allowance, BirthYearLimit, BirthYears, CardUse, Digits, Exception, Limit, OwnSite, Period,
+        Product, Program, ProgramDraft, ProxyGround, Rotation, RotationDates, RotationDigit, Rule,
         RuleState, WindowKind, sample,
     },
     quantity::Amount,
@@ -146,15 +146,16 @@ impl Random {
     fn change_rule(&mut self, draft: &mut ProgramDraft) {
         let (other, index) = (self.rule(draft), self.0.random_range(0..draft.rules.len()));
         let rule = &mut draft.rules[index];
-        match self.0.random_range(0..10) {
+        match self.0.random_range(0..13) {
             0 => rule.effective_from_ms = other.effective_from_ms,
             1 => rule.state = self.one(&[RuleState::Active, RuleState::Withdrawn]),
             2 => rule.sale_quantity_max = other.sale_quantity_max,
             3 => rule.rotation = other.rotation,
             4 => rule.site_types = other.site_types,
             5 => rule.proxies = other.proxies,
-            6 => rule.proxy_either_day ^= true,
+            6 | 10 | 11 => rule.proxy_either_day ^= true,
             7 => rule.birth_year_limits = other.birth_year_limits,
+            9 => rule.own_site = other.own_site,
             8 if rule.allow.is_empty() => rule.single_visit ^= true,
             _ => match rule.allow.first_mut() {
                 Some(limit) => limit.allowance = self.allowance(),
@@ -194,6 +195,13 @@ impl Random {
             });
         }
         rule.proxy_either_day = self.one_in(2);
+        rule.own_site = self.one_in(3).then(|| {
+            OwnSite::new(
+                self.some(draft.classes.iter().copied()),
+                self.some([SiteType::POST_OFFICE, SiteType::MART]),
+                self.some(draft.exceptions.iter().map(|it| it.ground)),
+            )
+        });
         rule
     }
 
@@ -269,6 +277,7 @@ impl Random {
             id_scheme,
             claims: self.claims(id_scheme),
             site_type: self.one(&[SiteType::PHARMACY, SiteType::POST_OFFICE, SiteType::MART]),
+            is_elsewhere: self.one_in(3),
             proxy: self.one_in(3).then_some(Proxy { ground, buyer }),
             or_less: lines.len() == 1 && self.one_in(4),
             lines,

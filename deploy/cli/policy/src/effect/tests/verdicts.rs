@@ -12,11 +12,11 @@ use crate::{
     yaml,
 };
 
-const SEEDS: u64 = 600;
+const SEEDS: u64 = 800;
 const SALES_PER_SEED: usize = 150;
 
 /// The variants of [`Topic`].
-const TOPICS: usize = 9;
+const TOPICS: usize = 10;
 
 /// The steps of its first line that a sale gets; 0: it is denied.
 fn granted(program: &Program, sale: &Situation) -> u32 {
@@ -50,6 +50,9 @@ fn is_about(line: &Line, sale: &Situation) -> bool {
         }
         Topic::LargestSale | Topic::Days => true,
         Topic::SiteTypes(types) => types.contains(&sale.site_type),
+        Topic::OwnSite(classes) => {
+            sale.is_elsewhere && classes.contains(&sale.row.entitlement.class)
+        }
         Topic::Proxy { ground, born } => {
             sale.proxy.is_some_and(|it| it.ground == *ground) && is_born(born)
         }
@@ -97,7 +100,7 @@ fn no_verdict_changes_without_a_line_that_has_its_direction() {
     assert_eq!(
         sole_topics.len(),
         TOPICS,
-        "the test would miss the loss of some kind of line"
+        "the test would miss the loss of some kind of line; it has {sole_topics:?}"
     );
 }
 

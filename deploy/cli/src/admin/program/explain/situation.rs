@@ -39,6 +39,9 @@ pub(super) struct SituationArgs {
     /// Type of the site, such as "01"; left out: one that may sell
     #[arg(long, value_parser = SiteType::parse)]
     site_type: Option<SiteType>,
+    /// The register names another site for the holder; left out: this site, or none
+    #[arg(long)]
+    elsewhere: bool,
     /// Units, with decimals if the product has any
     #[arg(long, default_value = "1", value_parser = parse_quantity)]
     quantity: Quantity,
@@ -192,6 +195,7 @@ impl SituationArgs {
                 id_digit: self.id_digit.filter(|_| gives_last_digit(id_scheme)),
             },
             site_type: (self.site_type.or(selling.copied())).unwrap_or(SiteType::PHARMACY),
+            is_elsewhere: self.elsewhere,
             proxy: self.proxy.map(|ground| Proxy { ground, buyer }),
             lines: self.lines(program)?,
             or_less: self.or_less,

@@ -148,6 +148,15 @@ fn only_a_more_generous_rule_ends_an_allowance_early() {
 }
 
 #[test]
+fn a_holder_of_another_site_is_refused_whatever_is_left() {
+    let mut denied = verdict(&[(15, 15, rolling(1))], &[]);
+    denied.denied = Some(DenialReason::SiteTypeNotAllowed);
+    denied.details.as_mut().unwrap().detail = Some(DenialDetail::NotOwnSite);
+    let rules = vec![first_rule(vec![amount(15, Period::DAY)])];
+    assert_eq!(left_until(&denied, rules), [(0, 14)]);
+}
+
+#[test]
 fn a_holder_without_a_ration_is_refused_until_they_get_one() {
     let rules = || vec![first_rule(vec![amount(15, Period::DAY)])];
     assert_eq!(left_until(&verdict(&[], &[]), rules()), [(0, 14)]);

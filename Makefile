@@ -187,6 +187,10 @@ bench-history: build ## measure the cost of a sale and of a denial by the holder
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
 
+.PHONY: bench-portal
+bench-portal: build ## register 200,000 holders beside sales while a node is killed; PORTAL_FLAGS=--help
+	@cargo bench --locked --profile release --workspace --bench portal -- $(PORTAL_FLAGS)
+
 .PHONY: bench-sites
 bench-sites: build ## import, change, export and report on 533,000 sites beside sales; SITES_FLAGS=--help
 	@cargo bench --locked --profile release --workspace --bench sites -- $(SITES_FLAGS)

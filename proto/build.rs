@@ -9,6 +9,7 @@ const FILES: &[&str] = &[
     "quorate/v1/feed.proto",
     "quorate/v1/holders.proto",
     "quorate/v1/ration.proto",
+    "quorate/v1/registration.proto",
     "quorate/v1/slips.proto",
     "quorate/v1/stock.proto",
     "quorate/admin/v1/admin.proto",

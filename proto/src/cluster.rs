@@ -22,6 +22,7 @@ use crate::{
     operation::Operation,
     pepper::Peppers,
     placement::{PlacementGoal, REPLICA_COUNTS},
+    portal::Portal,
     program::Program,
     repair::{RepairSource, ShardRepair},
     ring::RingRange,
@@ -128,6 +129,9 @@ pub struct ClusterView {
     /// The last shards that merges have ended, oldest first.
     #[cbor(n(30), with = "added_list", has_nil)]
     pub merged: Vec<MergedShard>,
+    /// The portals that may register holders, by name and program.
+    #[cbor(n(31), with = "added_list", has_nil)]
+    pub portals: Vec<Portal>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.

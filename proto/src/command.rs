@@ -21,6 +21,7 @@ use crate::{
     limits,
     merge::Merge,
     pepper::Peppers,
+    portal::PortalCall,
     program::Program,
     query::Page,
     register::{
@@ -279,6 +280,9 @@ pub enum CommandBody {
         #[n(1)]
         seq: u64,
     },
+    /// Registers a holder, or reads or replaces their card, for a portal.
+    #[n(51)]
+    PortalCall(#[n(0)] PortalCall),
 }
 
 /// Gives the upper part of a shard's range to a new shard with replicas on the same nodes.

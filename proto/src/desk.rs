@@ -42,7 +42,7 @@ pub enum DeskAction {
     /// A holder is given more than the ration.
     #[n(0)]
     Grant,
-    /// A holder who had no row of the register gets one.
+    /// A holder who had no row of the register gets one, or one who was ended gets a ration again.
     #[n(1)]
     NewRow,
     /// The row of a holder is corrected.
@@ -106,10 +106,10 @@ pub enum DeskOutcome {
     OverBudget,
 }
 
-/// What one operator has done on one day. It names no holder.
+/// What one operator or portal has done on one day. It names no holder.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct DeskDay {
-    /// In the time zone of the default program.
+    /// In the time zone of the default program; for a portal, in that of the program it has served.
     #[n(0)]
     pub day: LocalDay,
     /// The name that the audit log has.
@@ -124,6 +124,20 @@ pub struct DeskDay {
     /// Calls that a guard has stopped.
     #[n(4)]
     pub refused: u64,
+}
+
+impl DeskDay {
+    /// A day on which nothing is counted yet.
+    #[must_use]
+    pub fn new(day: LocalDay, operator: &str) -> Self {
+        Self {
+            day,
+            operator: operator.to_owned(),
+            counts: BTreeMap::new(),
+            granted: BTreeMap::new(),
+            refused: 0,
+        }
+    }
 }
 
 impl DeskGuards {

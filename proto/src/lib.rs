@@ -56,6 +56,8 @@ pub mod outcome;
 pub mod pepper;
 #[doc(hidden)]
 pub mod placement;
+#[doc(hidden)]
+pub mod portal;
 pub mod program;
 pub mod quantity;
 pub mod query;

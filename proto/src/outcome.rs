@@ -8,6 +8,7 @@ use crate::{
     fleet::IssuedCodes,
     grant::GrantOutcome,
     ids::{DeviceId, ProductId},
+    portal::PortalOutcome,
     register::{
         ImportOutcome, RowOutcome,
         import::{Guards, Import, RowEffects},
@@ -90,6 +91,9 @@ pub enum Outcome {
     /// Of counting the work of an operator.
     #[n(21)]
     Desk(#[n(0)] DeskOutcome),
+    /// Of a call of a portal.
+    #[n(22)]
+    Portal(#[n(0)] PortalOutcome),
 }
 
 /// The result of a sale.
@@ -417,6 +421,7 @@ variants!(Outcome {
     Settle(SettleOutcome),
     Grant(GrantOutcome),
     Desk(DeskOutcome),
+    Portal(PortalOutcome),
     RegisterRow(RowOutcome),
     RegisterImport(ImportOutcome),
     Codes(Option<IssuedCodes>),

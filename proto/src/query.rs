@@ -282,6 +282,19 @@ pub enum Query {
         #[n(2)]
         page: PageRequest,
     },
+    /// What has each portal done in this shard? From cluster version 8 on. → [`Answer::DeskDays`], in no order
+    #[n(31)]
+    PortalDays {
+        /// The first day.
+        #[n(0)]
+        first: LocalDay,
+        /// The last day, inclusive.
+        #[n(1)]
+        last: LocalDay,
+        /// Which part.
+        #[n(2)]
+        page: PageRequest,
+    },
 }
 
 /// A span of time, Unix milliseconds.

@@ -85,6 +85,29 @@ fn use_up_grants(first: &Worker, second: &Worker) -> Result<()> {
     second.run(0, &grant("1", 5)).map(drop)
 }
 
+#[test]
+fn only_a_registrar_brings_back_a_holder_who_was_ended() {
+    with_cluster(Station::options(), async |cluster| {
+        let station = Station::open(cluster).await?;
+        let worker = Worker::new(cluster, "worker", OperatorRole::Support)?;
+        let registrar = Worker::new(cluster, "registrar", OperatorRole::Registrar)?;
+        station.run(0, &format!("{GUARDS} --registrars-only on"))?;
+        worker.run(0, "register set CAR0001 --class other --reason ended")?;
+        worker.run(
+            0,
+            "register set CAR0002 --class car --until 2026-01-31 --reason lapsed",
+        )?;
+        worker.is_stopped(&set_row("CAR0001"), "only a registrar")?;
+        worker.is_stopped(&set_row("CAR0002"), "only a registrar")?;
+        let household = "register set CAR0001 --class other --members 50 --reason seen";
+        worker.is_stopped(household, "only a registrar")?;
+        registrar.run(0, &set_row("CAR0001"))?;
+        let report = station.run(0, REPORT)?;
+        let day = rows(&report).find(|it| it["operator"] == "registrar");
+        ensure_fields(day.context("no day")?, &json!({"new_rows": 1}))
+    });
+}
+
 fn change_the_register(worker: &Worker, registrar: &Worker) -> Result<()> {
     worker.is_stopped(&set_row("NEW0002"), "only a registrar")?;
     registrar.run(0, &set_row("NEW0002"))?;

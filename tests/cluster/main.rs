@@ -42,6 +42,7 @@ mod page;
 mod paper;
 mod pepper;
 mod placement;
+mod portal;
 mod programs;
 mod public;
 mod register;

@@ -57,6 +57,12 @@ fn a_shop_sells_with_curl() -> anyhow::Result<()> {
 }
 
 #[test]
+fn a_portal_registers_a_vehicle() -> anyhow::Result<()> {
+    need("python")?;
+    follow("docs/operating/registration.md")
+}
+
+#[test]
 fn a_decree_becomes_a_program() -> anyhow::Result<()> {
     follow("docs/policy/from-a-decree.md")
 }
@@ -84,7 +90,9 @@ fn follow(path: &str) -> anyhow::Result<()> {
     let env = Env::system();
     let _turn = runtime.block_on(cluster::take_turn(&env))?;
     let place = tempfile::tempdir()?;
-    symlink(Path::new(ROOT).join("deploy"), place.path().join("deploy"))?;
+    for folder in ["deploy", "gateway"] {
+        symlink(Path::new(ROOT).join(folder), place.path().join(folder))?;
+    }
     let port_base = free_port_base(&env)?;
 
     let programs = Path::new(PROGRAM).parent().context("a directory")?;

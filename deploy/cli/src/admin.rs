@@ -17,6 +17,7 @@ mod majority;
 mod operations;
 mod pepper;
 mod placement;
+mod portal;
 mod program;
 mod record;
 pub(super) mod register;
@@ -87,6 +88,9 @@ pub(crate) enum AdminCommand {
     /// The holders of a program: their class, household and end date
     #[command(subcommand)]
     Register(register::RegisterCommand),
+    /// Portals at which people register, and the classes that each may register
+    #[command(subcommand, visible_alias = "portals")]
+    Portal(portal::PortalCommand),
     /// Ration cards with QR codes, for programs that have them
     #[command(subcommand, visible_alias = "cards")]
     Card(card::CardCommand),
@@ -178,6 +182,7 @@ async fn dispatch(
         AdminCommand::Device(command) => device::run(command, &context()?).await,
         AdminCommand::Program(command) => program::run(command, output, context).await,
         AdminCommand::Register(command) => register::run(command, &context()?).await,
+        AdminCommand::Portal(command) => portal::run(command, &context()?).await,
         AdminCommand::Card(command) => card::run(command, &context()?).await,
         AdminCommand::Voucher(command) => voucher::run(command, &context()?).await,
         AdminCommand::History(args) => history::run(args, &context()?).await,

@@ -203,6 +203,11 @@ pub(crate) fn check(config: &GatewayConfig) -> Result<(), GatewayError> {
         "holders.reads_per_second",
         "must be 1 to 1000000",
     )?;
+    require(
+        terminals.is_none_or(|it| reads.contains(&it.holders.registrations_per_second)),
+        "holders.registrations_per_second",
+        "must be 1 to 1000000",
+    )?;
     let lookups = 1..=limits::LOOKUPS_PER_MINUTE_MAX;
     require(
         terminals.is_none_or(|terminals| lookups.contains(&terminals.lookups_per_minute)),

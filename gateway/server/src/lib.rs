@@ -31,7 +31,7 @@ pub use quorate_gateway_access::{
     config::{HoldersConfig, RotatingKeys, TerminalsConfig, TillsConfig},
     limits::{
         CONNECTIONS_DEFAULT, HOLDER_READS_PER_SECOND_DEFAULT, KEYS_MAX, LOOKUPS_PER_MINUTE_DEFAULT,
-        PAPER_SALES_PER_DAY_DEFAULT,
+        PAPER_SALES_PER_DAY_DEFAULT, REGISTRATIONS_PER_SECOND_DEFAULT,
     },
 };
 pub use quorate_gateway_api::parse::without_ids;

@@ -282,11 +282,7 @@ fn shared(
             shards.directory.clone(),
             env.clone(),
         )?),
-        admission: Admission::with_limits(
-            connections_max,
-            config.holders.reads_per_second,
-            env.clone(),
-        ),
+        admission: Admission::with_limits(connections_max, &config.holders, env.clone()),
         lockout: Arc::new(Lockout::new(
             shards.directory.clone(),
             snapshot.clone(),

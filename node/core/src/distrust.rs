@@ -13,6 +13,7 @@ use quorate_proto::{
     fleet::WithdrawCodes,
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
     outcome::Outcome,
+    portal::{PortalCall, PortalJob},
     register::{BlockCards, Hold, statement::SetHold},
     site::{KeyId, RevocationOrder, SiteRecord},
 };
@@ -135,6 +136,12 @@ impl Distrust {
     pub fn note_command(&mut self, command: &CommandBody, at_ms: i64) {
         match command {
             CommandBody::BlockCards(it) => self.block(it.citizen, it.program, it.below_serial),
+            CommandBody::PortalCall(PortalCall {
+                citizen,
+                program,
+                job: PortalJob::ReplaceCard { below_serial, .. },
+                ..
+            }) => self.block(*citizen, *program, *below_serial),
             CommandBody::SetHold(it) => self.hold(it.citizen, it.program, it.hold),
             CommandBody::BlockKey { public_key } => drop(self.keys.insert(*public_key)),
             CommandBody::RevokeDevice(it) => {

@@ -30,7 +30,8 @@
 //! 0x05 ‖ ring position (8) ‖ kind (1) ‖ …                 the audit log
 //!        kind 0x01 last entry, 0x02 entry ‖ number (8), 0x03 guards of imports,
 //!        0x04 import ‖ program id ‖ 0x00 ‖ complement of its number (4), so that the newest comes first,
-//!        0x05 work of the help desk ‖ days since 1970 (4) ‖ operator, 0x06 counted work ‖ days since 1970 (4) ‖ fingerprint (8)
+//!        0x05 work of the help desk ‖ days since 1970 (4) ‖ operator, 0x06 counted work ‖ days since 1970 (4) ‖ fingerprint (8),
+//!        0x07 calls of a portal ‖ days since 1970 (4) ‖ name; only these rows have another position than that of the log
 //! 0x06 ‖ ring position (8) ‖ 0x01 ‖ rest of key (8) ‖ epoch of the pepper (2) ‖ program id
 //!                                                         notes of records that are set aside
 //! ```
@@ -101,6 +102,7 @@ const AUDIT_GUARDS: u8 = 0x03;
 const AUDIT_IMPORT: u8 = 0x04;
 const AUDIT_DESK_DAY: u8 = 0x05;
 const AUDIT_DESK_WORK: u8 = 0x06;
+const AUDIT_PORTAL_DAY: u8 = 0x07;
 
 /// Kinds of site keys.
 const SITE_KINDS: RangeInclusive<u8> = SITE_RECORD..=SITE_SHARES;
@@ -504,6 +506,26 @@ pub(crate) fn desk_work(day: LocalDay, fingerprint: u64) -> Vec<u8> {
         AUDIT_DESK_WORK,
         &[&day_bytes(day)[..], &fingerprint.to_be_bytes()].concat(),
     )
+}
+
+/// What a portal has done on a day, in the shard whose range began at this position. Without a name, it precedes all rows of that day.
+pub(crate) fn portal_day(position: RingPosition, day: LocalDay, portal: &str) -> Vec<u8> {
+    let (position, kind) = (position.get().to_be_bytes(), [AUDIT_PORTAL_DAY]);
+    [
+        &[AUDIT][..],
+        &position,
+        &kind,
+        &day_bytes(day),
+        portal.as_bytes(),
+    ]
+    .concat()
+}
+
+/// A `[first, end)` range with all such rows on this part of the ring.
+pub(crate) fn portal_days_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
+    let (mut first, end) = position_range(&[AUDIT], range);
+    first.push(AUDIT_PORTAL_DAY);
+    (first, end)
 }
 
 /// No ledger has a day before 1970.
@@ -959,7 +981,7 @@ pub enum StateKind {
     BookNotes,
     /// The totals of a stock when its present program took over.
     Shares,
-    /// What an operator has done at the help desk on a day.
+    /// What an operator has done at the help desk on a day, or a portal.
     DeskDay,
     /// The note that one piece of that work was counted.
     DeskWork,
@@ -1012,7 +1034,7 @@ impl StateKind {
             (AUDIT, 10..) => match (key[9], key.len()) {
                 (AUDIT_GUARDS, 10) => Some(Self::ImportGuards),
                 (AUDIT_IMPORT, 16..) => Some(Self::Import),
-                (AUDIT_DESK_DAY, 14..) => Some(Self::DeskDay),
+                (AUDIT_DESK_DAY | AUDIT_PORTAL_DAY, 14..) => Some(Self::DeskDay),
                 (AUDIT_DESK_WORK, 22) => Some(Self::DeskWork),
                 (AUDIT_LAST, 10) | (AUDIT_ENTRY, 18) => Some(Self::AuditEntry),
                 _ => None,

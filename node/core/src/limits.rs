@@ -206,6 +206,9 @@ pub const STAMP_AHEAD_MS_MAX: i64 = 60 * 1000;
 /// Days for which the work of the help desk is reported: a year, and the time for its audit.
 pub const DESK_DAYS_KEPT: i32 = 400;
 
+/// Permissions of portals, each for one program. Every node and gateway gets them with the cluster view.
+pub const PORTALS_MAX: usize = 64;
+
 // Background work.
 
 /// How long an outbox row stays after it was acknowledged, milliseconds: a verification reads the sites first and the

@@ -16,6 +16,7 @@ mod nodes;
 mod operations;
 mod pepper;
 mod planner;
+mod portals;
 mod programs;
 mod repair;
 mod restore;
@@ -231,6 +232,7 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
                 ..view
             }))
         }
+        SettingChange::SetPortal(portal) => portals::set(view, portal),
         SettingChange::AdvanceTrust { from, to } => {
             Ok((view.trust == *from).then_some(ClusterView {
                 trust: Some(*to),

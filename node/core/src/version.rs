@@ -89,7 +89,9 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         | CommandBody::SetImportGuards(_)
         | CommandBody::SetFeed { .. } => V::SIXTH,
         CommandBody::CountDeskWork(_) => V::SEVENTH,
-        CommandBody::Freeze(_) | CommandBody::AcknowledgeInherited { .. } => V::EIGHTH,
+        CommandBody::Freeze(_)
+        | CommandBody::PortalCall(_)
+        | CommandBody::AcknowledgeInherited { .. } => V::EIGHTH,
 
         // The version of the others depends on their content.
         CommandBody::RecordSale(RecordSale { sale, .. })
@@ -261,7 +263,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
         SettingChange::RetireCountedPepper { .. } => ClusterVersion::FIFTH,
         SettingChange::ExpectArchive { .. } => ClusterVersion::SIXTH,
         SettingChange::GuardDesk(_) | SettingChange::AdvanceTrust { .. } => ClusterVersion::SEVENTH,
-        SettingChange::ChangeGoal { .. } => ClusterVersion::EIGHTH,
+        SettingChange::ChangeGoal { .. } | SettingChange::SetPortal(_) => ClusterVersion::EIGHTH,
         SettingChange::Protected { change, .. } => match change {
             ProtectedChange::Program { program, .. } => program_since(program),
             ProtectedChange::RemoveProgram { .. } => ClusterVersion::FOURTH,

@@ -20,11 +20,13 @@ pub enum IntegrationRole {
     Feed,
     /// Reads the balance and the sales of one holder at a time.
     Holders,
+    /// A portal that registers holders, and gives them their cards.
+    Registration,
 }
 
 impl IntegrationRole {
     /// Every role.
-    pub const ALL: &[Self] = &[Self::Console, Self::Feed, Self::Holders];
+    pub const ALL: &[Self] = &[Self::Console, Self::Feed, Self::Holders, Self::Registration];
 
     /// Its name in certificates.
     pub const fn name(self) -> &'static str {
@@ -32,6 +34,7 @@ impl IntegrationRole {
             Self::Console => "console",
             Self::Feed => "feed",
             Self::Holders => "holders",
+            Self::Registration => "registration",
         }
     }
 

@@ -13,6 +13,7 @@ use crate::{
     operation::{OperationKind, Plan},
     pepper::PepperName,
     placement::{GoalChange, PlacementGoal},
+    portal::Portal,
     program::{Program, ZoneRules},
     repair::DataRepair,
     trust::TrustMark,
@@ -416,6 +417,9 @@ pub enum SettingChange {
         #[n(1)]
         to: TrustMark,
     },
+    /// Replaces or withdraws the permission of a portal. Idempotent.
+    #[n(21)]
+    SetPortal(#[n(0)] Portal),
     /// Changes the placement goal, and starts the balance that reaches it.
     #[n(20)]
     ChangeGoal {
@@ -464,6 +468,7 @@ impl SettingChange {
             | Self::FinishUpgrade
             | Self::ExpectArchive { .. }
             | Self::GuardDesk(_)
+            | Self::SetPortal(_)
             | Self::AdvanceTrust { .. }
             | Self::ChangeGoal { .. }
             | Self::NamePepper { .. }

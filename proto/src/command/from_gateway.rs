@@ -13,6 +13,7 @@ use crate::{
     fleet::{IssueCodes, WithdrawCodes},
     grant::GiveGrant,
     ids::SiteCode,
+    portal::PortalCall,
     register::{
         BlockCards, ImportRegisterRows, SetRegisterRow,
         import::{AdvanceImport, ImportRows, SetGuards},
@@ -172,6 +173,9 @@ pub enum GatewayCommand {
     /// See [`CommandBody::CountDeskWork`].
     #[n(48)]
     CountDeskWork(#[n(0)] CountDeskWork),
+    /// See [`CommandBody::PortalCall`].
+    #[n(51)]
+    PortalCall(#[n(0)] PortalCall),
     /// See [`CommandBody::SetFeed`].
     #[n(46)]
     SetFeed {
@@ -232,6 +236,7 @@ impl From<GatewayCommand> for CommandBody {
             GatewayCommand::AdvanceImport(step) => Self::AdvanceImport(step),
             GatewayCommand::SetImportGuards(guards) => Self::SetImportGuards(guards),
             GatewayCommand::CountDeskWork(work) => Self::CountDeskWork(work),
+            GatewayCommand::PortalCall(call) => Self::PortalCall(call),
             GatewayCommand::SetFeed { is_on } => Self::SetFeed { is_on },
         }
     }

@@ -8,6 +8,7 @@
 //! * [`probe`]: how long a shard grants nothing after a fault.
 //! * [`rolling`]: restarts one process after the other, as in an upgrade.
 //! * [`archive`]: backups and the archiver; [`pepper`]: a second pepper.
+//! * [`portal`]: registers many holders, and checks their cards.
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`http`]: requests to metrics, probes and Prometheus.
@@ -31,6 +32,7 @@ pub mod machine;
 mod median;
 mod need;
 pub mod pepper;
+pub mod portal;
 pub mod probe;
 pub mod recorder;
 pub mod results;

@@ -94,6 +94,7 @@ const SECTIONS: &[(&str, &[Limit])] = &[
         ("Lists that a device reads at once", ACCESS, "LISTS_PER_DEVICE_MAX"),
         ("Pause between two messages of a stream", ACCESS, "STREAM_SILENCE_MAX"),
         ("Look-ups without a sale in a minute, by default", ACCESS, "LOOKUPS_PER_MINUTE_DEFAULT"),
+        ("Calls of one portal in a second, by default", ACCESS, "REGISTRATIONS_PER_SECOND_DEFAULT"),
         ("Reads about holders in a second, for one app, by default", ACCESS, "HOLDER_READS_PER_SECOND_DEFAULT"),
     ]),
     ("Paper sales", &[

@@ -44,7 +44,7 @@ pub(crate) struct GuardsArgs {
     #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
     corrections: Option<Budget>,
 
-    /// Whether only registrars may add holders to the register and release holds
+    /// Whether only registrars may add holders to the register, bring back those who were ended, and release holds
     #[arg(long, value_name = "SWITCH")]
     registrars_only: Option<Switch>,
 }

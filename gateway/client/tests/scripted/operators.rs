@@ -116,6 +116,20 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn set_portal(
+        &self,
+        _: Request<admin::SetPortalRequest>,
+    ) -> Result<Response<admin::SetPortalResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    async fn list_portals(
+        &self,
+        _: Request<admin::ListPortalsRequest>,
+    ) -> Result<Response<admin::ListPortalsResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn list_keys(
         &self,
         _: Request<admin::ListKeysRequest>,

@@ -5,7 +5,7 @@
 //! that are not served are read more slowly (see [`reject_rate`]).
 //!
 //! Every call, whatever it is for, also counts among the [`open_calls`] until its answer was taken. Operators, uploads of slips and
-//! long lists have fixed limits of their own, so that none of them can crowd out sales. [`holder_reads`] get only what terminals leave,
+//! long lists have fixed limits of their own, so that none of them can crowd out sales. Calls of [`low_priority`] get only what terminals leave,
 //! and slips little more than the [`spare_time`].
 
 mod call;
@@ -14,9 +14,9 @@ mod deadline;
 mod error_bodies;
 mod fair_queue;
 mod guard;
-mod holder_reads;
 mod lag;
 mod lists;
+mod low_priority;
 mod majority;
 mod message;
 mod metadata;
@@ -48,16 +48,16 @@ pub use deadline::{
 };
 pub use error_bodies::ErrorBodies;
 pub use guard::{ClientAddress, Gate, Guard, with_reason};
-pub use holder_reads::{HolderReader, ReadPermit};
+pub use low_priority::{LowPriorityCaller, LowPriorityPermit};
 pub use message::collect as collect_message;
 pub use metadata::Malformed;
 pub use open_calls::OpenCalls;
 
-use crate::{auth::Session, errors, limits};
+use crate::{auth::Session, config::HoldersConfig, errors, limits};
 use caller::Class;
-use holder_reads::HolderReads;
 use lag::Lag;
 use lists::{ListPlace, Lists};
+use low_priority::LowPriorityCalls;
 use policy::{Decision, Policy, Ticket};
 use reject_rate::RejectRateLimiter;
 use spare_time::SpareTime;
@@ -113,7 +113,8 @@ struct State {
     /// When a terminal was last rejected or paused, or found waiting for a long time.
     busy_at: Option<Duration>,
     lag: Lag,
-    reads: HolderReads,
+    reads: LowPriorityCalls,
+    portal_calls: LowPriorityCalls,
 }
 
 /// A call in the queue. Dropping it takes the call out, and returns a permit that it has not taken.
@@ -127,15 +128,15 @@ struct Waiting<'a> {
 impl Admission {
     #[cfg(test)]
     pub(crate) fn new(env: Env) -> Arc<Admission> {
-        Self::with_limits(
-            limits::CONNECTIONS_DEFAULT,
-            limits::HOLDER_READS_PER_SECOND_DEFAULT,
-            env,
-        )
+        Self::with_limits(limits::CONNECTIONS_DEFAULT, &HoldersConfig::default(), env)
     }
 
-    /// `reads_per_second`: see [`HoldersConfig`](crate::config::HoldersConfig).
-    pub fn with_limits(connections_max: usize, reads_per_second: u32, env: Env) -> Arc<Admission> {
+    /// The limits of a gateway with this configuration.
+    pub fn with_limits(
+        connections_max: usize,
+        holders: &HoldersConfig,
+        env: Env,
+    ) -> Arc<Admission> {
         Arc::new(Admission {
             connections: Shares::new(connections_max),
             intake: Intake::new(env.clone()),
@@ -146,7 +147,14 @@ impl Admission {
                 counts: BTreeMap::new(),
                 busy_at: None,
                 lag: Lag::default(),
-                reads: HolderReads::new(reads_per_second),
+                reads: LowPriorityCalls::new(
+                    holders.reads_per_second,
+                    limits::HOLDER_READS_AT_ONCE,
+                ),
+                portal_calls: LowPriorityCalls::new(
+                    holders.registrations_per_second,
+                    limits::PORTAL_CALLS_AT_ONCE,
+                ),
             }),
             reject_rate: RejectRateLimiter::new(env.clone()),
             lists: Arc::default(),

@@ -13,7 +13,7 @@ pub struct TerminalsConfig {
     pub listen: SocketAddr,
     /// Tills in browsers; `None`: not served.
     pub tills: Option<TillsConfig>,
-    /// What holders can read about themselves.
+    /// What holders can do themselves: read their balance, and register.
     pub holders: HoldersConfig,
     /// The secrets.
     pub keys: Reloadable<RotatingKeys>,
@@ -30,11 +30,13 @@ pub struct TerminalsConfig {
     pub former_cluster_ids: Vec<String>,
 }
 
-/// What holders can read about themselves.
+/// What holders can do themselves: read their balance, and register.
 #[derive(Clone, Debug)]
 pub struct HoldersConfig {
     /// The budget of each connected system with the role `holders`, and of the page: 1 to 1,000,000.
     pub reads_per_second: u32,
+    /// The budget of each connected system with the role `registration`: 1 to 1,000,000.
+    pub registrations_per_second: u32,
     /// The page on which holders scan their cards; `None`: not served.
     pub page: Option<TillsConfig>,
 }
@@ -43,6 +45,7 @@ impl Default for HoldersConfig {
     fn default() -> Self {
         Self {
             reads_per_second: limits::HOLDER_READS_PER_SECOND_DEFAULT,
+            registrations_per_second: limits::REGISTRATIONS_PER_SECOND_DEFAULT,
             page: None,
         }
     }

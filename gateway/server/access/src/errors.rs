@@ -137,8 +137,8 @@ pub fn too_many_lookups(retry_after: Duration) -> Status {
 }
 
 /// A connected system, or the page for cards, has used up its budget.
-pub(crate) fn too_many_reads(retry_after: Duration) -> Status {
-    let message = "this caller has read about too many holders in a short time; nothing was done";
+pub(crate) fn too_many_holders(retry_after: Duration) -> Status {
+    let message = "this caller has asked about too many holders in a short time; nothing was done";
     to_status(ErrorReason::TooManyLookups, message, &[], Some(retry_after))
 }
 

@@ -157,15 +157,22 @@ pub(crate) const UNSERVED_READ_INTERVAL: Duration = Duration::from_millis(1);
 /// people can ask within six hours.
 pub const HOLDER_READS_PER_SECOND_DEFAULT: u32 = 500;
 
-/// A full budget has the reads of this time, for a burst.
+/// Calls that one portal may make at one gateway. At this rate ten million people can register within three hours.
+pub const REGISTRATIONS_PER_SECOND_DEFAULT: u32 = 1_000;
+
+/// Calls of portals that a gateway serves at once. Each waits for a majority's disks, so this allows the default rate up to a
+/// commit time of 60 ms, and adds at most this many commands to the queue in front of a sale.
+pub(crate) const PORTAL_CALLS_AT_ONCE: u32 = 64;
+
+/// A full budget has the calls of this time, for a burst.
 pub(crate) const HOLDER_BUDGET: Duration = Duration::from_secs(2);
 
 /// Reads about holders that a gateway serves at once. They take a few milliseconds each, so this allows thousands a second, and
 /// is a ninth of the permits that terminals have at first.
 pub(crate) const HOLDER_READS_AT_ONCE: u32 = 28;
 
-/// Reads about holders are rejected while terminals use one in this many of their permits, so well before a terminal is.
-pub(crate) const HOLDER_READS_SHED_PART: u32 = 2;
+/// Reads about holders and calls of portals are rejected while terminals use one in this many of their permits, so well before a terminal is.
+pub(crate) const LOW_PRIORITY_SHED_PART: u32 = 2;
 
 /// One network gets one in this many reads of the page for cards. Many phones share the address of their carrier.
 pub(crate) const CARD_PAGE_NETWORK_PART: u32 = 10;

@@ -64,7 +64,7 @@ pub enum Callers {
     Devices,
     /// Devices with a session. The purpose decides whether a suspended site may call.
     Terminals(Purpose),
-    /// Connected systems with the role `holders`.
+    /// Connected systems that call for one holder at a time: those with the role `holders` or `registration`.
     HolderApps,
     /// Connected systems with the role `feed`.
     FeedReaders,

@@ -49,10 +49,20 @@ pub struct Metrics {
     /// Look-ups that were refused because the device had used up its budget.
     pub lookups_refused: Counter,
     pub(crate) pauses: Counter,
-    /// By reader and result. Only the cluster's authority makes new names of readers.
-    holder_reads: Mutex<BTreeMap<(String, &'static str), u64>>,
+    pub(crate) holder_reads: CallsBySystem,
+    pub(crate) portal_calls: CallsBySystem,
     /// Whether changed files of keys cannot be used.
     pub(crate) key_files_refused: Gauge,
+}
+
+/// Calls by the name of a connected system, and by result. Only the cluster's authority makes new names.
+#[derive(Default)]
+pub(crate) struct CallsBySystem(Mutex<BTreeMap<(String, &'static str), u64>>);
+
+impl CallsBySystem {
+    pub(crate) fn count(&self, name: &str, result: &'static str) {
+        *self.0.lock().entry((name.to_owned(), result)).or_default() += 1;
+    }
 }
 
 /// The state of a gateway at the time of a scrape.
@@ -94,14 +104,10 @@ impl Metrics {
             slip_rejections: Tally::of(v1::SlipRejection::as_str_name),
             lookups_refused: Counter::default(),
             pauses: Counter::default(),
-            holder_reads: Mutex::default(),
+            holder_reads: CallsBySystem::default(),
+            portal_calls: CallsBySystem::default(),
             key_files_refused: Gauge::default(),
         }
-    }
-
-    pub(crate) fn count_holder_read(&self, reader: &str, result: &'static str) {
-        let mut reads = self.holder_reads.lock();
-        *reads.entry((reader.to_owned(), result)).or_default() += 1;
     }
 
     /// The checks and sales since the start, for the history that operators see.
@@ -221,13 +227,21 @@ impl Metrics {
             "Look-ups of people that were refused, because the device had made too many without selling",
             self.lookups_refused.get(),
         );
-        let reads = self.holder_reads.lock().clone().into_iter();
+        let reads = self.holder_reads.0.lock().clone().into_iter();
         page.counters(
             "holder_reads_total",
             "Reads about one holder, by `reader` (the name of a connected system, or \"card page\") and `result`: admitted, \
              over_budget, or shed in favour of terminals",
             reads.map(|((reader, result), count)| {
                 ([label("reader", reader), label("result", result)].concat(), count)
+            }),
+        );
+        let calls = self.portal_calls.0.lock().clone().into_iter();
+        page.counters(
+            "portal_calls_total",
+            "Calls to register a holder or to get a card, by `portal` and `result`: admitted, over_budget, or shed in favour of terminals",
+            calls.map(|((portal, result), count)| {
+                ([label("portal", portal), label("result", result)].concat(), count)
             }),
         );
     }

@@ -8,7 +8,11 @@ use quorate_gateway_access::{
     auth::{Printed, take_id},
     errors,
 };
-use quorate_gateway_api::{parse, service::Shared};
+use quorate_gateway_api::{
+    cards::{copy, ensure_issuable},
+    parse,
+    service::Shared,
+};
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
@@ -150,17 +154,6 @@ pub(super) async fn replace(
     })
 }
 
-fn ensure_issuable(shared: &Shared, program: &Program) -> Result<(), Status> {
-    if program.cards().is_none() {
-        return Err(errors::invalid("program", "the program has no cards"));
-    }
-    if shared.auth.keys().cards.public_keys().next().is_none() {
-        let why = "this gateway has no card_keys: `quorate pki key add card-keys` makes the first";
-        return Err(errors::plain(ErrorReason::InvalidField, why));
-    }
-    Ok(())
-}
-
 /// The card, or what is wrong with the ID. An error is not the fault of the ID.
 async fn answer(
     shared: &Shared,
@@ -208,11 +201,4 @@ async fn card(
         members: printed.members.into(),
         error: String::new(),
     })
-}
-
-fn copy(id: &ClearId) -> ClearId {
-    ClearId {
-        scheme: id.scheme.clone(),
-        number: id.number.clone(),
-    }
 }

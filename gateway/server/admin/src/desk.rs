@@ -60,7 +60,7 @@ impl<'w> Work<'w> {
         let counted = shared.write(Target::Position(POSITION), command, None, admitted.deadline);
         let why = match counted.await?.answer {
             DeskOutcome::Allowed => return Ok(()),
-            DeskOutcome::OverBudget if is_reserved => "in this cluster, only a registrar may add a holder to the register or release a hold".to_owned(),
+            DeskOutcome::OverBudget if is_reserved => "in this cluster, only a registrar may add a holder to the register, bring back one who was ended, or release a hold".to_owned(),
             DeskOutcome::OverBudget => {
                 let name = self.action.budget_name();
 let advice = if self.action == DeskAction::Card { " (no card was blocked, which still works without a replacement)" } else { "" };

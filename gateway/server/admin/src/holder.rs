@@ -4,10 +4,13 @@ pub(super) mod legacy;
 
 use std::time::Duration;
 
+use jiff::civil::Date;
 use prost_types::Timestamp;
 use quorate_gateway_access::{auth::Person, errors};
 use quorate_gateway_api::{
-    answers, parse,
+    answers,
+    card_serial::{KnownCards, may_have_lost_blocks},
+    parse,
     service::{Shared, holders},
 };
 use quorate_gateway_router::dispatch::Answered;
@@ -24,7 +27,7 @@ use quorate_proto::{
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     query::Query,
     register::{
-        self, BlockCards, Hold, HolderAnswer, RowChange, RowOutcome,
+        self, BlockCards, Entitlement, Hold, HolderAnswer, RowChange, RowOutcome,
         statement::{CorrectRow, SetHold, Statement},
     },
     time::{timestamp, unix_ms},
@@ -33,7 +36,6 @@ use tonic::Status;
 
 use super::{
     Admitted, Unrecorded,
-    card_serial::{KnownCards, may_have_lost_blocks},
     desk::{self, Work},
     subject,
 };
@@ -111,7 +113,7 @@ pub(super) async fn correct(
     let (who, what) = (subject(&person), describe(&statement));
     let about = format!("{who}, {what}: {}", request.reason);
     let admitted = call.record(shared, &about).await?;
-    count_row(shared, &person, &admitted).await?;
+    count_row(shared, &person, &statement, &admitted).await?;
     let command = |citizen| {
         GatewayCommand::CorrectRow(CorrectRow {
             citizen,
@@ -167,20 +169,38 @@ pub(super) async fn set_hold(
     })
 }
 
-/// Counts that an operator sets the row of a holder. A hold or a blocked card alone does not put a holder into the register.
-async fn count_row(shared: &Shared, person: &Person, admitted: &Admitted) -> Result<(), Status> {
-    if !desk::is_counted(&*shared.shard_map(admitted.deadline).await?) {
+/// Counts that an operator sets the row of a holder.
+async fn count_row(
+    shared: &Shared,
+    person: &Person,
+    statement: &Statement,
+    admitted: &Admitted,
+) -> Result<(), Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    if !desk::is_counted(&map) {
         return Ok(());
     }
-    let row = find(shared, person, admitted.deadline).await?.answer.row;
-    let action = if row.is_some_and(|it| it.dated_ms.is_some()) {
-        DeskAction::ChangedRow
-    } else {
+    let found = find(shared, person, admitted.deadline).await?.answer;
+    let program = parse::program(&map, person.record.program.as_str())?;
+    let today = parse::dates::date_at(found.now_ms, program.zone()).unwrap_or(Date::MAX);
+    // A hold or a blocked card alone does not put a holder into the register.
+    let stored = found.row.filter(|it| it.dated_ms.is_some());
+    let is_new = stored.is_none_or(|row| revives(&row.entitlement, statement, today));
+    let action = if is_new {
         DeskAction::NewRow
+    } else {
+        DeskAction::ChangedRow
     };
     Work::new(action, &subject(person))
         .begin(shared, admitted)
         .await
+}
+
+/// Whether a statement gives a ration to a holder whose row gives none any more: a class, or more members than a holder without a row has.
+fn revives(stored: &Entitlement, statement: &Statement, today: Date) -> bool {
+    let stated = statement.applied_to(stored);
+    let gets_members = stored.members_on(today) == 1 && stated.members_on(today) > 1;
+    stored.last_day() < today && (stated.last_day() >= today || gets_members)
 }
 
 fn decided_ms(time: Option<Timestamp>) -> Result<i64, Status> {

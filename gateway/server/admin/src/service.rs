@@ -827,7 +827,8 @@ impl Admin for AdminService {
         let admitted = call.record(&self.shared, "all operators").await?;
         let map = self.shared.shard_map(admitted.deadline).await?;
         let report = Report::new(self.shared.clone(), admitted, &map);
-        Ok(Response::new(report::help_desk(report, request.get_ref())?))
+        let days = report::help_desk(report, request.get_ref()).await?;
+        Ok(Response::new(days))
     }
 
     async fn get_help_desk_guards(
@@ -851,6 +852,25 @@ impl Admin for AdminService {
             .ok_or_else(|| errors::invalid("guards", "is required"))?;
         desk::set_guards(&self.shared, guards, call).await?;
         Ok(Response::new(admin::SetHelpDeskGuardsResponse {}))
+    }
+
+    async fn set_portal(
+        &self,
+        request: Request<admin::SetPortalRequest>,
+    ) -> Reply<admin::SetPortalResponse> {
+        let call = self.admit(&request).await?;
+        let portal = request.into_inner().portal.unwrap_or_default();
+        crate::portals::set(&self.shared, &portal, call).await?;
+        Ok(Response::new(admin::SetPortalResponse {}))
+    }
+
+    async fn list_portals(
+        &self,
+        request: Request<admin::ListPortalsRequest>,
+    ) -> Reply<admin::ListPortalsResponse> {
+        let (_admitted, map) = self.admit_to_map(&request).await?;
+        let portals = crate::portals::list(&map);
+        Ok(Response::new(admin::ListPortalsResponse { portals }))
     }
 
     type ReportSitesStream = BoxStream<'static, Result<admin::ReportSitesResponse, Status>>;

@@ -6,6 +6,8 @@
 #![forbid(unsafe_code)]
 
 pub mod answers;
+pub mod card_serial;
+pub mod cards;
 pub mod limits;
 pub mod parse;
 mod rule_periods;

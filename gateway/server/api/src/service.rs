@@ -5,6 +5,7 @@ mod feed;
 pub mod holders;
 pub mod pepper;
 mod ration;
+mod registration;
 mod sessions;
 pub mod settle;
 pub mod slips;

@@ -14,7 +14,7 @@ use http::{
 };
 use http_body_util::{BodyExt as _, Limited};
 use quorate_gateway_access::{
-    admission::{self, HolderReader},
+    admission::{self, LowPriorityCaller},
     errors,
 };
 use quorate_gateway_api::{
@@ -118,8 +118,10 @@ async fn balance(shared: &Shared, client: IpAddr, body: Incoming) -> Result<Valu
     let number = Zeroizing::new(String::from_utf8_lossy(&body.to_bytes()).into_owned());
     let program = Card::read(&number).map_err(|_| Refusal::NotACard)?.program;
 
-    let reader = HolderReader::Page(Network::of(client));
-    let _permit = shared.admission.admit_read(reader, &shared.metrics)?;
+    let reader = LowPriorityCaller::Page(Network::of(client));
+    let _permit = shared
+        .admission
+        .admit_low_priority(reader, &shared.metrics)?;
     let time = admission::time_for_answer(None, admission::TERMINAL);
     let deadline = env.monotonic() + time;
     let ready = shared.readiness.admit(true, time).await;

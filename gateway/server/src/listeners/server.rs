@@ -26,6 +26,7 @@ use quorate_proto::{
         feed_server::{FeedServer, SERVICE_NAME as FEED},
         holders_server::{HoldersServer, SERVICE_NAME as HOLDERS},
         ration_server::{RationServer, SERVICE_NAME as RATION},
+        registration_server::{RegistrationServer, SERVICE_NAME as REGISTRATION},
         sessions_server::{SERVICE_NAME as SESSIONS, SessionsServer},
         slips_server::{SERVICE_NAME as SLIPS, SlipsServer},
         stock_server::{SERVICE_NAME as STOCK, StockServer},
@@ -40,7 +41,17 @@ use super::{connect, generations, http1_clients::Http1Clients};
 use crate::limits;
 
 /// Names that the health service knows: the process as a whole, and each service.
-const HEALTH_NAMES: [&str; 8] = ["", RATION, SESSIONS, STOCK, SLIPS, FEED, HOLDERS, ADMIN];
+const HEALTH_NAMES: [&str; 9] = [
+    "",
+    RATION,
+    SESSIONS,
+    STOCK,
+    SLIPS,
+    FEED,
+    HOLDERS,
+    REGISTRATION,
+    ADMIN,
+];
 
 /// Serves until `shutdown`, then drains.
 pub(crate) async fn serve(
@@ -70,6 +81,7 @@ pub(crate) async fn serve(
             .with_service_name(SLIPS)
             .with_service_name(FEED)
             .with_service_name(HOLDERS)
+            .with_service_name(REGISTRATION)
             .with_service_name(ADMIN)
             .with_service_name("grpc.health.v1.Health")
     };
@@ -102,6 +114,7 @@ pub(crate) async fn serve(
     let sessions = SessionsServer::new(services.clone()).max_decoding_message_size(small);
     let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
     let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
+    let registration = RegistrationServer::new(services.clone()).max_decoding_message_size(small);
     let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
     let feed = FeedServer::new(services).max_decoding_message_size(large);
     let admin = AdminServer::new(admin).max_decoding_message_size(large);
@@ -113,6 +126,7 @@ pub(crate) async fn serve(
         .add_service(sessions)
         .add_service(stock)
         .add_service(holders)
+        .add_service(registration)
         .add_service(slips)
         .add_service(feed)
         .add_service(admin)

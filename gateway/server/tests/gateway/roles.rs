@@ -28,7 +28,7 @@ enum Admits {
     System(IntegrationRole),
 }
 
-const SERVICES: [(&str, Admits); 7] = [
+const SERVICES: [(&str, Admits); 8] = [
     ("quorate.v1.Sessions", Admits::Everyone),
     ("quorate.v1.Ration", Admits::Sessions),
     ("quorate.v1.Stock", Admits::Sessions),
@@ -37,6 +37,10 @@ const SERVICES: [(&str, Admits); 7] = [
     (
         "quorate.v1.Holders",
         Admits::System(IntegrationRole::Holders),
+    ),
+    (
+        "quorate.v1.Registration",
+        Admits::System(IntegrationRole::Registration),
     ),
     ("quorate.admin.v1.Admin", Admits::Operators),
 ];
@@ -87,7 +91,7 @@ fn denied(result: &Result<(), Status>) -> Option<ErrorReason> {
 }
 
 /// Methods for every operator: they show no sales and change nothing. They are not in the audit log.
-const FOR_ALL_OPERATORS: [&str; 16] = [
+const FOR_ALL_OPERATORS: [&str; 17] = [
     "GetActivity",
     "GetAdmission",
     "GetFeed",
@@ -98,6 +102,7 @@ const FOR_ALL_OPERATORS: [&str; 16] = [
     "GetUpgrade",
     "ListChanges",
     "ListOperations",
+    "ListPortals",
     "ListPrograms",
     "ListSessionLimits",
     "ListSites",
@@ -170,6 +175,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "FollowLog",
                 "ReplacePepper",
                 "SetHelpDeskGuards",
+                "SetPortal",
             ];
             // An archiver makes them every few seconds. They show no sales.
             if ["ReportArchive", "ListKeys"].contains(&&*method) {
@@ -198,7 +204,9 @@ async fn every_method_admits_only_its_callers() {
     let operator = cluster.channel_as(Role::operator("kim")).await;
     let app = cluster.channel_of(IntegrationRole::Holders).await;
     let feed = cluster.channel_of(IntegrationRole::Feed).await;
+    let portal = cluster.channel_of(IntegrationRole::Registration).await;
     let callers = [
+        ("registration", &portal, None),
         ("feed", &feed, None),
         ("an anonymous caller", &anonymous, None),
         ("a terminal", &anonymous, Some(&*token)),

@@ -49,6 +49,8 @@ pub enum Feature {
     TrustHistory,
     /// Shards can be merged.
     Merges,
+    /// Portals can register holders, and every shard counts their calls.
+    Portals,
 }
 
 impl Feature {
@@ -75,7 +77,7 @@ impl Feature {
             | Self::StaffAccounts
             | Self::StatementsByProgram
             | Self::TrustHistory => ClusterVersion::SEVENTH,
-            Self::Merges => ClusterVersion::EIGHTH,
+            Self::Merges | Self::Portals => ClusterVersion::EIGHTH,
         }
     }
 

@@ -257,6 +257,10 @@ impl<'v> Answerer<'v> {
             Query::DeskDays { first, last, page } => {
                 Answer::DeskDays(desk::days(state, &self.facts, (*first, *last), page)?)
             }
+            Query::PortalDays { first, last, page } => {
+                let days = reports::portal_days::days(state, &self.facts, (*first, *last), page);
+                Answer::DeskDays(days?)
+            }
             Query::OverQuota { sold, page } => {
                 Answer::OverQuota(reports::over_quota(state, &self.facts, *sold, page)?)
             }

@@ -153,6 +153,7 @@ fn apply(step: &mut Step<'_, '_>, command: &Command) -> Result<Outcome, Undecide
         CommandBody::BlockCards(command) => register::block_cards(step, command),
         CommandBody::CorrectRow(command) => register::correct(step, command),
         CommandBody::SetHold(command) => register::set_hold(step, command),
+        CommandBody::PortalCall(call) => register::portal::decide(step, call),
         CommandBody::GiveGrant(command) => grant::give(step, command),
         CommandBody::ImportRows(command) => register::numbered::write(step, command),
         CommandBody::ScanRegister(scan) => register::scan::change(step, scan),

@@ -11,12 +11,14 @@
 //! | [`imports`] | the list of imports, and the cluster's guards |
 //! | [`numbered`] | plans and writes the rows of a numbered import |
 //! | [`mark`] | what a row remembers of the imports that wrote it |
+//! | [`portal`] | the calls of portals at which people register |
 //! | [`scan`] | counts rows, ends those that a file lacks, and undoes an import |
 
 mod edit;
 pub(super) mod imports;
 pub(super) mod mark;
 pub(super) mod numbered;
+pub(super) mod portal;
 pub(super) mod scan;
 
 use jiff::civil::Date;

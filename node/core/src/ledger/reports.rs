@@ -8,10 +8,12 @@
 //! | [`feed`] | a shard's sales, settlements and voids, for other systems |
 //! | [`audit`] | the audit log |
 //! | [`desk`] | the work of the help desk by operator and day |
+//! | [`portal_days`] | the calls of portals by day |
 
 pub(super) mod audit;
 pub(super) mod desk;
 pub(super) mod feed;
+pub(super) mod portal_days;
 pub(super) mod tallies;
 
 use std::collections::BTreeMap;

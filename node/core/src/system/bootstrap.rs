@@ -70,6 +70,7 @@ pub(super) fn first_view(
         trust: None,
         merging: None,
         merged: Vec::new(),
+        portals: Vec::new(),
         goal: None,
         last_repair: None,
         sales_abandoned_before_ms: None,

@@ -248,6 +248,7 @@ fn every_command() -> Vec<CommandBody> {
         .chain(later)
         .chain(stories().into_iter().flat_map(|it| it.commands))
         .chain(crate::merge_samples::commands())
+        .chain(crate::portal::commands())
         .collect()
 }
 
@@ -329,6 +330,8 @@ fn queries_answers_and_outcomes_survive_encoding() {
         outcomes.extend(story.outcomes);
     }
     queries.push(crate::merge_samples::query());
+    queries.push(crate::portal::days(crate::common::first_page(10)));
+    outcomes.push(crate::portal::outcome());
     check_variants(&queries);
     check_variants(&answers);
     check_variants(&outcomes);

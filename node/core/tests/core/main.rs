@@ -33,6 +33,7 @@ mod ownership;
 mod paper;
 mod payments;
 mod pepper;
+mod portal;
 mod read_ahead;
 mod repair;
 mod repeats;

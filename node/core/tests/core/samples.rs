@@ -1679,5 +1679,6 @@ pub(crate) fn eighth_system_commands() -> Vec<(&'static str, SystemCommand)> {
             SystemCommand::ReplicaLeft { shard, replica },
         ),
         ("system-confirm-view", SystemCommand::ConfirmView),
+        ("system-set-portal", crate::portal::system_command()),
     ]
 }

@@ -12,7 +12,7 @@ use quorate_common::{config_file::ConfigError, keys};
 use quorate_gateway::{
     CONNECTIONS_DEFAULT, GatewayConfig, HOLDER_READS_PER_SECOND_DEFAULT, HoldersConfig,
     LOOKUPS_PER_MINUTE_DEFAULT, Landmark, MapTiles, PAPER_SALES_PER_DAY_DEFAULT, PublicConfig,
-    RotatingKeys, TerminalsConfig, TillsConfig,
+    REGISTRATIONS_PER_SECOND_DEFAULT, RotatingKeys, TerminalsConfig, TillsConfig,
 };
 use quorate_link::trace::Tracer;
 use quorate_proto::ids::ProductId;
@@ -76,7 +76,7 @@ pub struct GatewayFile {
     /// Tills in browsers: their page, and the services of terminals for it. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tills: Option<TillsFile>,
-    /// What holders can read about themselves, in an app or on a page. Ignored in the role `public`.
+    /// What holders can do themselves: read their balance in an app or on a page, and register at a portal. Ignored in the role `public`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holders: Option<HoldersFile>,
     /// The public API and its page. Default: not served.
@@ -114,7 +114,7 @@ pub struct TillsFile {
     pub behind_tls_proxy: bool,
 }
 
-/// What holders can read about themselves.
+/// What holders can do themselves.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct HoldersFile {
@@ -122,6 +122,10 @@ pub struct HoldersFile {
     /// `HOLDER_READS_PER_SECOND_MAX`. Default: [`HOLDER_READS_PER_SECOND_DEFAULT`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads_per_second: Option<u32>,
+    /// Calls that each connected system with the role `registration` may make, 1 to `HOLDER_READS_PER_SECOND_MAX`. Default:
+    /// [`REGISTRATIONS_PER_SECOND_DEFAULT`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub registrations_per_second: Option<u32>,
     /// The page on which holders scan their cards and see their balance. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub page: Option<CardPageFile>,
@@ -293,6 +297,8 @@ impl Loaded<GatewayFile> {
             holders: HoldersConfig {
                 reads_per_second: (holders.reads_per_second)
                     .unwrap_or(HOLDER_READS_PER_SECOND_DEFAULT),
+                registrations_per_second: (holders.registrations_per_second)
+                    .unwrap_or(REGISTRATIONS_PER_SECOND_DEFAULT),
                 page: holders.page.map(|page| TillsConfig {
                     listen: page.listen,
                     behind_tls_proxy: page.behind_tls_proxy,

@@ -65,7 +65,7 @@ enum Kind {
     Gateway,
     /// A gateway for the public
     Public,
-    /// A connected system, such as an app for holders or a reader of the feed
+    /// A connected system, such as an app for holders, a portal for registration or a reader of the feed
     Integration,
 }
 

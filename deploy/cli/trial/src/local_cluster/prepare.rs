@@ -89,7 +89,11 @@ pub(crate) fn prepare(
 
 /// Writes the directories of connected systems that the demo lacks, as one of an earlier release does.
 fn add_integrations(layout: &Layout) -> Result<(), Failure> {
-    for role in [IntegrationRole::Feed, IntegrationRole::Holders] {
+    for role in [
+        IntegrationRole::Feed,
+        IntegrationRole::Holders,
+        IntegrationRole::Registration,
+    ] {
         let home = layout.path(local_files::integration_dir(role));
         let names = ["context.toml", "integration.key", "integration.pem"];
         if names.iter().all(|name| home.join(name).exists()) {

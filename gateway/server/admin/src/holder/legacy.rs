@@ -8,7 +8,7 @@ use quorate_proto::{
     admin::{SetRegisterRowRequest, SetRegisterRowResponse},
     command::GatewayCommand,
     limits::CORRECTION_TEXT_BYTES_MAX,
-    register::{Entitlement, SetRegisterRow},
+    register::{Entitlement, SetRegisterRow, statement::Statement},
 };
 use tonic::Status;
 
@@ -36,7 +36,7 @@ pub(crate) async fn set(
     entitlement: Entitlement,
     admitted: &Admitted,
 ) -> Result<SetRegisterRowResponse, Status> {
-    count_row(shared, person, admitted).await?;
+    count_row(shared, person, &Statement::of(entitlement), admitted).await?;
     let command = |citizen| {
         GatewayCommand::SetRegisterRow(SetRegisterRow {
             citizen,

@@ -1,14 +1,18 @@
-//! The work of the help desk, by day and operator.
+//! The work of the help desk, by day and operator, with the calls of portals.
 
-use std::sync::Arc;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    iter::from_fn,
+    sync::Arc,
+};
 
 use futures_util::{
-    StreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
 use quorate_gateway_access::errors;
 use quorate_gateway_api::parse::dates;
-use quorate_gateway_view::directory::Target;
+use quorate_gateway_view::{directory::Target, versions::Feature};
 use quorate_proto::{
     actor,
     admin::{HelpDeskDay, ReportHelpDeskRequest, ReportHelpDeskResponse},
@@ -25,7 +29,7 @@ use tonic::Status;
 use super::Report;
 
 /// Ends with the last day, or with the first error.
-pub(crate) fn help_desk(
+pub(crate) async fn help_desk(
     report: Arc<Report>,
     request: &ReportHelpDeskRequest,
 ) -> Result<BoxStream<'static, Result<ReportHelpDeskResponse, Status>>, Status> {
@@ -43,9 +47,10 @@ pub(crate) fn help_desk(
             "the first day must not be after the last",
         ));
     }
+    let portals = portal_days(&report, first, last).await?;
     let pages = stream::try_unfold(
-        (report, Some(Vec::new())),
-        move |(report, after)| async move {
+        (report, portals, Some(Vec::new())),
+        move |(report, mut portals, after)| async move {
             let Some(after) = after else {
                 return Ok(None);
             };
@@ -59,16 +64,50 @@ pub(crate) fn help_desk(
                 report.deadline(),
             );
             let page: Page<DeskDay> = read.await?.answer;
-            let days = page
-                .rows
-                .iter()
-                .map(|it| message(it, &report.map))
-                .collect();
+            let mut days = Vec::new();
+            for done in page.rows {
+                days.extend(from_fn(|| portals.pop_front_if(|it| it.day <= done.day)));
+                days.push(done);
+            }
             let next = Some(page.next).filter(|next| !next.is_empty());
-            Ok(Some((ReportHelpDeskResponse { days }, (report, next))))
+            if next.is_none() {
+                days.extend(portals.drain(..));
+            }
+            let days = days.iter().map(|it| message(it, &report.map)).collect();
+            Ok(Some((
+                ReportHelpDeskResponse { days },
+                (report, portals, next),
+            )))
         },
     );
     Ok(pages.boxed())
+}
+
+/// The sums of all shards, by day and portal. There are few portals, so they fit into memory.
+async fn portal_days(
+    report: &Arc<Report>,
+    first: LocalDay,
+    last: LocalDay,
+) -> Result<VecDeque<DeskDay>, Status> {
+    if !Feature::Portals.is_on(&report.map) {
+        return Ok(VecDeque::new());
+    }
+    let query = move |page| Query::PortalDays { first, last, page };
+    let mut pages = report.clone().rows::<DeskDay>(query).boxed();
+    let mut sums = BTreeMap::new();
+    while let Some((_, days)) = pages.try_next().await? {
+        for done in days {
+            // No operator has a colon in their name, and members of staff begin with "staff:".
+            let name = format!("portal:{}", done.operator);
+            let sum = sums.entry((done.day, done.operator));
+            let sum = sum.or_insert_with(|| DeskDay::new(done.day, &name));
+            sum.refused += done.refused;
+            for (action, count) in done.counts {
+                *sum.counts.entry(action).or_default() += count;
+            }
+        }
+    }
+    Ok(sums.into_values().collect())
 }
 
 fn message(done: &DeskDay, map: &ShardMap) -> HelpDeskDay {

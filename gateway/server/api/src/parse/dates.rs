@@ -20,7 +20,8 @@ pub fn date(field: &str, text: &str) -> Result<Date, Status> {
 }
 
 /// The date at an instant, Unix milliseconds.
-pub(crate) fn date_at(unix_ms: i64, zone: &TimeZone) -> Option<Date> {
+#[must_use]
+pub fn date_at(unix_ms: i64, zone: &TimeZone) -> Option<Date> {
     let at = Timestamp::from_millisecond(unix_ms).ok()?;
     Some(at.to_zoned(zone.clone()).date())
 }

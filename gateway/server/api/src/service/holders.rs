@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorate_gateway_access::{
-    admission::{self, HolderReader, ReadPermit},
+    admission::{self, LowPriorityCaller, LowPriorityPermit},
     auth::{Person, take_id},
     errors,
 };
@@ -114,12 +114,17 @@ async fn read(
 }
 
 /// Returns the permit, and the deadline by the monotonic clock. An ID that is not valid uses up the budget too.
-fn admit<T>(shared: &Shared, request: &Request<T>) -> Result<(ReadPermit, Duration), Status> {
+fn admit<T>(
+    shared: &Shared,
+    request: &Request<T>,
+) -> Result<(LowPriorityPermit, Duration), Status> {
     let system = shared.auth.integration(request, IntegrationRole::Holders)?;
     let deadline = shared.admission.deadline(request, admission::TERMINAL)?;
-    let reader = HolderReader::System(&system.name);
+    let reader = LowPriorityCaller::App(&system.name);
     Ok((
-        shared.admission.admit_read(reader, &shared.metrics)?,
+        shared
+            .admission
+            .admit_low_priority(reader, &shared.metrics)?,
         deadline,
     ))
 }

@@ -265,7 +265,9 @@ fn answer_to(query: &Query) -> Answer {
         Query::KeptSlip { .. } => Answer::FrozenRecord(last_page(Vec::new())),
         Query::Statements(_) => Answer::Statements(last_page(Vec::new())),
         Query::Unsettled { .. } => Answer::Unsettled(last_page(Vec::new())),
-        Query::DeskDays { .. } => Answer::DeskDays(last_page(Vec::new())),
+        Query::DeskDays { .. } | Query::PortalDays { .. } => {
+            Answer::DeskDays(last_page(Vec::new()))
+        }
         Query::Feed { .. } | Query::Feeds { .. } => Answer::Feed(Default::default()),
         Query::Imports(_) => Answer::Imports(Default::default()),
         Query::ScanRegister(_) => Answer::Scanned(Default::default()),

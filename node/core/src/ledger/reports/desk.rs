@@ -11,7 +11,7 @@ use quorate_proto::{
     time::LocalDay,
 };
 
-use super::audit;
+use super::{audit, portal_days};
 use crate::{
     codec,
     error::CoreError,
@@ -39,13 +39,8 @@ pub(crate) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Out
         keys::desk_day(day, actor::identity(&work.operator)),
         keys::desk_work(day, work.fingerprint),
     );
-    let mut done = rows::load(&*step.overlay, &day_key)?.unwrap_or_else(|| DeskDay {
-        day,
-        operator: work.operator.clone(),
-        counts: [].into(),
-        granted: [].into(),
-        refused: 0,
-    });
+    let stored = rows::load(&*step.overlay, &day_key)?;
+    let mut done = stored.unwrap_or_else(|| DeskDay::new(day, &work.operator));
     let is_counted = rows::load::<DeskAction>(&*step.overlay, &work_key)?.is_some();
     let mut outcome = DeskOutcome::Allowed;
     match (work.is_withdrawn, is_counted) {
@@ -90,25 +85,21 @@ pub(crate) fn days(
     })?)
 }
 
-/// Erases old days, and the fingerprints of days that have ended, which are derived from holders. Returns whether more are due.
+/// Erases old days, also those of portals, and the fingerprints of days that have ended, which are derived from holders. Returns whether more are due.
 pub(crate) fn erase(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
     // A local day begins up to a day after that of UTC.
     let (first, yesterday) = (
         LocalDay::of_utc(0),
         LocalDay::of_utc(step.trusted_ms()).plus(-1),
     );
-    let due = [
-        (
-            keys::desk_day(first, ""),
-            keys::desk_day(yesterday.plus(-limits::DESK_DAYS_KEPT), ""),
-        ),
-        (keys::desk_work(first, 0), keys::desk_work(yesterday, 0)),
-    ];
+    let kept_from = yesterday.plus(-limits::DESK_DAYS_KEPT);
+    let mut due = portal_days::ranges(&*step.overlay, &step.facts, first, kept_from)?;
+    if step.facts.owns(POSITION) {
+        due.push((keys::desk_day(first, ""), keys::desk_day(kept_from, "")));
+        due.push((keys::desk_work(first, 0), keys::desk_work(yesterday, 0)));
+    }
     let mut has_more = false;
-    for (first, end) in due
-        .iter()
-        .filter(|(first, end)| first < end && step.facts.owns(POSITION))
-    {
+    for (first, end) in due.iter().filter(|(first, end)| first < end) {
         let (found, more) = rows::page(&*step.overlay, first, end, limits::SWEEP_ROWS_MAX)?;
         found
             .into_iter()

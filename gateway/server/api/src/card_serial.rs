@@ -10,19 +10,20 @@ const EPOCH_MS: i64 = 1_577_836_800_000;
 
 /// What the cluster knows of a holder's cards.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct KnownCards {
+pub struct KnownCards {
     /// The lowest serial that is valid.
-    pub(super) valid_from: u32,
+    pub valid_from: u32,
     /// The serial of the card that names the holder in this call. Its signature is checked, so it was issued.
-    pub(super) shown: Option<u32>,
+    pub shown: Option<u32>,
     /// See [`may_have_lost_blocks`].
-    pub(super) may_have_lost_blocks: bool,
+    pub may_have_lost_blocks: bool,
     /// The ledger's time, Unix milliseconds.
-    pub(super) now_ms: i64,
+    pub now_ms: i64,
 }
 
 /// Whether the cluster was ever restored or repaired. Any shard may be affected: splits and new peppers move holders.
-pub(super) fn may_have_lost_blocks(view: &ClusterView) -> bool {
+#[must_use]
+pub fn may_have_lost_blocks(view: &ClusterView) -> bool {
     view.restored.is_some() || view.repairs() > 0
 }
 
@@ -36,7 +37,7 @@ impl KnownCards {
     ///
     /// # Errors
     /// The request asks for more than all cards; the error is the lowest serial that no card has.
-    pub(super) fn block_below(self, asked: u32) -> Result<u32, u32> {
+    pub fn block_below(self, asked: u32) -> Result<u32, u32> {
         // The request is repeated, or names a card that was replaced. The replacement must stay valid.
         if (1..=self.valid_from).contains(&asked) {
             return Ok(asked);

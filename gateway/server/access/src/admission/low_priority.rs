@@ -1,6 +1,6 @@
-//! Reads of holders' balances, which get only what terminals leave.
+//! Calls that get only what terminals leave: reads of holders' balances, and the calls of portals.
 //!
-//! Invariants: such a read never waits, and never holds a permit of terminals; it is rejected long before a terminal's call is,
+//! Invariants: such a call never waits, and never holds a permit of terminals; it is rejected long before a terminal's call is,
 //! and its rejection delays nobody else.
 //!
 //! Each connected system has a budget, and so has the page for cards. Each gateway counts for itself.
@@ -13,26 +13,30 @@ use tonic::Status;
 use super::{Admission, State};
 use crate::{errors, limits, metrics::Metrics};
 
-/// Who reads.
+/// Who makes such a call.
 #[derive(Clone, Copy, Debug)]
-pub enum HolderReader<'a> {
-    /// The connected system with this name.
-    System(&'a str),
+pub enum LowPriorityCaller<'a> {
+    /// The app for holders with this name.
+    App(&'a str),
     /// A visitor of the page for cards.
     Page(Network),
+    /// The portal with this name.
+    Portal(&'a str),
 }
 
-/// The right of a read to be served.
-pub struct ReadPermit {
+/// The right of such a call to be served.
+pub struct LowPriorityPermit {
     admission: Arc<Admission>,
+    is_of_portal: bool,
     started: Started,
 }
 
-/// The reads of one gateway. Pure; all times are monotonic.
-pub(super) struct HolderReads {
+/// The reads of one gateway, or the calls of its portals. Pure; all times are monotonic.
+pub(super) struct LowPriorityCalls {
     /// Only counts them. Those that wait for a lost shard soon stop counting, so that they keep no other holder out.
     in_progress: ConcurrencyLimit,
-    /// What one read takes from a budget.
+    at_once: u32,
+    /// What one call takes from a budget.
     price: Duration,
     /// When each budget is full again.
     full_at: HashMap<Budget, Duration>,
@@ -48,64 +52,76 @@ enum Budget {
 }
 
 impl Admission {
-    /// Admits a read until the permit is dropped, and counts it.
-    pub fn admit_read(
+    /// Admits a call until the permit is dropped, and counts it.
+    pub fn admit_low_priority(
         self: &Arc<Self>,
-        reader: HolderReader<'_>,
+        caller: LowPriorityCaller<'_>,
         metrics: &Metrics,
-    ) -> Result<ReadPermit, Status> {
+    ) -> Result<LowPriorityPermit, Status> {
+        let is_of_portal = matches!(caller, LowPriorityCaller::Portal(_));
         let (mut state, now) = (self.state(), self.env.monotonic());
-        let has_room = state.has_room_for_read(now);
-        let taken = has_room.then(|| state.reads.take(reader, now));
+        let are_terminals_busy = state.are_terminals_busy(now);
+        let calls = state.low_priority(is_of_portal);
+        let has_room = !are_terminals_busy && calls.in_progress.taken(now) < calls.at_once;
+        let taken = has_room.then(|| calls.take(caller, now));
         drop(state);
         let (result, admitted) = match taken {
             Some(Ok(started)) => ("admitted", Ok(started)),
-            Some(Err(wait)) => ("over_budget", Err(errors::too_many_reads(wait))),
+            Some(Err(wait)) => ("over_budget", Err(errors::too_many_holders(wait))),
             None => ("shed", Err(errors::too_many(&self.env))),
         };
-        let name = match reader {
-            HolderReader::System(name) => name,
+        match caller {
+            LowPriorityCaller::App(name) => metrics.holder_reads.count(name, result),
             // No system has a space in its name.
-            HolderReader::Page(_) => "card page",
-        };
-        metrics.count_holder_read(name, result);
-        Ok(ReadPermit {
+            LowPriorityCaller::Page(_) => metrics.holder_reads.count("card page", result),
+            LowPriorityCaller::Portal(name) => metrics.portal_calls.count(name, result),
+        }
+        Ok(LowPriorityPermit {
             started: admitted?,
+            is_of_portal,
             admission: self.clone(),
         })
     }
 }
 
 impl State {
-    fn has_room_for_read(&mut self, now: Duration) -> bool {
+    fn are_terminals_busy(&mut self, now: Duration) -> bool {
         let limit = &mut self.policy.limit;
-        let are_terminals_busy = limit.taken(now)
-            >= limit.places() / limits::HOLDER_READS_SHED_PART
-            || self.is_busy(now);
-        !are_terminals_busy && self.reads.in_progress.taken(now) < limits::HOLDER_READS_AT_ONCE
+        limit.taken(now) >= limit.places() / limits::LOW_PRIORITY_SHED_PART || self.is_busy(now)
+    }
+
+    const fn low_priority(&mut self, is_of_portal: bool) -> &mut LowPriorityCalls {
+        if is_of_portal {
+            &mut self.portal_calls
+        } else {
+            &mut self.reads
+        }
     }
 }
 
-impl HolderReads {
+impl LowPriorityCalls {
     /// `per_second`: 1 or more.
-    pub(super) fn new(per_second: u32) -> Self {
+    pub(super) fn new(per_second: u32, at_once: u32) -> Self {
         Self {
             in_progress: ConcurrencyLimit::new(limits::CALL_TIME_TARGET),
+            at_once,
             price: Duration::from_secs(1) / per_second.max(1),
             full_at: HashMap::new(),
             forgotten_at: Duration::ZERO,
         }
     }
 
-    /// Takes a read from all of the reader's budgets, or from none. The error is the time until they allow one.
-    fn take(&mut self, reader: HolderReader<'_>, now: Duration) -> Result<Started, Duration> {
+    /// Takes a call from all of the caller's budgets, or from none. The error is the time until they allow one.
+    fn take(&mut self, caller: LowPriorityCaller<'_>, now: Duration) -> Result<Started, Duration> {
         if now >= self.forgotten_at + limits::HOLDER_BUDGET {
             self.forgotten_at = now;
             self.full_at.retain(|_, full_at| *full_at > now);
         }
-        let prices = match reader {
-            HolderReader::System(name) => vec![(Budget::System(name.to_owned()), self.price)],
-            HolderReader::Page(network) => vec![
+        let prices = match caller {
+            LowPriorityCaller::App(name) | LowPriorityCaller::Portal(name) => {
+                vec![(Budget::System(name.to_owned()), self.price)]
+            }
+            LowPriorityCaller::Page(network) => vec![
                 (Budget::Page, self.price),
                 (
                     Budget::Network(network),
@@ -128,10 +144,11 @@ impl HolderReads {
     }
 }
 
-impl Drop for ReadPermit {
+impl Drop for LowPriorityPermit {
     fn drop(&mut self) {
         let (mut state, now) = (self.admission.state(), self.admission.env.monotonic());
-        state.reads.in_progress.abandon(self.started, now);
+        let calls = state.low_priority(self.is_of_portal);
+        calls.in_progress.abandon(self.started, now);
     }
 }
 
@@ -150,8 +167,9 @@ mod tests {
 
     use super::*;
     use crate::admission::{Caller, Kind, Permit, caller::Class, replay::VirtualClock};
+    use crate::config::HoldersConfig;
 
-    const APP: HolderReader<'_> = HolderReader::System("app");
+    const APP: LowPriorityCaller<'_> = LowPriorityCaller::App("app");
 
     struct Gateway {
         admission: Arc<Admission>,
@@ -166,19 +184,24 @@ mod tests {
                 clock: clock.clone(),
                 ..Env::system()
             };
+            let config = HoldersConfig {
+                reads_per_second,
+                registrations_per_second: 2 * reads_per_second,
+                page: None,
+            };
             Self {
-                admission: Admission::with_limits(1, reads_per_second, env),
+                admission: Admission::with_limits(1, &config, env),
                 clock,
                 metrics: Metrics::new(),
             }
         }
 
-        fn read(&self, reader: HolderReader<'_>) -> Result<ReadPermit, Status> {
-            self.admission.admit_read(reader, &self.metrics)
+        fn read(&self, reader: LowPriorityCaller<'_>) -> Result<LowPriorityPermit, Status> {
+            self.admission.admit_low_priority(reader, &self.metrics)
         }
 
         /// Reads, one after the other, until one is rejected.
-        fn reads(&self, reader: HolderReader<'_>) -> usize {
+        fn reads(&self, reader: LowPriorityCaller<'_>) -> usize {
             from_fn(|| self.read(reader).ok()).count()
         }
 
@@ -241,6 +264,25 @@ mod tests {
     }
 
     #[test]
+    fn a_portal_has_its_own_limits_and_gives_way_to_sales() {
+        let portal = LowPriorityCaller::Portal("app");
+        let gateway = Gateway::new(100);
+        assert_eq!([gateway.reads(portal), gateway.reads(APP)], [400, 200]);
+
+        let gateway = Gateway::new(500_000);
+        let flood: Vec<_> = from_fn(|| gateway.read(portal).ok()).collect();
+        assert_eq!(flood.len(), limits::PORTAL_CALLS_AT_ONCE as usize);
+        assert!(gateway.read(APP).is_ok());
+        let places = gateway.admission.counts().places as usize;
+        let mut sales: Vec<_> = (0..places).map(|_| gateway.sale().unwrap()).collect();
+        drop(flood);
+        sales.truncate(places / 2);
+        assert!(gateway.read(portal).is_err());
+        sales.pop();
+        assert!(gateway.read(portal).is_ok());
+    }
+
+    #[test]
     fn each_reader_has_a_budget_of_its_own() {
         let gateway = Gateway::new(100);
         assert_eq!(gateway.reads(APP), 200);
@@ -248,9 +290,9 @@ mod tests {
         assert_eq!(reason_of(&refused), Some(ErrorReason::TooManyLookups));
         gateway.pass(retry_after_of(&refused).unwrap());
         assert_eq!(gateway.reads(APP), 1);
-        assert_eq!(gateway.reads(HolderReader::System("portal")), 200);
+        assert_eq!(gateway.reads(LowPriorityCaller::App("other")), 200);
 
-        let visitor = |network| HolderReader::Page(Network::of([10, network, 0, 1].into()));
+        let visitor = |network| LowPriorityCaller::Page(Network::of([10, network, 0, 1].into()));
         let served = Vec::from_iter((0..11).map(|network| gateway.reads(visitor(network))));
         assert_eq!(served, [[20; 10].as_slice(), &[0]].concat());
     }

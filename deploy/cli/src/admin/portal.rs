@@ -1,0 +1,102 @@
+//! `quorate admin portal`: which portals may register holders, and in which classes.
+
+use std::fmt::Write as _;
+
+use clap::{Args, Subcommand};
+use quorate_client::AdminClient;
+use quorate_common::{
+    context::CliContext,
+    exit::{EXIT_CODES_HELP, Exit, Failure},
+};
+use quorate_proto::{
+    admin::{ListPortalsRequest, ListPortalsResponse, Portal, SetPortalRequest},
+    ids::ProgramId,
+};
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum PortalCommand {
+    /// Let a portal register holders of these classes, and give them cards. It replaces the portal's earlier permission in the program
+    #[command(after_help = EXIT_CODES_HELP)]
+    Allow(AllowArgs),
+    /// Withdraw a portal's permission in a program. The holders whom it has registered keep their rows and cards
+    #[command(after_help = EXIT_CODES_HELP)]
+    Withdraw(PortalArgs),
+    /// List the permissions of all portals
+    List,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct PortalArgs {
+    /// The name in the portal's certificate
+    name: String,
+
+    /// The program [default: the context's]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct AllowArgs {
+    #[command(flatten)]
+    portal: PortalArgs,
+
+    /// The classes in which it may register
+    #[arg(long, value_name = "CLASS,…", value_delimiter = ',', required = true)]
+    classes: Vec<String>,
+
+    /// The largest household that it may register
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
+    members_max: u32,
+}
+
+pub(crate) async fn run(command: PortalCommand, context: &CliContext) -> Result<Exit, Failure> {
+    match command {
+        PortalCommand::Allow(args) => {
+            let mut portal = args.portal.message(context)?;
+            (portal.classes, portal.members_max) = (args.classes, args.members_max);
+            set(portal, context).await?;
+        }
+        PortalCommand::Withdraw(args) => set(args.message(context)?, context).await?,
+        PortalCommand::List => {}
+    }
+    let listed = context.admin(ListPortalsRequest::default(), AdminClient::list_portals);
+    let listed = listed.await?;
+    context.output.print_message(&listed, |_| render(&listed))?;
+    Ok(Exit::Ok)
+}
+
+impl PortalArgs {
+    /// A permission without classes.
+    fn message(self, context: &CliContext) -> Result<Portal, Failure> {
+        let mut portal = Portal::default();
+        portal.name = self.name;
+        portal.program = context.program(self.program)?.to_string();
+        Ok(portal)
+    }
+}
+
+async fn set(portal: Portal, context: &CliContext) -> Result<(), Failure> {
+    let mut request = SetPortalRequest::default();
+    request.portal = Some(portal);
+    let changed = context.change(request, AdminClient::set_portal);
+    changed.await.map(drop)
+}
+
+fn render(listed: &ListPortalsResponse) -> String {
+    let mut text = String::new();
+    for portal in &listed.portals {
+        let (name, program, classes) = (&portal.name, &portal.program, portal.classes.join(", "));
+        let households = match portal.members_max {
+            1 => String::new(),
+            most => format!("; households of up to {most}"),
+        };
+        _ = writeln!(
+            text,
+            "{name} may register in {program}: {classes}{households}"
+        );
+    }
+    if text.is_empty() {
+        text.push_str("no portal may register holders");
+    }
+    text.trim_end().to_owned()
+}

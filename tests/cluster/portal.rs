@@ -1,0 +1,140 @@
+//! Registration at a portal: what its role allows, and its cards through a failover.
+
+use std::cell::Cell;
+
+use anyhow::{Context as _, Result, ensure};
+use quorate_harness::{
+    cluster::{Cluster, ClusterOptions},
+    portal::{Portal, plate, registration},
+};
+use quorate_proto::{
+    status::{ErrorReason, reason_of},
+    v1::{CitizenId, RegisterHolderRequest, RegistrationResult},
+};
+use serde_json::Value;
+
+use crate::PROGRAM;
+
+fn admin(cluster: &Cluster, code: i32, line: &str) -> Result<Value> {
+    let words: Vec<_> = ["admin"].into_iter().chain(line.split(' ')).collect();
+    cluster.cli().run(code, &words)
+}
+
+/// The portal's registrations, replacements, other cards and refusals, of all days.
+fn counted(cluster: &Cluster) -> Result<[u64; 4]> {
+    let report = admin(cluster, 0, "report help-desk")?;
+    let days = report.as_array().context("no days")?;
+    let own = || {
+        days.iter()
+            .filter(|it| it["operator"] == "portal:registration")
+    };
+    let sum = |field| own().filter_map(|it| it[field].as_u64()).sum();
+    Ok(["new_rows", "cards", "lookups", "refused"].map(sum))
+}
+
+#[tokio::test]
+async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<()> {
+    use RegistrationResult::{Done, HelpDeskNeeded, NotRegistered, OtherValues, Unchanged};
+    let mut cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let portal = Portal::open(&mut cluster).await?;
+    // These bind operators, and no portal.
+    admin(
+        &cluster,
+        0,
+        "help-desk guards --cards 0 --registrars-only on",
+    )?;
+
+    ensure!(portal.card(1).await?.result() == NotRegistered);
+    let first = portal.register(1, "car").await?;
+    let again = portal.register(1, "car").await?;
+    ensure!((first.result(), again.result()) == (Done, Unchanged));
+    ensure!(first.card.is_some() && first.card == again.card);
+    let other = portal.register(1, "van").await?;
+    ensure!(other.result() == OtherValues && other.card.is_none());
+
+    let (next, late) = (portal.replace(1, 0).await?, portal.replace(1, 0).await?);
+    ensure!((next.result(), late.result()) == (Done, Unchanged));
+    ensure!(next.card == late.card && next.card != first.card);
+    let unissued = portal.replace(1, 2).await.err();
+    ensure!(unissued.as_ref().and_then(reason_of) == Some(ErrorReason::InvalidField));
+
+    let about = |holder| format!("{} --program pass --reason=test", plate(holder));
+    admin(
+        &cluster,
+        0,
+        &format!("register set {} --class other", about(1)),
+    )?;
+    admin(
+        &cluster,
+        0,
+        &format!("register set {} --class bus", about(2)),
+    )?;
+    admin(&cluster, 0, &format!("register hold {}", about(3)))?;
+    for holder in 1..=3 {
+        for answer in [
+            portal.register(holder, "car").await?,
+            portal.card(holder).await?,
+            portal.replace(holder, 0).await?,
+        ] {
+            ensure!(answer.result() == HelpDeskNeeded, "{holder}: {answer:?}");
+            ensure!(answer.card.is_none());
+        }
+    }
+    ensure!(counted(&cluster)? == [1, 1, 2, 11]);
+
+    let card = first.card.context("no card")?.text;
+    let wrong: [(&dyn Fn(&mut RegisterHolderRequest), &str); 6] = [
+        (&|it| it.holder_class = "bus".to_owned(), "only car, van"),
+        (&|it| it.members = 2, "at most 1"),
+        (&|it| it.last_day = "2001-01-31".to_owned(), "has passed"),
+        (&|it| it.site_code = "99999999".to_owned(), "no site"),
+        (&|it| it.program = "mask".to_owned(), "portal allow"),
+        (
+            &|it| {
+                let (scheme, number) = ("CARD".to_owned(), card.clone());
+                it.citizen = Some(CitizenId { scheme, number });
+            },
+            "by their ID",
+        ),
+    ];
+    for (change, words) in wrong {
+        let mut request = registration(4, "car");
+        change(&mut request);
+        let refused = portal.client.clone().register_holder(request).await.err();
+        let refused = refused.with_context(|| format!("accepted: {words}"))?;
+        ensure!(refused.message().contains(words), "{refused}");
+    }
+
+    admin(
+        &cluster,
+        2,
+        "portal allow registration --program pass --classes lorry",
+    )?;
+    admin(&cluster, 0, "portal withdraw registration --program pass")?;
+    let refused = portal.register(4, "car").await.err();
+    ensure!(refused.as_ref().and_then(reason_of) == Some(ErrorReason::RoleRequired));
+    let audit = admin(&cluster, 0, "audit list")?.to_string();
+    ensure!(audit.contains("registration in program pass: withdrawn"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn each_holder_has_one_valid_card_after_a_node_was_killed() -> Result<()> {
+    const HOLDERS: u64 = 1_000;
+    let mut cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let portal = Portal::open(&mut cluster).await?;
+    let (victim, was_killed) = (cluster.busiest_leader().await?, Cell::new(false));
+    let holders = (0..HOLDERS).inspect(|holder| {
+        if *holder == HOLDERS / 2 {
+            was_killed.set(cluster.node(victim).kill().is_some());
+        }
+    });
+    let given = portal.serve(holders).await?;
+    ensure!(was_killed.get());
+    cluster.node(victim).start(&[])?;
+    cluster.await_whole().await?;
+
+    portal.check(&given, &cluster.terminal(0)?).await?;
+    ensure!(counted(&cluster)?[..2] == [HOLDERS, HOLDERS / 10]);
+    admin(&cluster, 0, "verify").map(drop)
+}

@@ -4,7 +4,7 @@ use std::cell::Cell;
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{
-    cluster::{Cluster, ClusterOptions},
+    cluster::{self, Cluster, ClusterOptions},
     portal::{Portal, plate, registration},
 };
 use quorate_proto::{
@@ -88,7 +88,10 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
         (&|it| it.members = 2, "at most 1"),
         (&|it| it.last_day = "2001-01-31".to_owned(), "has passed"),
         (&|it| it.site_code = "99999999".to_owned(), "no site"),
-        (&|it| it.program = "mask".to_owned(), "portal allow"),
+        (
+            &|it| it.program = cluster::PROGRAM.to_owned(),
+            "portal allow",
+        ),
         (
             &|it| {
                 let (scheme, number) = ("CARD".to_owned(), card.clone());
@@ -110,6 +113,7 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
         2,
         "portal allow registration --program pass --classes lorry",
     )?;
+    admin(&cluster, 2, "portal withdraw regist --program pass")?;
     admin(&cluster, 0, "portal withdraw registration --program pass")?;
     let refused = portal.register(4, "car").await.err();
     ensure!(refused.as_ref().and_then(reason_of) == Some(ErrorReason::RoleRequired));

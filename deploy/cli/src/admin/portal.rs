@@ -56,11 +56,10 @@ pub(crate) async fn run(command: PortalCommand, context: &CliContext) -> Result<
             (portal.classes, portal.members_max) = (args.classes, args.members_max);
             set(portal, context).await?;
         }
-        PortalCommand::Withdraw(args) => set(args.message(context)?, context).await?,
+        PortalCommand::Withdraw(args) => withdraw(args.message(context)?, context).await?,
         PortalCommand::List => {}
     }
-    let listed = context.admin(ListPortalsRequest::default(), AdminClient::list_portals);
-    let listed = listed.await?;
+    let listed = list(context).await?;
     context.output.print_message(&listed, |_| render(&listed))?;
     Ok(Exit::Ok)
 }
@@ -73,6 +72,27 @@ impl PortalArgs {
         portal.program = context.program(self.program)?.to_string();
         Ok(portal)
     }
+}
+
+async fn list(context: &CliContext) -> Result<ListPortalsResponse, Failure> {
+    let request = ListPortalsRequest::default();
+    context.admin(request, AdminClient::list_portals).await
+}
+
+/// Fails if there is no such permission, so that a misspelt name does not leave a portal running unnoticed.
+async fn withdraw(portal: Portal, context: &CliContext) -> Result<(), Failure> {
+    let (name, program) = (portal.name.clone(), portal.program.clone());
+    let listed = list(context).await?.portals;
+    // It is sent in any case, because the gateway's list may be out of date.
+    set(portal, context).await?;
+    if listed
+        .iter()
+        .any(|it| it.name == name && it.program == program)
+    {
+        return Ok(());
+    }
+    let why = format!("the portal {name} had no permission in the program {program}");
+    Err(Failure::usage(why).next("`quorate admin portal list` shows the names and programs"))
 }
 
 async fn set(portal: Portal, context: &CliContext) -> Result<(), Failure> {

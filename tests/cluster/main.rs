@@ -28,6 +28,7 @@ mod holders;
 mod http_proxy;
 mod identity;
 mod irregular;
+mod list_baskets;
 mod lost_blocks;
 mod lost_shard;
 mod merges;

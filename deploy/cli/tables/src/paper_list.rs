@@ -4,11 +4,13 @@
 //! part of an ID; the same line of the same list always gets the same request id, whichever terminal of the site reads the
 //! list and in whatever order the lines are.
 
+mod baskets;
 mod order_cells;
 mod products;
 mod request_ids;
 #[cfg(test)]
 mod tests;
+mod visits;
 
 use jiff::{Timestamp, civil::Time, tz::TimeZone};
 use quorate_client::{NationalId, PaperListKey, PaperSale, SaleLine};
@@ -26,6 +28,7 @@ use crate::{
     table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
+pub use baskets::{Basket, Baskets};
 pub use order_cells::Extended;
 
 /// With the columns of programs that take lines.
@@ -154,6 +157,10 @@ pub struct PaperList {
 pub struct Line {
     /// Of the file, from 1.
     pub number: u64,
+    /// The number of the first line of the same holder and time. Its own, unless the program has baskets.
+    pub visit: u64,
+    /// The number of a line of that visit that is not uploaded.
+    pub left_out_of_visit: Option<u64>,
     /// It names its product.
     pub sale: PaperSale,
     /// If the program takes lines: its product and quantity, which `sale` has rounded up.
@@ -174,6 +181,11 @@ impl ListContext<'_> {
     /// The product that earlier releases give the lines that name none.
     pub(crate) fn default_product(&self) -> ProductId {
         self.product.unwrap_or_else(|| self.first_product())
+    }
+
+    /// Whether a sale may have several products.
+    const fn has_baskets(&self) -> bool {
+        self.extended.is_some() && self.products.len() > 1
     }
 
     /// The program's own names. One in the older form has none.
@@ -210,6 +222,7 @@ pub fn read<'a>(
         &LAYOUT_OF_ONE_PRODUCT
     };
     let (mut entries, mut unnamed) = (Vec::new(), products::Unnamed::default());
+    let mut rows = visits::Rows::default();
     let source = source.into().within(crate::settings::of_list(context));
     let mut findings = table::read(source, layout, |row| {
         let product = if has_choice {
@@ -217,13 +230,15 @@ pub fn read<'a>(
         } else {
             ""
         };
+        rows.look_at(row, context);
         unnamed.look_at(row, product, context);
         products::check_sheet(row, product, context)?;
         entries.push(entry(row, product, context)?);
         Ok(())
     })?;
     unnamed.settle(&mut entries, context, &mut findings);
-    let lines = request_ids::assign(&entries, context, &mut findings);
+    let mut lines = request_ids::assign(&entries, context, &mut findings);
+    rows.assign(&entries, &mut lines);
     Ok(PaperList { lines, findings })
 }
 

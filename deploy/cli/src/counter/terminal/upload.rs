@@ -1,21 +1,27 @@
 //! `quorate terminal upload`: uploads a list of paper sales.
 //!
-//! Lines are compared with the ledger and recorded a few at a time, the oldest first. Invariants: uploading the same file again,
-//! also from another terminal of the site or after an upgrade, counts no sale twice; a line that was corrected since, or typed
-//! twice, adds a second sale only with `--yes`; a line that this terminal has undone stays undone; a line beside an open sale
-//! settles it with `--settle`, and is added to it only with `--yes`.
+//! Visits are compared with the ledger and recorded a few at a time, the oldest first. The new lines of a visit become one sale.
+//! Invariants: uploading the same file again, also from another terminal of the site or after an upgrade, counts no line twice; a
+//! line that was corrected since, or typed twice, adds a second sale only with `--yes`; a sale that this terminal has undone stays
+//! undone; a line beside an open sale settles it with `--settle`, and is added to it only with `--yes`.
 
 mod dry_run;
 mod earlier_sales;
+mod list_baskets;
+mod packing;
 mod pump_sales;
 mod report;
+mod same_sale;
 mod send;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    path::PathBuf,
+};
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_client::{NationalId, PaperSale, ReadError, SignedSlip, Terminal};
+use quorate_client::{NationalId, PaperSale, RationClient, ReadError, SignedSlip, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -28,9 +34,10 @@ use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
     status::ErrorReason,
-    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
+    time::unix_ms,
+    v1::{GetRulesRequest, ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
 };
-use quorate_tables::paper_list::{self, Extended, Line, ListContext, PaperList};
+use quorate_tables::paper_list::{self, Basket, Baskets, Extended, Line, ListContext, PaperList};
 use quorate_terminal::{JournalError, SharedJournal};
 
 use super::{
@@ -38,6 +45,8 @@ use super::{
     uploaded_lines::{self, UploadedLine},
 };
 use earlier_sales::{EarlierSales, Found};
+use list_baskets::ListBaskets;
+use packing::Packing;
 use report::{LeftOut, ListFormat};
 
 pub(super) use send::upload;
@@ -58,12 +67,13 @@ A header names the columns: date, time, id, quantity and, if needed, proxy_reaso
 주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone. Invalid lines are listed
 and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
 does it. If the program allows it, a quantity may have decimals, and a column exception may name a ground.
+Lines with the same ID and time are one visit, and are recorded as one basket if the program allows that.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
 another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
 --yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
-after 120 lines that were not recorded, each further one takes a second.
+after 120 visits that were not recorded, each further one takes a second.
 
 A line is also held back if this site has an open sale of that product to the same person, such as a pump that was
 authorised and never settled. --settle records the line as what was handed over of that sale.
@@ -125,17 +135,22 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         .await
         .map_err(refused_login)?;
     let program = program(&args, &terminal, context)?;
-    let (mut lines, mut left_out) = read(&args, &program, &terminal, context)?;
+    let (mut lines, mut left_out, baskets) = read(&args, &program, &terminal, context)?;
+    let baskets = match baskets {
+        Some(baskets) => Some(with_rule(baskets, &program, &terminal, context).await?),
+        None => None,
+    };
+    let ledger_ms = baskets.as_ref().map(|it| it.ledger_ms);
     tracing::warn!(
         file = %args.file.display(),
         "this file contains readable national IDs; delete it when every line is recorded"
     );
     let path = uploaded_lines::path(context)?;
     let before = uploaded_lines::read(&path);
-    let earlier = EarlierSales::new(&before, &mut lines, &args, &terminal, context);
+    let earlier = EarlierSales::new(&before, &mut lines, baskets, &args, &terminal, context);
     earlier.hold_back_known(&before, &mut lines, &mut left_out);
     // If the device reaches its limit for a day, it is the last sales that wait.
-    lines.sort_by_key(|line| line.sale.sold_at_ms);
+    lines.sort_by_key(|line| (line.sale.sold_at_ms, line.visit));
     if args.dry_run {
         let kept = list_journal::read(context).unwrap_or_default();
         let earlier = earlier.with_journal(&kept);
@@ -160,10 +175,13 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         answers: BTreeMap::new(),
         left_out,
         too_old_until_ms: i64::MIN,
+        ledger_ms,
     };
     let stopped_by = upload.all(&mut lines).await?;
     upload.bar.finish_and_clear();
     uploaded_lines::merge(&upload.path);
+    let notes = upload.earlier.notes(&upload.left_out.sheets);
+    upload.left_out.notes.extend(notes);
     report::print(&upload.answers, &upload.left_out, args.format, context)?;
     if let Some(error) = stopped_by {
         return Err(Failure::from(error).next("upload the same file again; no sale counts twice"));
@@ -173,6 +191,11 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         _ if upload.left_out.count() > 0 => Exit::Usage,
         exit => exit,
     })
+}
+
+/// Whether two lines belong to one visit. The lines of a visit are adjacent once the list is sorted.
+const fn is_one_visit(one: &Line, next: &Line) -> bool {
+    one.visit == next.visit
 }
 
 fn refused_login(error: impl Into<Failure>) -> Failure {
@@ -217,7 +240,7 @@ fn read(
     program: &ProgramSummary,
     terminal: &Terminal,
     context: &CliContext,
-) -> Result<(Vec<Line>, LeftOut), Failure> {
+) -> Result<(Vec<Line>, LeftOut, Option<Baskets>), Failure> {
     let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
     let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
@@ -248,7 +271,25 @@ fn read(
         );
         left_out.notes.push(note);
     }
-    Ok((lines, left_out))
+    Ok((lines, left_out, Baskets::new(&list)))
+}
+
+/// Reads the rule that says how many lines one sale may have.
+async fn with_rule(
+    baskets: Baskets,
+    program: &ProgramSummary,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<ListBaskets, ReadError> {
+    let request = GetRulesRequest {
+        program: program.id.clone(),
+    };
+    let (method, time_limit) = (RationClient::get_rules, context.time_limit);
+    let rules = terminal.read(request, method, time_limit).await?;
+    let packing = Packing::new(&rules.periods, &program.products);
+    let ledger_ms = rules.read_at.as_ref().and_then(unix_ms);
+    let ledger_ms = ledger_ms.unwrap_or_else(|| open::env(context).unix_ms());
+    Ok(ListBaskets::new(baskets, packing, ledger_ms))
 }
 
 /// An upload in progress.
@@ -267,6 +308,8 @@ struct Upload<'a> {
     left_out: LeftOut,
     /// Lines before this time will be rejected, so their buyers are not looked up. Unix milliseconds.
     too_old_until_ms: i64,
+    /// The ledger's time when the upload began, if it is known. Unix milliseconds.
+    ledger_ms: Option<i64>,
 }
 
 impl Upload<'_> {
@@ -284,23 +327,29 @@ impl Upload<'_> {
         Ok(None)
     }
 
-    fn needs_look_up(&self, line: &Line) -> bool {
-        line.sale.sold_at_ms >= self.too_old_until_ms && self.earlier.needs_look_up(line)
+    fn needs_look_up(&self, visit: &[Line]) -> bool {
+        visit[0].sale.sold_at_ms >= self.too_old_until_ms && self.earlier.needs_look_up(visit)
     }
 
+    /// The number of lines in the next batch, which has only whole visits.
     fn batch_length(&self, lines: &[Line]) -> usize {
-        let lines = &lines[..lines.len().min(BATCH_LINES)];
-        let mut looked_up = (0..lines.len()).filter(|index| self.needs_look_up(&lines[*index]));
-        looked_up.nth(LOOKUPS_AHEAD).unwrap_or(lines.len())
+        let (mut length, mut look_ups) = (0, 0);
+        for visit in lines.chunk_by(is_one_visit) {
+            look_ups += usize::from(self.needs_look_up(visit));
+            if length >= BATCH_LINES || look_ups > LOOKUPS_AHEAD {
+                break;
+            }
+            length += visit.len();
+        }
+        length
     }
 
-    /// Compares lines with the ledger, and records those that are not held back.
+    /// Compares visits with the ledger, and records the lines that are not held back.
     async fn batch(&mut self, lines: &mut [Line]) -> Result<Option<ReadError>, Failure> {
-        let unchecked = lines
-            .iter_mut()
-            .filter(|line| self.needs_look_up(line))
-            .collect();
-        let found = match self.earlier.look_up(unchecked, &self.bar).await {
+        let visits = lines.chunk_by_mut(is_one_visit);
+        let unchecked = visits.filter(|it| self.needs_look_up(it)).collect();
+        let sheets = &self.left_out.sheets;
+        let found = match self.earlier.look_up(unchecked, sheets, &self.bar).await {
             Ok(found) => found,
             Err(error) => {
                 self.leave_waiting(lines, "not answered");
@@ -320,42 +369,51 @@ impl Upload<'_> {
                 self.bar.inc(1);
                 continue;
             }
-            let (by, env) = (self.terminal.identity(), &self.context.env);
-            let slip = SignedSlip::write_lines(
-                &PaperSale {
-                    request_id,
-                    ..line.sale.clone()
-                },
-                line.exact.as_slice(),
-                line.exception,
-                by,
-                &self.key,
-                env,
-            );
-            let slip = slip.map_err(|error| Failure::usage(error.to_string()))?;
-            slips.insert(slip.request_id(), slip);
+            match slips.entry(request_id) {
+                Entry::Vacant(entry) => {
+                    entry.insert(self.slip(line)?);
+                }
+                // The answer to a slip moves the bar by one line only.
+                Entry::Occupied(_) => self.bar.inc(1),
+            }
             cleared.push(line);
         }
-        let (mut answers, stopped_by) =
+        let (answers, stopped_by) =
             send::send(self.terminal, slips.clone(), &self.bar, self.context).await;
         if let Err(error) = self.keep(slips, &answers) {
             tracing::warn!(%error, "some lines are not kept: upload the file again if the cluster is restored");
         }
         let mut recorded = Vec::new();
         for line in cleared {
-            let answer = answers.remove(&self.earlier.slip_id(line));
+            let answer = answers.get(&self.earlier.slip_id(line));
+            let answer = answer.map(|it| for_line(it, line, self.earlier.basket_of(line)));
             let answer = answer.unwrap_or_else(|| waiting(line, "not answered"));
             if is_accepted(&answer) {
                 recorded.push(self.note_recorded(line));
             }
-            // This machine's clock is believed only once the ledger has agreed with it.
+            // This machine's clock is believed only once the ledger has agreed with it. With baskets, it never is: a line that
+            // is recorded without a look-up may count twice.
             if answer.rejection() == SlipRejection::TooOld {
-                self.too_old_until_ms = open::env(self.context).unix_ms() - RETENTION_MS;
+                let own_clock = || open::env(self.context).unix_ms();
+                self.too_old_until_ms = self.ledger_ms.unwrap_or_else(own_clock) - RETENTION_MS;
             }
             self.answers.insert(line.number, answer);
         }
         uploaded_lines::append(&self.path, &recorded);
         Ok(stopped_by)
+    }
+
+    /// The slip of a line, or of its basket.
+    fn slip(&self, line: &Line) -> Result<SignedSlip, Failure> {
+        let sale = PaperSale {
+            request_id: self.earlier.slip_id(line),
+            ..line.sale.clone()
+        };
+        let basket = self.earlier.basket_of(line).map(Basket::goods);
+        let goods = basket.as_deref().unwrap_or(line.exact.as_slice());
+        let (by, env) = (self.terminal.identity(), &self.context.env);
+        SignedSlip::write_lines(&sale, goods, line.exception, by, &self.key, env)
+            .map_err(|error| Failure::usage(error.to_string()))
     }
 
     /// Closes the sale that a recorded line has settled, if this terminal lists it as open. Returns what is kept of the line.
@@ -368,6 +426,10 @@ impl Upload<'_> {
         }
         UploadedLine {
             settles: settled.map(|sale| sale.to_string()),
+            basket: self
+                .earlier
+                .basket_of(line)
+                .map(|it| it.request_id.to_string()),
             ..UploadedLine::from(&line.sale)
         }
     }
@@ -419,6 +481,24 @@ impl Upload<'_> {
 
 fn is_accepted(answer: &UploadSlipsResponse) -> bool {
     answer.is_final() && answer.outcome() != SlipOutcome::Rejected
+}
+
+/// The answer to a slip as one of its lines shows it. The quantities in an answer are those of a basket's first product.
+fn for_line(
+    answer: &UploadSlipsResponse,
+    line: &Line,
+    basket: Option<&Basket>,
+) -> UploadSlipsResponse {
+    if basket.is_none_or(|it| it.lines[0].0 == line.sale.request_id) {
+        return answer.clone();
+    }
+    UploadSlipsResponse {
+        over_by: 0,
+        remaining: 0,
+        decimal_over_by: String::new(),
+        decimal_remaining: String::new(),
+        ..answer.clone()
+    }
 }
 
 /// The answer of a ledger that has this sale, undone or not.

@@ -32,6 +32,10 @@ pub(super) struct UploadedLine {
     /// The request id of the open sale that it has settled, and under which the ledger has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) settles: Option<String>,
+    /// The request id of the basket in which the ledger has it. Earlier releases refuse this field, and then look every line up.
+    /// They would otherwise take the line for a sale of its own, and send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) basket: Option<String>,
 }
 
 impl From<&PaperSale> for UploadedLine {
@@ -41,6 +45,7 @@ impl From<&PaperSale> for UploadedLine {
             sold_at_ms: sale.sold_at_ms,
             quantity: sale.sale.quantity,
             settles: None,
+            basket: None,
         }
     }
 }
@@ -50,7 +55,7 @@ pub(super) fn path(context: &CliContext) -> Result<PathBuf, Failure> {
     Ok(context.file.journal()?.with_file_name(FILE_NAME))
 }
 
-/// The lines of earlier uploads. Without the file, or with a damaged one, there are none.
+/// The lines of earlier uploads, each as it was last recorded. Without the file, or with a damaged one, there are none.
 pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
     let appended = fs::read_to_string(appended_path(path)).unwrap_or_default();
     let appended = appended
@@ -58,6 +63,11 @@ pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
         .flat_map(serde_json::from_str::<UploadedLine>);
     let mut lines = read_merged(path);
     lines.extend(appended);
+    // A line of an undone basket may have been recorded again in another sale.
+    let mut known = BTreeSet::new();
+    lines.reverse();
+    lines.retain(|line| known.insert(line.request_id.clone()));
+    lines.reverse();
     lines
 }
 
@@ -97,8 +107,7 @@ fn appended_path(path: &Path) -> PathBuf {
 /// Keeps each line once, and drops those that the cluster has forgotten. This machine's clock may be wrong, so their age is
 /// counted from the newest line.
 pub(super) fn merge(path: &Path) {
-    let (mut lines, mut known) = (read(path), BTreeSet::new());
-    lines.retain(|line| known.insert(line.request_id.clone()));
+    let mut lines = read(path);
     let newest_ms = lines.iter().map(|line| line.sold_at_ms).max().unwrap_or(0);
     lines.retain(|line| line.sold_at_ms > newest_ms.saturating_sub(RETENTION_MS));
     let written = serde_json::to_vec(&lines)
@@ -152,6 +161,7 @@ mod tests {
             sold_at_ms,
             quantity: 1,
             settles: None,
+            basket: None,
         }
     }
 

@@ -77,6 +77,8 @@ impl Numbering<'_> {
         };
         Line {
             number: entry.line,
+            visit: entry.line,
+            left_out_of_visit: None,
             sale: PaperSale {
                 request_id,
                 sequence: 0,

@@ -11,7 +11,6 @@ use quorate_common::{
 };
 use quorate_core::limits::{RETENTION_MS, SLIP_AHEAD_MS_MAX};
 use quorate_proto::{
-    ids::RequestId,
     time::timestamp,
     v1::{ProgramSummary, SlipRejection},
 };
@@ -20,6 +19,7 @@ use serde::Serialize;
 
 use super::{
     earlier_sales::{EarlierSales, Found},
+    is_one_visit,
     report::{CsvRecord, LeftOut, ListFormat},
 };
 use crate::counter::terminal::open;
@@ -41,6 +41,7 @@ struct Document {
 #[derive(Serialize)]
 struct ReadLine {
     line: u64,
+    /// Its own, or that of its basket.
     request_id: String,
     sold_at_ms: i64,
     product: String,
@@ -57,6 +58,9 @@ struct ReadLine {
     /// The request id of the open sale that it settles.
     #[serde(skip_serializing_if = "Option::is_none")]
     settles: Option<String>,
+    /// The products of its sale, if that has several.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    basket: Vec<String>,
 }
 
 pub(super) async fn run(
@@ -87,10 +91,17 @@ pub(super) async fn run(
         }
         rejection.is_none()
     });
-    let unchecked = lines.iter_mut().filter(|line| earlier.needs_look_up(line));
-    let unchecked = unchecked.take(LOOKUPS_MAX).collect();
+    let visits = lines.chunk_by_mut(is_one_visit);
+    let mut unchecked: Vec<_> = visits.filter(|it| earlier.needs_look_up(it)).collect();
+    let not_compared = unchecked.split_off(unchecked.len().min(LOOKUPS_MAX));
     let no_bar = ProgressBar::hidden();
-    let found = earlier.look_up(unchecked, &no_bar).await?;
+    let found = earlier
+        .look_up(unchecked, &left_out.sheets, &no_bar)
+        .await?;
+    for visit in not_compared {
+        earlier.assume_new(visit);
+    }
+    left_out.notes.extend(earlier.notes(&left_out.sheets));
     lines.sort_by_key(|line| line.number);
     let lines = lines.iter().filter_map(|line| {
         let is_recorded = match found.get(&line.number) {
@@ -101,12 +112,7 @@ pub(super) async fn run(
             Some(found) => Some(*found == Found::Itself),
             None => earlier.is_uploaded(line).then_some(true),
         };
-        Some(ReadLine::new(
-            line,
-            is_recorded,
-            earlier.settled_by(line),
-            now_ms,
-        ))
+        Some(ReadLine::new(line, is_recorded, &earlier, now_ms))
     });
     let document = Document {
         dry_run: true,
@@ -177,15 +183,19 @@ impl ReadLine {
     fn new(
         line: &Line,
         is_recorded: Option<bool>,
-        settles: Option<RequestId>,
+        earlier: &EarlierSales<'_>,
         now_ms: i64,
     ) -> Self {
         let sale = &line.sale.sale;
         let reading = sale.citizen.read(now_ms).ok().flatten();
         let ground = sale.proxy.as_ref().map(|proxy| proxy.ground.to_string());
+        let basket = earlier.basket_of(line);
+        let goods = basket.iter().flat_map(|it| it.goods());
         Self {
             line: line.number,
-            request_id: line.sale.request_id.to_string(),
+            request_id: basket
+                .map_or(line.sale.request_id, |it| it.request_id)
+                .to_string(),
             sold_at_ms: line.sale.sold_at_ms,
             product: sale.product.map(|id| id.to_string()).unwrap_or_default(),
             quantity: sale.quantity,
@@ -194,7 +204,8 @@ impl ReadLine {
             proxy_ground: ground.unwrap_or_default(),
             check_digit_fits: reading.is_none_or(|reading| reading.check_digit_fits),
             is_recorded,
-            settles: settles.map(|sale| sale.to_string()),
+            settles: earlier.settled_by(line).map(|sale| sale.to_string()),
+            basket: goods.map(|it| it.to_message().product).collect(),
         }
     }
 
@@ -205,8 +216,12 @@ impl ReadLine {
             Some(false) => "new",
             None => "valid",
         };
+        let outcome = match &self.basket[..] {
+            [] => outcome.to_owned(),
+            products => format!("{outcome}, in a basket of {}", products.join("+")),
+        };
         if self.check_digit_fits {
-            return outcome.to_owned();
+            return outcome;
         }
         format!("{outcome} (note: the check digit of the ID does not fit)")
     }

@@ -7,7 +7,6 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
-use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{Outage, PaperSale, RationClient, ReadError, SaleLine, Terminal};
 use quorate_common::{
     context::CliContext,
@@ -15,25 +14,28 @@ use quorate_common::{
 };
 use quorate_proto::{
     ids::RequestId,
+    quantity::Amount,
     status::ErrorReason,
-    time::{instant, timestamp},
-    v1::{ListSalesRequest, Purchase, SaleKind},
+    time::timestamp,
+    v1::{ListSalesRequest, ListSalesResponse, Purchase},
 };
-use quorate_tables::paper_list::Line;
+use quorate_tables::{
+    Sheets,
+    paper_list::{Basket, Line},
+};
 use quorate_terminal::Slips;
 
 use super::{
     UploadArgs,
+    list_baskets::{ListBaskets, Recorded},
     pump_sales::{self, PumpSale},
     report::LeftOut,
+    same_sale::{self, Listed},
 };
 use crate::counter::terminal::uploaded_lines::{self, UploadedLine};
 
 /// Persons whose earlier sales are read at once: enough to hide the latency, few enough to leave room for customers.
 const LISTS_AT_ONCE: usize = 8;
-
-/// How far the time on a list may be from that of the same sale in the ledger.
-const WRITTEN_WITHIN: SignedDuration = SignedDuration::from_mins(15);
 
 const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its day or that of its upload, `quorate admin correct` later or if a pump was authorised on an earlier day";
 
@@ -41,9 +43,9 @@ const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its d
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Found {
     Nothing,
-    /// The line, under the request id that it has now.
+    /// The line: under the request id that it has now, or in a basket.
     Itself,
-    /// A sale that it may repeat; the text describes both.
+    /// A reason to hold it back, such as a sale that it may repeat.
     Other(String),
 }
 
@@ -58,6 +60,8 @@ pub(super) struct EarlierSales<'a> {
     listed: HashSet<RequestId>,
     /// The sales with `or_less` that lines of this list settle, by the id of the line.
     settled: HashMap<RequestId, RequestId>,
+    /// `None`: a sale of this program has only one product.
+    baskets: Option<ListBaskets>,
     limit_explained: Once,
 }
 
@@ -66,6 +70,7 @@ impl<'a> EarlierSales<'a> {
     pub(super) fn new(
         before: &[UploadedLine],
         lines: &mut [Line],
+        baskets: Option<ListBaskets>,
         args: &'a UploadArgs,
         terminal: &'a Terminal,
         context: &'a CliContext,
@@ -82,14 +87,40 @@ impl<'a> EarlierSales<'a> {
             let known = ids(line).find(|id| uploaded.contains(id));
             line.sale.request_id = known.unwrap_or(line.sale.request_id);
         }
-        Self {
+        let mut this = Self {
             args,
             terminal,
             context,
             uploaded,
             listed,
             settled,
+            baskets,
             limit_explained: Once::new(),
+        };
+        this.remember_baskets(before, lines);
+        this
+    }
+
+    /// A line counts as uploaded only if the list still has the rest of its basket, without which the slip cannot be sent again.
+    fn remember_baskets(&mut self, before: &[UploadedLine], lines: &[Line]) {
+        let in_baskets = before.iter().filter_map(|it| {
+            let basket = RequestId::parse(it.basket.as_ref()?).ok()?;
+            Some((RequestId::parse(&it.request_id).ok()?, basket))
+        });
+        let in_baskets: HashMap<_, _> = in_baskets.collect();
+        let mut by_basket = BTreeMap::<_, Vec<_>>::new();
+        for line in lines {
+            if let Some(basket) = in_baskets.get(&line.sale.request_id) {
+                by_basket.entry(*basket).or_default().push(line);
+            }
+        }
+        for (basket, lines) in by_basket {
+            let baskets = self.baskets.as_mut();
+            if !baskets.is_some_and(|it| it.remember(basket, &lines)) {
+                for line in lines {
+                    self.uploaded.remove(&line.sale.request_id);
+                }
+            }
         }
     }
 
@@ -98,9 +129,10 @@ impl<'a> EarlierSales<'a> {
     pub(super) fn with_journal(mut self, kept: &Slips) -> Self {
         if self.terminal.history().id.is_some() {
             let is_current = kept.history() == self.terminal.history().id;
-            let is_settled = |id: &RequestId| kept.find(*id).is_some() && !kept.waits(*id);
-            self.uploaded
-                .retain(|id| is_current && is_settled(self.settled.get(id).unwrap_or(id)));
+            let is_settled = |id: RequestId| kept.find(id).is_some() && !kept.waits(id);
+            let uploaded = self.uploaded.iter().copied();
+            let confirmed = uploaded.filter(|id| is_current && is_settled(self.recorded_as(*id)));
+            self.uploaded = confirmed.collect();
         }
         self
     }
@@ -126,7 +158,13 @@ impl<'a> EarlierSales<'a> {
         };
         let listed: Vec<_> = lines.iter().map(as_uploaded).collect();
         let corrections = uploaded_lines::corrections(before, &listed);
-        lines.retain(|line| {
+        let corrected = lines
+            .iter()
+            .filter(|it| corrections.contains_key(&it.number));
+        let corrected: HashMap<_, _> = corrected.map(|it| (it.visit, it.number)).collect();
+        lines.retain_mut(|line| {
+            let in_visit = corrected.get(&line.visit).copied();
+            line.left_out_of_visit = line.left_out_of_visit.or(in_visit);
             let message = match (corrections.get(&line.number), line.repeats) {
                 (Some(old), _) => format!(
                     "{}, but this list was uploaded before with another line of that time: {} (request {}). If this line is a \
@@ -156,35 +194,66 @@ impl<'a> EarlierSales<'a> {
         self.settled.get(&line.sale.request_id).copied()
     }
 
+    /// The basket in which the line is recorded, or will be.
+    pub(super) fn basket_of(&self, line: &Line) -> Option<&Basket> {
+        self.baskets.as_ref()?.of(line.sale.request_id)
+    }
+
     /// The request id of the line's slip.
     pub(super) fn slip_id(&self, line: &Line) -> RequestId {
-        self.settled_by(line).unwrap_or(line.sale.request_id)
+        self.recorded_as(line.sale.request_id)
     }
 
-    /// With `--yes`, the request id alone keeps a line from counting twice, unless an earlier release gave it another.
-    pub(super) fn needs_look_up(&self, line: &Line) -> bool {
-        !self.is_uploaded(line) && (!self.args.yes || self.args.settle || line.id_has_changed)
+    fn recorded_as(&self, line: RequestId) -> RequestId {
+        let basket = self.baskets.as_ref().and_then(|it| it.of(line));
+        let settled = self.settled.get(&line).copied();
+        basket.map(|it| it.request_id).or(settled).unwrap_or(line)
     }
 
-    /// What the ledger has of each line, by its number. A line that is there under a former request id gets that id again.
+    /// With `--yes`, the request id alone keeps a line from counting twice, unless an earlier release gave it another, or the
+    /// program has baskets: only the ledger knows with which lines it was recorded.
+    pub(super) fn needs_look_up(&self, visit: &[Line]) -> bool {
+        let always = !self.args.yes || self.args.settle || self.baskets.is_some();
+        let is_unknown = |line: &Line| !self.is_uploaded(line) && (always || line.id_has_changed);
+        visit.iter().any(is_unknown)
+    }
+
+    /// What the ledger has of each line of these visits, by its number. A line that is there under a former request id gets that
+    /// id again, and the new lines of a visit get their basket.
     pub(super) async fn look_up(
         &mut self,
-        lines: Vec<&mut Line>,
+        visits: Vec<&mut [Line]>,
+        sheets: &Sheets,
         bar: &ProgressBar,
     ) -> Result<BTreeMap<u64, Found>, ReadError> {
-        let reads: Vec<_> = lines
+        let reads: Vec<_> = visits
             .iter()
-            .map(|line| self.purchases(&line.sale, bar))
+            .map(|visit| self.purchases(&visit[0].sale, bar))
             .collect();
-        let purchases: Vec<_> = stream::iter(reads)
+        let answers: Vec<_> = stream::iter(reads)
             .buffered(LISTS_AT_ONCE)
             .try_collect()
             .await?;
         // In the order of the lines, so that the same one settles an open sale in every upload.
-        let compared = lines.into_iter().zip(purchases);
+        let compared = visits.into_iter().zip(answers);
         Ok(compared
-            .map(|(line, purchases)| (line.number, self.compare(line, &purchases)))
+            .flat_map(|(visit, sales)| self.compare_visit(visit, &sales, sheets))
             .collect())
+    }
+
+    /// Gives a visit the baskets that it gets if the ledger has nothing of it.
+    pub(super) fn assume_new(&mut self, visit: &[Line]) {
+        let new = visit.iter().filter(|line| !self.is_uploaded(line));
+        let new: Vec<_> = new.filter(|line| self.basket_of(line).is_none()).collect();
+        if let Some(baskets) = self.baskets.as_mut().filter(|_| !new.is_empty()) {
+            baskets.pack(&new, new.len() < visit.len());
+        }
+    }
+
+    /// What the report should say about the visits that were compared.
+    pub(super) fn notes(&self, sheets: &Sheets) -> Vec<String> {
+        let baskets = self.baskets.as_ref();
+        baskets.map(|it| it.notes(sheets)).unwrap_or_default()
     }
 
     /// What this site has sold to the buyer of a line. Waits while the device's budget of look-ups is used up.
@@ -192,11 +261,16 @@ impl<'a> EarlierSales<'a> {
         &self,
         PaperSale { sale, .. }: &PaperSale,
         bar: &ProgressBar,
-    ) -> Result<Vec<Purchase>, ReadError> {
+    ) -> Result<ListSalesResponse, ReadError> {
         let explain = || {
+            let advice = if self.baskets.is_some() {
+                ""
+            } else {
+                "; --yes uploads without the check for corrected lines"
+            };
             tracing::warn!(
-                "the gateway limits how many people a device looks up without recording a sale, so checking a line now takes \
-                 about a second; --yes uploads without the check for corrected lines"
+                "the gateway limits how many people a device looks up without recording a sale, so checking a person now takes \
+                 about a second{advice}"
             );
         };
         loop {
@@ -210,10 +284,10 @@ impl<'a> EarlierSales<'a> {
                 Ok(mut listed) => {
                     // A gateway of an earlier release lists all sites.
                     listed.purchases.retain(|purchase| purchase.own_site);
-                    return Ok(listed.purchases);
+                    return Ok(listed);
                 }
                 // The slip is rejected for the same reason, which is then reported.
-                Err(ReadError::Rejected(_)) => return Ok(Vec::new()),
+                Err(ReadError::Rejected(_)) => return Ok(ListSalesResponse::default()),
                 Err(ReadError::Unavailable(Outage {
                     reason: Some(ErrorReason::TooManyLookups),
                     retry_after: Some(wait),
@@ -227,7 +301,66 @@ impl<'a> EarlierSales<'a> {
         }
     }
 
-    fn compare(&mut self, line: &mut Line, purchases: &[Purchase]) -> Found {
+    fn compare_visit(
+        &mut self,
+        visit: &mut [Line],
+        sales: &ListSalesResponse,
+        sheets: &Sheets,
+    ) -> BTreeMap<u64, Found> {
+        let (purchases, listed) = (&sales.purchases, &self.listed);
+        let recorded = self.baskets.as_mut().map_or_else(Vec::new, |baskets| {
+            baskets.find_recorded(visit, purchases, |line| listed.contains(&line))
+        });
+        let goods: Vec<_> = visit.iter().map(goods_of).collect();
+        let compare = |line: &mut Line| {
+            (
+                line.number,
+                self.compare(line, &goods, &recorded, purchases),
+            )
+        };
+        let mut found: BTreeMap<_, _> = visit.iter_mut().map(compare).collect();
+        let is_new = |line: &&Line| {
+            found[&line.number] == Found::Nothing && self.slip_id(line) == line.sale.request_id
+        };
+        let new: Vec<_> = visit.iter().filter(is_new).collect();
+        let is_counted = |sale: &Purchase| {
+            let has_line = |line: &Line| id_of(sale) == Some(self.slip_id(line));
+            sale.voided_at.is_none() && visit.iter().any(has_line)
+        };
+        let has_more = purchases.iter().any(is_counted);
+        let Some(baskets) = self.baskets.as_mut().filter(|_| !new.is_empty()) else {
+            return found;
+        };
+        if baskets.keep_undone(&new, &recorded) {
+            found.extend(new.iter().map(|line| (line.number, Found::Itself)));
+            return found;
+        }
+        let doubt = baskets.doubt(&new, sales);
+        let objection = doubt.or_else(|| baskets.objection(&new, sheets));
+        if let Some(why) = objection.filter(|_| !self.args.yes) {
+            found.extend(new.iter().map(|it| (it.number, Found::Other(why.clone()))));
+        } else {
+            baskets.pack(&new, has_more);
+        }
+        found
+    }
+
+    /// `visit` has the goods of all lines of the line's visit, and `baskets` those of its baskets that the ledger has.
+    fn compare(
+        &mut self,
+        line: &mut Line,
+        visit: &[SaleLine],
+        baskets: &[Recorded],
+        purchases: &[Purchase],
+    ) -> Found {
+        // What this terminal has uploaded is sent again as it was, unless the ledger has undone its basket.
+        let in_ledger = baskets.iter().any(|it| it.has(line));
+        match (self.basket_of(line).is_some(), in_ledger) {
+            (true, true) => return Found::Itself,
+            (_, false) if self.is_uploaded(line) => return Found::Itself,
+            (true, false) => return Found::Nothing,
+            (false, _) => {}
+        }
         let recorded = |id| Some((id, purchases.iter().find(|it| id_of(it) == Some(id))?));
         let same_line = ids(line).find_map(recorded);
         match same_line {
@@ -246,16 +379,19 @@ impl<'a> EarlierSales<'a> {
         if let Some(found) = self.compare_with_pumps(line, purchases) {
             return found;
         }
-        let (sale, zone) = (&line.sale, &self.context.time_zone);
+        let zone = &self.context.time_zone;
+        let listed = Listed {
+            goods: goods_of(line),
+            visit,
+            sold_at_ms: line.sale.sold_at_ms,
+        };
         let is_other = |known: &&Purchase| {
+            let mut sold = same_sale::goods_of(known).into_iter();
             known.voided_at.is_none()
-                && !id_of(known).is_some_and(|id| self.listed.contains(&id))
                 && !self.is_taken(known, line)
-                && self
-                    .args
-                    .product
-                    .is_none_or(|it| known.product == it.as_str())
-                && may_be_same_sale(known, sale.sold_at_ms, sale.sale.quantity, zone)
+                && sold.any(|it| self.is_in_scope(it))
+                && same_sale::may_be(&listed, known, zone)
+                && !self.is_listed(known, line)
         };
         let other = purchases.iter().find(is_other).filter(|_| !self.args.yes);
         other.map_or(Found::Nothing, |other| {
@@ -271,6 +407,21 @@ impl<'a> EarlierSales<'a> {
                 other.request_id,
             ))
         })
+    }
+
+    /// Whether the list has every line of this sale to the buyer of `line`.
+    fn is_listed(&self, sale: &Purchase, line: &Line) -> bool {
+        let baskets = self.baskets.as_ref();
+        let Some(basket) = baskets.and_then(|it| it.of_purchase(sale, line)) else {
+            return id_of(sale).is_some_and(|id| self.listed.contains(&id));
+        };
+        let mut lines = basket.lines.iter();
+        lines.all(|(id, goods)| self.listed.contains(id) || !self.is_in_scope(*goods))
+    }
+
+    /// With `--product`, the list says nothing about other products.
+    fn is_in_scope(&self, goods: SaleLine) -> bool {
+        self.args.product.is_none() || goods.product == self.args.product
     }
 
     /// `None`: the line is not taken for what was handed over of a sale with `or_less`.
@@ -338,45 +489,9 @@ fn ids(line: &Line) -> impl Iterator<Item = RequestId> {
     [line.sale.request_id].into_iter().chain(former)
 }
 
-/// Whether a line may be this sale of the same site to the same person: corrected, or written down although it was recorded.
-fn may_be_same_sale(known: &Purchase, sold_at_ms: i64, quantity: u32, zone: &TimeZone) -> bool {
-    let (Some(recorded), Ok(listed)) = (
-        instant(known.sold_at),
-        Timestamp::from_millisecond(sold_at_ms),
-    ) else {
-        return false;
-    };
-    let has_quantity = known.quantity == quantity;
-    if known.kind() != SaleKind::Paper {
-        return has_quantity && listed.duration_since(recorded).abs() <= WRITTEN_WITHIN;
-    }
-    let [recorded, listed] = [recorded, listed].map(|at| zone.to_datetime(at));
-    recorded.date() == listed.date() || (has_quantity && recorded.time() == listed.time())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_corrected_date_and_a_sale_that_was_made_online_are_recognised() {
-        const DAY: i64 = 24 * 60;
-        for (kind, minutes_later, quantity, is_same) in [
-            (SaleKind::Paper, 300, 1, true),
-            (SaleKind::Paper, DAY, 2, true),
-            (SaleKind::Paper, DAY + 1, 2, false),
-            (SaleKind::Online, -15, 2, true),
-            (SaleKind::Online, 16, 2, false),
-            (SaleKind::Online, 1, 1, false),
-        ] {
-            let known = Purchase {
-                kind: kind.into(),
-                quantity: 2,
-                sold_at: Some(timestamp(0)),
-                ..Purchase::default()
-            };
-            let found = may_be_same_sale(&known, minutes_later * 60_000, quantity, &TimeZone::UTC);
-            assert_eq!(found, is_same, "{kind:?}, {minutes_later} minutes later");
-        }
-    }
+/// Also if the program takes no lines.
+fn goods_of(line: &Line) -> SaleLine {
+    let sale = &line.sale.sale;
+    let whole = || SaleLine::new(sale.product, Amount::whole(sale.quantity));
+    line.exact.unwrap_or_else(whole)
 }

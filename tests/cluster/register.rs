@@ -1,6 +1,7 @@
 //! The register of a program, through the operator's commands: imports, corrections, splits, restores and peppers.
 
 mod imports;
+mod nightly;
 
 use std::{fs, ops::Range, time::Duration};
 

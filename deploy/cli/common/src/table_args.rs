@@ -43,7 +43,7 @@ pub struct TableArgs {
     #[arg(long, value_name = "MEANING", help_heading = HEADING)]
     date_cells: Option<DateCells>,
 
-    /// Which day a workbook's cell means that shows only a month: first or last [default: refuse it, except as a first day]
+    /// Which day a cell means that shows only a month: first or last [default: refuse it, except as a first day]
     #[arg(long, value_name = "DAY", help_heading = HEADING)]
     month_cells: Option<MonthCells>,
 
@@ -54,6 +54,10 @@ pub struct TableArgs {
     /// Do not read the column with this header, whatever it holds; can be repeated
     #[arg(long, value_name = "HEADER", help_heading = HEADING)]
     ignore_column: Vec<String>,
+
+    /// A line break ends a whole CSV file, so one without it seems to be cut off [default: as in the saved dialect]
+    #[arg(long, help_heading = HEADING)]
+    ends_with_line_break: bool,
 
     /// Stop at every column that is neither read nor ignored
     #[arg(long, help_heading = HEADING)]
@@ -124,6 +128,7 @@ impl TableArgs {
             calendar: self.calendar.or(options.calendar),
             date_cells: self.date_cells.or(options.date_cells),
             month_cells: self.month_cells.or(options.month_cells),
+            ends_with_line_break: self.ends_with_line_break || options.ends_with_line_break,
             refuse_unknown_columns: self.refuse_unknown_columns || options.refuse_unknown_columns,
             ..options
         })

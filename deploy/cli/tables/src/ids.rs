@@ -1,104 +1,130 @@
-//! National IDs as spreadsheet programs save them.
+//! The IDs of holders in any table: a register, a paper list, or a list for cards.
 //!
-//! Invariant: no error repeats any part of an ID.
+//! Invariant: no message repeats any part of an ID.
+
+mod defined;
+mod korean;
+
+use std::borrow::Cow;
 
 use quorate_client::NationalId;
-use quorate_proto::national_id::{KOREAN_DIGITS as DIGITS, korean_check_digit};
+use quorate_proto::{id_scheme::DefinedScheme, v1::ProgramSummary};
 use zeroize::Zeroizing;
 
-use crate::counts;
+use crate::{
+    DateOrder, counts,
+    dates::Written,
+    register::RegisterContext,
+    table::{Damage, Findings, Row, plain},
+};
 
-pub(crate) const DIGITS_LOST: &str = "the number has lost digits: format the column as text and type the number again, with its hyphen";
+const EMPTY: &str = "is empty";
+const SCIENTIFIC: &str = "it has lost digits, because a spreadsheet has rounded it to a form such as 1.23E+11: format the column as text, and fill it again";
+const LIKE_A_DATE: &str =
+    "it looks like a date: if a spreadsheet has made one of it, export the column again, as text";
 
-/// The number as it was typed: without the format of a text or number, and with the zeros at the beginning, which
-/// a spreadsheet program removes from a number without a hyphen.
-pub(crate) fn number(
-    scheme: &str,
-    saved: &str,
+/// Fewer round IDs than this may be a coincidence.
+const DOUBTFUL_IDS_MIN: u64 = 5;
+
+/// Reads the IDs of one file. Without a check digit, a damaged ID can be valid, so it also looks at all of them together.
+pub(crate) struct Ids {
+    scheme: String,
+    defined: Option<DefinedScheme>,
     now_ms: i64,
-) -> Result<Zeroizing<String>, &'static str> {
-    let text = Zeroizing::new(counts::unformatted(saved));
-    if scheme != NationalId::KR_RRN {
-        return Ok(text);
+    valid: u64,
+    /// Of the valid ones, those that look rounded.
+    round: u64,
+    /// The [`spelling`]s of the IDs that look like dates.
+    date_spellings: u64,
+    /// Those of all other IDs.
+    other_spellings: u64,
+}
+
+impl Ids {
+    pub(crate) fn of_register(context: &RegisterContext) -> Self {
+        let defined = context.program.defined_scheme(context.scheme);
+        Self::new(context.scheme, defined.cloned(), context.now_ms)
     }
-    if counts::is_scientific(&text) {
-        return Err(DIGITS_LOST);
+
+    /// `program`: `None` if it is in the older form, which defines no schemes.
+    pub(crate) fn of_list(scheme: &str, program: Option<&ProgramSummary>, now_ms: i64) -> Self {
+        let mut definitions = program.iter().flat_map(|it| &it.id_scheme_definitions);
+        let defined = definitions.find(|it| it.name == scheme);
+        Self::new(scheme, defined.and_then(|it| it.try_into().ok()), now_ms)
     }
-    if text.contains('*') {
-        return Err("the number is masked: type all its digits");
+
+    fn new(scheme: &str, defined: Option<DefinedScheme>, now_ms: i64) -> Self {
+        Self {
+            scheme: scheme.to_owned(),
+            defined,
+            now_ms,
+            valid: 0,
+            round: 0,
+            date_spellings: 0,
+            other_spellings: 0,
+        }
     }
-    let is_short = (10..DIGITS).contains(&text.len());
-    // Such as `8001221230000`: the rounded number, written out.
-    let is_rounded = text.len() == DIGITS && text.ends_with("0000");
-    if !(is_short || is_rounded) || !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Ok(text);
+
+    /// The number in a cell, or why it is no ID. That of a built-in scheme keeps its hyphens.
+    pub(crate) fn read(&self, cell: &str) -> Result<Zeroizing<String>, Cow<'static, str>> {
+        if cell.is_empty() {
+            return Err(EMPTY.into());
+        }
+        if counts::is_scientific(&Zeroizing::new(plain(cell))) {
+            return Err(SCIENTIFIC.into());
+        }
+        if let Some(defined) = &self.defined {
+            return defined::number(defined, cell);
+        }
+        let number = korean::number(&self.scheme, cell, self.now_ms)?;
+        let shape = NationalId::new(&*self.scheme, number.as_str()).check_shape(self.now_ms);
+        shape.map_err(|error| error.to_string())?;
+        Ok(number)
     }
-    // One in ten rounded numbers has a check digit that fits, so the check digit does not excuse this many zeros.
-    if text.ends_with("000000") {
-        return Err(DIGITS_LOST);
+
+    /// Counts the ID of a row that is used. `number`: what [`Self::read`] has made of the cell in `column`.
+    pub(crate) fn count(&mut self, row: &mut Row<'_>, column: usize, number: &str) {
+        self.valid += 1;
+        self.round += u64::from(defined::is_round(number));
+        let cell = row.text(column);
+        if looks_like_date(cell) {
+            self.date_spellings |= spelling(cell);
+            row.note(column, LIKE_A_DATE);
+        } else {
+            self.other_spellings |= spelling(cell);
+        }
     }
-    let padded = Zeroizing::new(format!("{:0>DIGITS$}", *text));
-    let has_shape = NationalId::new(scheme, padded.as_str()).check_shape(now_ms);
-    // One in five numbers with a forgotten digit gets the shape of another person's.
-    match has_shape.is_ok() && has_check_digit(&padded) {
-        true => Ok(padded),
-        false => Err(DIGITS_LOST),
+
+    /// Reports what only the file as a whole shows.
+    pub(crate) fn conclude(&self, findings: &mut Findings) {
+        let (round, valid) = (self.round, self.valid);
+        if round >= DOUBTFUL_IDS_MIN && round * 2 > valid {
+            findings.suspect(Damage::RoundIds, || {
+                format!("{round} of {valid} IDs end in zeros, as if a spreadsheet had rounded them: export the column again, as text")
+            });
+        }
+        // Among IDs such as `4587-22-13`, some look like dates by chance. A spreadsheet writes those again, in its own way.
+        if self.other_spellings != 0 && self.date_spellings & !self.other_spellings != 0 {
+            findings.suspect(Damage::DateIds, || {
+                "some IDs are written as dates, unlike the others: export the column again, as text".to_owned()
+            });
+        }
     }
 }
 
-fn has_check_digit(number: &str) -> bool {
-    let mut digits = Zeroizing::new([0_u8; DIGITS]);
-    for (digit, byte) in digits.iter_mut().zip(number.bytes()) {
-        *digit = byte - b'0';
-    }
-    digits[DIGITS - 1] == korean_check_digit(&digits)
+/// Whether a text is written as `2024-12-01` or `01/12/2024`. Unlike a workbook, a text cannot show that this is no ID.
+fn looks_like_date(cell: &str) -> bool {
+    let written = (cell.matches(['/', '-']).count() == 2).then(|| Written::parse(cell, None).ok());
+    let day = written
+        .flatten()
+        .and_then(|it| it.day(Some(DateOrder::Dmy), None, None).ok());
+    day.is_some_and(|it| (1900..=2100).contains(&it.year()))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// 2020-03-15 12:00 in Korea.
-    const NOW: i64 = 1_584_241_200_000;
-
-    fn read(saved: &str) -> Result<String, &'static str> {
-        number(NationalId::KR_RRN, saved, NOW).map(|number| number.to_string())
-    }
-
-    #[test]
-    fn lost_zeros_are_restored() {
-        for typed in ["0102031970011", "0506073123456", "0001013123451"] {
-            let saved = typed.trim_start_matches('0');
-            assert_eq!(read(saved).as_deref(), Ok(typed));
-        }
-    }
-
-    #[test]
-    fn digits_that_cannot_be_restored_are_reported() {
-        // The second lacks its last digit; with a zero in front, it would name somebody born in 1907.
-        for saved in [
-            "8.00122E+12",
-            "8,00122E+12",
-            "710101123456",
-            "900101123456",
-            "8001220000000",
-            "8505042000000",
-            "8505041990000",
-        ] {
-            assert_eq!(read(saved), Err(DIGITS_LOST), "{saved}");
-        }
-    }
-
-    #[test]
-    fn marks_of_a_text_are_removed() {
-        for saved in ["800123-1234567", "'800123-1234567"] {
-            assert_eq!(read(saved).as_deref(), Ok("800123-1234567"));
-        }
-    }
-
-    #[test]
-    fn numbers_of_other_schemes_stay() {
-        let voucher = number("VOUCHER", "1234567890", NOW);
-        assert_eq!(voucher.as_deref().map(String::as_str), Ok("1234567890"));
+/// One bit that stands for the place and the kind of the first dash or slash in a cell.
+fn spelling(cell: &str) -> u64 {
+    match cell.match_indices(['/', '-']).next() {
+        Some((at, mark)) => 1 << (2 * at.min(31) + usize::from(mark == "/")),
+        None => 1,
     }
 }

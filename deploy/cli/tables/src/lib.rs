@@ -29,6 +29,6 @@ pub mod tills;
 pub mod written;
 
 pub use table::{
-    BadLine, Calendar, DateCells, DateOrder, DecimalMark, Dialect, Findings, MonthCells,
+    BadLine, Calendar, Damage, DateCells, DateOrder, DecimalMark, Dialect, Findings, MonthCells,
     SavedHeader, Separator, Sheets, Source, TableError, TableOptions, TextEncoding,
 };

@@ -22,7 +22,8 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 use crate::{
-    counts, dates, ids,
+    counts, dates,
+    ids::Ids,
     limits::{LIST_BYTES_MAX, PAPER_LINES_MAX},
     named,
     table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
@@ -223,6 +224,8 @@ pub fn read<'a>(
     };
     let (mut entries, mut unnamed) = (Vec::new(), products::Unnamed::default());
     let mut rows = visits::Rows::default();
+    let program = context.extended.map(|it| it.program);
+    let mut ids = Ids::of_list(context.scheme, program, context.now_ms);
     let source = source.into().within(crate::settings::of_list(context));
     let mut findings = table::read(source, layout, |row| {
         let product = if has_choice {
@@ -233,9 +236,14 @@ pub fn read<'a>(
         rows.look_at(row, context);
         unnamed.look_at(row, product, context);
         products::check_sheet(row, product, context)?;
-        entries.push(entry(row, product, context)?);
+        let entry = entry(row, product, &ids, context)?;
+        if !entry.citizen.is_card() {
+            ids.count(row, ID, &entry.number);
+        }
+        entries.push(entry);
         Ok(())
     })?;
+    ids.conclude(&mut findings);
     unnamed.settle(&mut entries, context, &mut findings);
     let mut lines = request_ids::assign(&entries, context, &mut findings);
     rows.assign(&entries, &mut lines);
@@ -262,15 +270,13 @@ struct Entry {
     formerly: (ProductId, Option<GroundId>),
 }
 
-fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, Fault> {
+fn entry(row: &Row<'_>, product: &str, ids: &Ids, context: &ListContext) -> Result<Entry, Fault> {
     let sold_at_ms = sold_at_ms(row, context)?;
-    let number = ids::number(context.scheme, row.text(ID), context.now_ms);
-    let number = number.map_err(|fault| row.fault(ID, fault))?;
     let names_product = !product.is_empty();
     let product = products::of_line(product, context).map_err(|fault| row.fault(PRODUCT, fault));
     let (citizen, number, exact, exception, product) = if let Some(extended) = context.extended {
         let citizen = extended
-            .citizen(&number, context)
+            .citizen(row.text(ID), ids, context)
             .map_err(|fault| row.fault(ID, fault))?;
         let product = product?;
         let exact = extended
@@ -285,10 +291,8 @@ fn entry(row: &Row<'_>, product: &str, context: &ListContext) -> Result<Entry, F
         let number = Zeroizing::new(citizen.to_message().number);
         (citizen, number, exact, exception, Ok(product))
     } else {
+        let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
         let citizen = NationalId::new(context.scheme, number.as_str());
-        citizen
-            .check_shape(context.now_ms)
-            .map_err(|error| row.fault(ID, error.to_string()))?;
         let quantity = counts::quantity(row.text(QUANTITY))
             .ok_or_else(|| row.fault(QUANTITY, "a quantity is a whole number, 1 or more"))?;
         (citizen, number, Amount::whole(quantity), None, product)

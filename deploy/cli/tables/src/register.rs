@@ -3,7 +3,6 @@
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
-mod holder_ids;
 mod only_ids;
 mod permits;
 mod repeats;
@@ -13,6 +12,7 @@ mod tests;
 
 use std::{cell::Cell, collections::BTreeMap, ops::ControlFlow};
 
+use quorate_client::NationalId;
 use quorate_proto::{
     admin::{FileRow, RowValues},
     ids::ClassId,
@@ -21,13 +21,13 @@ use quorate_proto::{
     register::statement::Statement,
 };
 
-pub(crate) use self::holder_ids::HolderIds;
 pub use self::{only_ids::read_ids, repeats::Repeats};
 use crate::{
     counts, dates,
+    ids::Ids,
     limits::REGISTER_BYTES_MAX,
     named::folded,
-    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError},
+    table::{self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError},
 };
 
 /// By whether `class` is required, and then by whether `members` is.
@@ -43,8 +43,14 @@ const THEN: usize = 4;
 const FIRST_DAY: usize = 5;
 const FEED_REFERENCE: usize = 6;
 
-/// Databases write days such as 1900-01-01 for no day, and `31/12/99` for never.
+/// An earlier last day gets a note.
 const PLAUSIBLE_DAY_MIN: &str = "2000-01-01";
+
+/// Databases write their day zero for no day. That of Unix is the latest.
+const ZERO_DAY_MAX: &str = "1970-01-01";
+
+/// What a spreadsheet makes of `31/12/99`, which stands for never.
+const SHORT_NEVER: &str = "1999-12-31";
 
 const CUT_OFF: &str = "the file ends before the last cell of this row: was it cut off?";
 
@@ -69,26 +75,18 @@ pub fn read<'a>(
     mut take: impl FnMut(FileRow) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let program = context.program;
-    let (mut ids, classes) = (HolderIds::new(context), Classes::of(program));
+    let (mut ids, classes) = (Ids::of_register(context), Classes::of(program));
     // One row is held back, with whether it is short, until it is known whether the file ends within it.
     let (mut last, is_wanted) = (None, Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
-        let citizen = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
+        let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
         let read = FileRow {
             line: row.line,
-            citizen: Some(citizen),
+            citizen: Some(NationalId::new(context.scheme, number.as_str()).to_message()),
             values: Some(values(row, &classes, program)?),
         };
-        if holder_ids::looks_like_date(row.text(ID)) {
-            row.note(ID, "it looks like a date: if a spreadsheet has made one of it, export the column again, as text");
-        }
-        let until = read.values.as_ref().and_then(|it| it.until.as_deref());
-        if until.is_some_and(|it| !it.is_empty() && it < PLAUSIBLE_DAY_MIN) {
-            row.note(
-                UNTIL,
-                "this last day is before 2000, and may stand for none",
-            );
-        }
+        ids.count(row, ID, &number);
+        check_last_day(row, read.values.as_ref().and_then(|it| it.until.as_deref()));
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
         }
@@ -103,14 +101,25 @@ pub fn read<'a>(
         } else {
             let _last = take(row);
             if is_open {
-                findings.note(|| format!("no line break follows line {line}: if the file was cut off there, import all of it again"));
+                findings.note_open_end();
             }
         }
     }
-    if let Some(doubt) = ids.doubt() {
-        findings.note(|| doubt);
-    }
+    ids.conclude(&mut findings);
     Ok(findings)
+}
+
+/// Points out a last day that would end a permit which is meant to have no end.
+fn check_last_day(row: &mut Row<'_>, until: Option<&str>) {
+    const MESSAGE: &str = "this last day is before 2000, and may stand for none";
+    match until.filter(|it| !it.is_empty() && *it < PLAUSIBLE_DAY_MIN) {
+        Some(day) if day <= ZERO_DAY_MAX || day == SHORT_NEVER => {
+            row.suspect(Damage::OddLastDays, UNTIL, MESSAGE);
+        }
+        // A long history has permits that really ended then.
+        Some(_) => row.note(UNTIL, MESSAGE),
+        None => {}
+    }
 }
 
 fn layout(program: &Program) -> Layout {

@@ -2,13 +2,7 @@
 
 use std::sync::Arc;
 
-use quorate_client::NationalId;
-
-use crate::{
-    paper_list::ListContext,
-    register::{HolderIds, RegisterContext},
-    table::{Setting, plain},
-};
+use crate::{ids::Ids, paper_list::ListContext, register::RegisterContext, table::Setting};
 
 pub(crate) fn of_register(context: &RegisterContext) -> Setting {
     let (program, zone) = (context.program, context.program.zone());
@@ -24,15 +18,8 @@ pub(crate) fn of_register(context: &RegisterContext) -> Setting {
         setting.add_choice("class", id, name, false);
         setting.add_choice("then", id, name, false);
     }
-    let (program, scheme, now_ms) = (program.clone(), context.scheme.to_owned(), context.now_ms);
-    setting.is_id = Some(Arc::new(move |cell| {
-        let context = RegisterContext {
-            program: &program,
-            scheme: &scheme,
-            now_ms,
-        };
-        HolderIds::new(&context).read(cell).is_ok()
-    }));
+    let ids = Ids::of_register(context);
+    setting.is_id = Some(Arc::new(move |cell| ids.read(cell).is_ok()));
     setting
 }
 
@@ -41,14 +28,8 @@ pub(crate) fn of_list(context: &ListContext) -> Setting {
     let languages = program.map_or(&[][..], |it| &it.languages);
     let tags = languages.iter().map(|it| &*it.language);
     let mut setting = Setting::new(context.zone, tags).at(context.zone, context.now_ms);
-    let (summary, scheme, now_ms) = (program.cloned(), context.scheme.to_owned(), context.now_ms);
-    setting.is_id = Some(Arc::new(move |cell| {
-        let id = NationalId::of_scheme(&plain(cell), &scheme, summary.as_ref());
-        match &summary {
-            Some(program) => id.read_for(program, &[], now_ms).is_ok(),
-            None => id.check_shape(now_ms).is_ok(),
-        }
-    }));
+    let ids = Ids::of_list(context.scheme, program, context.now_ms);
+    setting.is_id = Some(Arc::new(move |cell| ids.read(cell).is_ok()));
     let default = context.default_product();
     setting.has_named_product = context.product.is_some();
     for product in context.products {

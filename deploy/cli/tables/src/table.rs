@@ -5,11 +5,13 @@
 //! memory does not grow with the number of bad rows; no message repeats a national ID.
 
 mod code_page;
+mod damage;
 mod dialect;
 mod encoding;
 mod findings;
 mod glossary;
 mod header;
+mod hidden_rows;
 mod names;
 mod options;
 mod row;
@@ -23,12 +25,14 @@ mod workbook;
 
 use std::{collections::BTreeSet, io, ops::ControlFlow};
 
+pub use damage::Damage;
 pub use dialect::Dialect;
 use dialect::{Survey, Translator, UsedColumn};
 pub(crate) use encoding::encoding_of;
 pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
+use hidden_rows::HiddenRows;
 use names::Names;
 pub(crate) use names::{folded, usual_unit};
 pub use options::{
@@ -161,6 +165,11 @@ trait Grid {
         None
     }
 
+    /// The rows of a view that a spreadsheet program does not show.
+    fn hidden_rows(&self, _view: usize) -> Result<HiddenRows, TableError> {
+        Ok(HiddenRows::default())
+    }
+
     /// Why the view that was scanned last may lack rows.
     fn doubt(&self) -> Option<&'static str> {
         None
@@ -211,6 +220,9 @@ pub(crate) fn read_while(
             used: dialect::used_columns(&header, &setting),
             findings,
             unnamed: BTreeSet::new(),
+            refuses_unknown: options.as_ref().is_some_and(|it| it.refuse_unknown_columns),
+            hidden: grid.hidden_rows(view)?,
+            hidden_taken: None,
             width_before: 0,
             taken,
         };
@@ -237,17 +249,31 @@ pub(crate) fn read_while(
         if rows > layout.rows_max {
             return Err(TableError::TooManyRows(layout.rows_max));
         }
+        reader.suspect_hidden_rows();
         (findings, taken) = (reader.findings, reader.taken);
         if let Some(doubt) = grid.doubt() {
-            findings.note(|| doubt.to_owned());
+            findings.suspect(Damage::FullSheet, || doubt.to_owned());
         }
         findings.end_sheet();
         if findings.gave_up_at.is_some() || !is_wanted() {
-            break;
+            return Ok(findings);
         }
     }
-    findings.open_line = grid.open_line();
+    check_end(&*grid, options.as_ref(), &mut findings);
     Ok(findings)
+}
+
+/// Records how a text ends, and compares that with its dialect. A cut within a cell shows in no other way.
+fn check_end(grid: &dyn Grid, options: Option<&TableOptions>, findings: &mut Findings) {
+    findings.open_line = grid.open_line();
+    let is_text = findings.dialect.encoding.is_some();
+    findings.dialect.ends_with_line_break = is_text && findings.open_line.is_none();
+    let is_expected = options.is_some_and(|it| it.ends_with_line_break);
+    if let Some(line) = findings.open_line.filter(|_| is_expected) {
+        findings.suspect(Damage::CutOff, || {
+            format!("the file seems to be cut off in line {line}, because its dialect ends with a line break: get all of it again")
+        });
+    }
 }
 
 /// The views that are read, at least one, and their headers. Other sheets with content are noted.
@@ -312,6 +338,11 @@ struct Reader<'a> {
     findings: Findings,
     /// The columns without a name that were noted.
     unnamed: BTreeSet<usize>,
+    /// Whether every column must be read or ignored.
+    refuses_unknown: bool,
+    hidden: HiddenRows,
+    /// The first hidden line that was taken, and the number of all of them.
+    hidden_taken: Option<(u64, u64)>,
     /// Cells in the last row that was taken.
     width_before: usize,
     taken: usize,
@@ -335,6 +366,9 @@ impl Reader<'_> {
         });
         let Err(fault) = taken else {
             self.taken += 1;
+            if self.hidden.contains(line) {
+                self.hidden_taken.get_or_insert((line, 0)).1 += 1;
+            }
             return;
         };
         let skipped = match cells {
@@ -351,14 +385,37 @@ impl Reader<'_> {
             .note(|| format!("line {line} {skipped} and is not read"));
     }
 
+    /// Whoever has filtered a sheet may believe that only the rows that they see are read.
+    fn suspect_hidden_rows(&mut self) {
+        let Some((line, count)) = self.hidden_taken else {
+            return;
+        };
+        let rows = match count {
+            1 => format!("line {line} is"),
+            _ => format!("{count} rows from line {line} on are"),
+        };
+        self.findings.suspect(Damage::HiddenRows, || {
+            format!("{rows} hidden, as by a filter, but read like the others: delete the hidden rows, or show them")
+        });
+    }
+
     /// Notes content that belongs to no named column.
     fn note_unused(&mut self, line: u64, cells: &[String]) {
         for (index, cell) in cells.iter().enumerate() {
             if !cell.is_empty() && !self.header.is_named(index) && self.unnamed.insert(index) {
                 let letter = header::letter(index);
-                self.findings.note(|| {
-                    format!("column {letter} has no name and is not read; line {line} has something in it")
-                });
+                let text = || {
+                    format!(
+                        "column {letter} has no name and is not read; line {line} has something in it"
+                    )
+                };
+                // Scripts often write the numbers of the rows first, without a header.
+                let is_row_number = index == 0 && cell.bytes().all(|it| it.is_ascii_digit());
+                if self.refuses_unknown && !is_row_number {
+                    self.findings.suspect(Damage::NamelessColumns, text);
+                } else {
+                    self.findings.note(text);
+                }
             }
         }
         // If the last cell of a row is empty, a separator in another cell pushes nothing beyond the header.

@@ -30,6 +30,7 @@ use quorate_setup::{
     register_file::{RegisterFile, day_of, unreadable},
     register_import::{self, Importer, Pass},
 };
+use quorate_tables::Damage;
 
 use self::{report::Report, stops::Stops};
 use super::count::{self, Counts};
@@ -71,14 +72,23 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     allow_mass_change: bool,
 
+    /// Also stop if a large share of the holders is added or changed in any way, as by more members or a renewal
+    #[arg(long)]
+    count_gains: bool,
+
     /// With --complete: go on even if holders are ended whose rows do not know their ID scheme
     #[arg(long)]
     allow_unknown_schemes: bool,
 
-    /// Write nothing if a row is bad, rows contradict each other, a column of the dialect is missing, or a later file has other
-    /// values. Also end with exit code 2 if a dry run finds a stop, or the import awaits approval
+    /// Write nothing if a row is bad, the file seems to be damaged, rows contradict each other, a column of the dialect is missing,
+    /// or a later file has other values. Also end with exit code 2 if a dry run finds a stop, or the import awaits approval
     #[arg(long)]
     strict: bool,
+
+    /// With --strict: go on despite this sign of damage: cut-off, full-sheet, hidden-rows, round-ids, date-ids, odd-last-days or
+    /// nameless-columns; can be repeated
+    #[arg(long, value_name = "SIGN", requires = "strict")]
+    accept: Vec<Damage>,
 
     /// As the second operator: approve and make the import with this number, from your own copy of its file
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
@@ -191,6 +201,8 @@ impl Run<'_> {
         let stops = Stops {
             guards,
             is_strict: self.args.strict,
+            accepted: self.args.accept.clone(),
+            counts_gains: self.args.count_gains,
             newer: standing()
                 .find(|it| it.dated > self.importer.dated)
                 .map(|it| (it.number, it.dated.clone())),
@@ -244,8 +256,9 @@ impl Run<'_> {
     }
 
     async fn import_unnumbered(&mut self) -> Result<(), Failure> {
-        if self.args.complete || self.args.strict || self.args.approve.is_some() {
-            let what = "--strict, --complete and --approve need cluster version 6";
+        let args = self.args;
+        if args.complete || args.strict || args.count_gains || args.approve.is_some() {
+            let what = "--count-gains, --strict, --complete and --approve need cluster version 6";
             return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
         }
         let importer = &self.importer;

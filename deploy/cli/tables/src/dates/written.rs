@@ -145,6 +145,33 @@ impl Written {
         }
     }
 
+    /// Reads a month as its first day: `01/2026`, `2026-01`, `Jan 2026`, `2026년 1월`, `01/26` or `202601`.
+    pub(crate) fn parse_month(cell: &str) -> Option<Self> {
+        let text = plain(cell).to_lowercase();
+        let words = text.split(|letter: char| SEPARATORS.contains(letter));
+        let mut words = words.filter(|it| !it.is_empty() && !FILLERS.contains(it));
+        let (year, month) = match (words.next()?, words.next(), words.next()) {
+            (both, None, _) if both.len() == 6 => both.split_at_checked(4)?,
+            (year, Some(month), None) if year.len() == 4 && is_digits(year) => (year, month),
+            (month, Some(year), None) if year.len() == 4 || year.len() == 2 && month.len() > 1 => {
+                (year, month)
+            }
+            _ => return None,
+        };
+        let numbered = number(month).filter(|it| month.len() <= 2 && (1..=12).contains(it));
+        let parts = Parts {
+            year: number(year)?,
+            is_short: year.len() == 2,
+            month: numbered.or_else(|| month_of(month))?,
+            day: 1,
+        };
+        Some(Self {
+            form: Form::Parts(parts),
+            weekday: None,
+            time: None,
+        })
+    }
+
     /// The year, if it is written in full.
     pub(crate) const fn year(&self) -> Option<i16> {
         match self.form {

@@ -6,10 +6,12 @@ use quorate_proto::{
     quantity::{Amount, Decimals},
     v1::ProgramSummary,
 };
+use zeroize::Zeroizing;
 
 use super::ListContext;
 use crate::{
-    counts, ids,
+    counts,
+    ids::Ids,
     table::{folded, plain, usual_unit},
 };
 
@@ -23,11 +25,19 @@ pub struct Extended<'a> {
 }
 
 impl Extended<'_> {
-    pub(super) fn citizen(self, typed: &str, context: &ListContext) -> Result<NationalId, String> {
-        if counts::is_scientific(typed) {
-            return Err(ids::DIGITS_LOST.to_owned());
+    /// Reads an ID or a card.
+    pub(super) fn citizen(
+        self,
+        cell: &str,
+        ids: &Ids,
+        context: &ListContext,
+    ) -> Result<NationalId, String> {
+        // Earlier releases have recorded `12345.0` as `12345`, also where `123450` is an ID. Such a line must stay a duplicate.
+        let typed = Zeroizing::new(counts::unformatted(cell));
+        let citizen = NationalId::of_scheme(&typed, context.scheme, Some(self.program));
+        if !citizen.is_card() {
+            return Ok(NationalId::new(context.scheme, ids.read(&typed)?.as_str()));
         }
-        let citizen = NationalId::of_scheme(typed, context.scheme, Some(self.program));
         let read = citizen.read_for(self.program, self.card_keys, context.now_ms);
         read.map(|_| citizen).map_err(|error| error.to_string())
     }

@@ -2,10 +2,12 @@
 
 use std::ops::ControlFlow;
 
+use quorate_client::NationalId;
 use quorate_proto::v1::CitizenId;
 
-use super::{COLUMNS, ID, RegisterContext, holder_ids::HolderIds};
+use super::{COLUMNS, ID, RegisterContext};
 use crate::{
+    ids::Ids,
     limits::REGISTER_BYTES_MAX,
     table::{self, Findings, Layout, Row, Source, TableError},
 };
@@ -35,9 +37,11 @@ pub(super) fn read_column(
     context: &RegisterContext,
     mut take: impl FnMut(u64, CitizenId) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
-    let (mut ids, is_wanted) = (HolderIds::new(context), std::cell::Cell::new(true));
+    let (mut ids, is_wanted) = (Ids::of_register(context), std::cell::Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
-        let id = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
+        let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
+        ids.count(row, ID, &number);
+        let id = NationalId::new(context.scheme, number.as_str()).to_message();
         is_wanted.set(take(row.line, id).is_continue());
         Ok(())
     };
@@ -45,13 +49,7 @@ pub(super) fn read_column(
     setting.only_column = Some(ID);
     let source = source.within(setting);
     let mut findings = table::read_while(source, layout, || is_wanted.get(), read_row)?;
-    if let Some(line) = findings.open_line {
-        findings.note(|| {
-            format!("no line break follows line {line}: check that the file was not cut off there")
-        });
-    }
-    if let Some(doubt) = ids.doubt() {
-        findings.note(|| doubt);
-    }
+    findings.note_open_end();
+    ids.conclude(&mut findings);
     Ok(findings)
 }

@@ -40,6 +40,9 @@ pub struct Dialect {
     pub calendar: Option<Calendar>,
     /// By the English name of a column, its header if an option or a translation names it.
     pub columns: BTreeMap<String, String>,
+    /// Whether it is a text that was read to its end, and a line break ends it.
+    #[serde(skip)]
+    pub ends_with_line_break: bool,
     /// What became of each column.
     #[serde(skip)]
     pub header: Option<SavedHeader>,
@@ -94,6 +97,8 @@ impl Dialect {
             decimal_mark: options.decimal_mark.or(self.decimal_mark),
             date_order: options.date_order.or(self.date_order),
             calendar: options.calendar.or(calendar),
+            // A file that was cut off must not remove it.
+            ends_with_line_break: options.ends_with_line_break || self.ends_with_line_break,
             header: self.header.clone(),
             ..options
         }

@@ -1,10 +1,10 @@
 //! What was not used of a table, and what is doubtful in it.
 
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 use quorate_proto::text;
 
-use super::{Dialect, Fault, Sheets};
+use super::{Damage, Dialect, Fault, Sheets};
 use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
 
 /// Characters of a name that a message repeats.
@@ -29,6 +29,8 @@ pub struct Findings {
     pub conflicts: u64,
     /// The columns that the saved dialect reads, and that the file lacks.
     pub lost_columns: u64,
+    /// The first note about each kind of damage that the file may have.
+    pub suspicions: BTreeMap<Damage, String>,
     /// The name of the sheet that is being read.
     pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.
@@ -56,14 +58,20 @@ impl Findings {
     /// Sheets, columns and lines that were not read, and cells that were read but may be damaged.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        let more = self.note_count - self.notes.len();
+        // No number of other notes may displace a suspicion.
+        let displaced = self
+            .suspicions
+            .values()
+            .filter(|it| !self.notes.contains(it));
+        let more = self.note_count - self.notes.len() - displaced.clone().count();
         let noun = if more == 1 { "note" } else { "notes" };
         let more = (more > 0).then(|| format!("and {more} more {noun}"));
         let rest = self.gave_up_at.map(|line| {
             let line = self.sheets.short(line);
             format!("the lines after {line} are not read, because none before them is valid")
         });
-        self.notes.iter().cloned().chain(more).chain(rest).collect()
+        let listed = self.notes.iter().chain(displaced).cloned();
+        listed.chain(more).chain(rest).collect()
     }
 
     /// The number of bad rows that are not in `bad_lines`.
@@ -76,6 +84,21 @@ impl Findings {
         self.note_count += 1;
         if self.notes.len() < NOTES_LISTED_MAX {
             self.notes.push(format!("{}{}", self.note_prefix, text()));
+        }
+    }
+
+    /// Notes a sign of damage. Unlike other notes, it stops a strict import.
+    pub(crate) fn suspect(&mut self, damage: Damage, text: impl Fn() -> String) {
+        let first = self.suspicions.entry(damage);
+        first.or_insert_with(|| format!("{}{}", self.note_prefix, text()));
+        self.note(text);
+    }
+
+    /// Notes that no line break ends a text. Many programs write none, so without a dialect that says otherwise it is no sign of damage.
+    pub(crate) fn note_open_end(&mut self) {
+        let is_suspected = self.suspicions.contains_key(&Damage::CutOff);
+        if let Some(line) = self.open_line.filter(|_| !is_suspected) {
+            self.note(|| format!("no line break follows line {line}: if the file was cut off there, import all of it again"));
         }
     }
 

@@ -8,6 +8,8 @@ use serde::{
     de::{DeserializeOwned, value},
 };
 
+use super::Damage;
+
 /// The options of a table. They are also the keys of the file in which they are saved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
@@ -24,8 +26,11 @@ pub struct TableOptions {
     pub calendar: Option<Calendar>,
     /// Decides what the date cells of a workbook are, if a spreadsheet program may have misread them.
     pub date_cells: Option<DateCells>,
-    /// Decides what a cell of a workbook is that shows `Mar-26`, unless it is a first day.
+    /// Decides what a cell is that shows only a month, such as `03/2026`, unless it is a first day.
     pub month_cells: Option<MonthCells>,
+    /// Whether a line break ends every whole text of this origin, so that a text without one was cut off.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_with_line_break: bool,
     /// Whether a column that is neither read nor ignored stops the command.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub refuse_unknown_columns: bool,
@@ -65,7 +70,7 @@ pub enum DateCells {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MonthCells {
-    /// The one that the workbook stores.
+    /// The one that a workbook stores.
     First,
     /// As on a card that expires in that month.
     Last,
@@ -222,7 +227,14 @@ macro_rules! written_as_saved {
         }
     )*};
 }
-written_as_saved!(DateCells, MonthCells, DecimalMark, DateOrder, Calendar);
+written_as_saved!(
+    Damage,
+    DateCells,
+    MonthCells,
+    DecimalMark,
+    DateOrder,
+    Calendar
+);
 
 fn variant<T: DeserializeOwned>(text: &str) -> Result<T, value::Error> {
     T::deserialize(value::StringDeserializer::new(text.to_lowercase()))

@@ -5,7 +5,7 @@ use std::{borrow::Cow, fmt::Display};
 use icu_properties::{CodePointMapData, props::GeneralCategory};
 use quorate_proto::text;
 
-use super::{Findings, Sheets, header::Header};
+use super::{Damage, Findings, Sheets, header::Header};
 
 /// What spreadsheet programs show for a formula that failed, and for a number that is wider than its column.
 const FAILURES: [&str; 9] = [
@@ -153,10 +153,21 @@ impl<'a> Row<'a> {
 
     /// Points out a cell that is used although it may be damaged.
     pub(crate) fn note(&mut self, column: usize, message: impl Display) {
-        let line = self.sheets().find(self.line).map_or(self.line, |it| it.1);
-        let name = self.header.columns[column].name();
+        let place = self.place(column);
+        self.findings.note(|| format!("{place}: {message}"));
+    }
+
+    /// As [`Self::note`], for a cell that is probably damaged.
+    pub(crate) fn suspect(&mut self, damage: Damage, column: usize, message: impl Display) {
+        let place = self.place(column);
         self.findings
-            .note(|| format!("line {line}, {name}: {message}"));
+            .suspect(damage, || format!("{place}: {message}"));
+    }
+
+    /// Such as `line 5, until`. The findings add the sheet.
+    fn place(&self, column: usize) -> String {
+        let line = self.sheets().find(self.line).map_or(self.line, |it| it.1);
+        format!("line {line}, {}", self.header.columns[column].name())
     }
 }
 

@@ -13,7 +13,7 @@ mod value;
 mod xls;
 mod xlsx;
 
-use calamine::{Reader, SheetType, SheetVisible, Xlsx};
+use calamine::{Reader, SheetType, SheetVisible};
 use quick_xml::events::BytesStart;
 
 use super::{Grid, TableError, View, source::Input};
@@ -26,7 +26,7 @@ pub(super) fn open<'a>(mut input: Input<'a>) -> Result<Box<dyn Grid + 'a>, Table
     let format = size::check(&mut input)?;
     input.rewind()?;
     Ok(match format {
-        Format::Xlsx => Box::new(Xlsx::new(input).map_err(unreadable)?),
+        Format::Xlsx => Box::new(xlsx::Book::open(input)?),
         Format::Ods => Box::new(ods::Book::open(input)?),
     })
 }

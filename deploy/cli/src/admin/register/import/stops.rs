@@ -10,11 +10,14 @@ use quorate_proto::{
     limits::MASS_CHANGE_PERCENT_DEFAULT,
 };
 use quorate_setup::register_import::Pass;
+use quorate_tables::Damage;
 
 use super::DatedBy;
 
 /// A change of so few holders is never a mass change, however small the register is.
 const FEW_HOLDERS: u64 = 2;
+
+const ALLOW_MASS_CHANGE: &str = "check the file; if it is right, add --allow-mass-change";
 
 /// What the cluster demands, and what the operator has said.
 pub(super) struct Stops {
@@ -23,6 +26,9 @@ pub(super) struct Stops {
     pub(super) allows_mass_change: bool,
     pub(super) dated_by: DatedBy,
     pub(super) is_strict: bool,
+    /// The signs of damage that do not stop a strict import.
+    pub(super) accepted: Vec<Damage>,
+    pub(super) counts_gains: bool,
     /// The number and the date of an import of a later day.
     pub(super) newer: Option<(u32, String)>,
     /// Whether rows that do not know their ID scheme may have another. An earlier complete file would have ended those.
@@ -32,7 +38,9 @@ pub(super) struct Stops {
 impl Stops {
     /// Whether the register must be counted, which reads all of it.
     pub(super) fn needs_count(&self, plan: &Pass) -> bool {
-        self.is_complete || self.percent().is_some() && affected(plan) > FEW_HOLDERS
+        self.is_complete
+            || self.percent().is_some() && affected(plan) > FEW_HOLDERS
+            || self.percent_of_gains().is_some() && gaining(plan) > FEW_HOLDERS
     }
 
     /// `lacking`: the holders that a complete file would end. `holders`: all who have a ration.
@@ -64,7 +72,36 @@ impl Stops {
             return Err(Failure::usage(counted_as(count, one, many))
                 .next("correct what is named above; the permits of one holder are best sorted with the oldest first"));
         }
-        self.check_ending(plan, lacking, holders)
+        self.check_damage(plan)?;
+        self.check_ending(plan, lacking, holders)?;
+        self.check_gains(plan, holders)
+    }
+
+    /// Nobody reads the notes of a job that has succeeded.
+    fn check_damage(&self, plan: &Pass) -> Result<(), Failure> {
+        let mut suspicions = plan.findings.suspicions.iter();
+        match suspicions.find(|(damage, _)| self.is_strict && !self.accepted.contains(damage)) {
+            Some((damage, note)) => Err(Failure::usage(note.clone())
+                .next(format!("if the file is right, add --accept {damage}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// The first file of a register adds all its holders, so it is no mass change.
+    fn check_gains(&self, plan: &Pass, holders: u64) -> Result<(), Failure> {
+        let gaining = gaining(plan);
+        let is_first = holders == 0 && gaining == plan.count(&[EffectKind::Added]);
+        match self.percent_of_gains() {
+            Some(percent) if !is_first && is_mass(gaining, holders, percent) => {
+                let what = format!(
+                    "the file would add or change {}, which is more than {percent} % of the {} whose rations it can change",
+                    counted(gaining, "holder"),
+                    thousands(holders)
+                );
+                Err(Failure::usage(what).next(ALLOW_MASS_CHANGE))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
@@ -128,14 +165,13 @@ impl Stops {
         }
         let affected = affected(rows) + lacking;
         match self.percent() {
-            Some(percent) if affected > FEW_HOLDERS && affected * 100 > holders * percent => {
+            Some(percent) if is_mass(affected, holders, percent) => {
                 let what = format!(
                     "the file would end, reduce, reclassify or make permanent {} of {} whose rations it can change, which is more than {percent} %",
                     thousands(affected),
                     counted(holders.max(affected), "holder")
                 );
-                Err(Failure::usage(what)
-                    .next("check the file; if it is right, add --allow-mass-change"))
+                Err(Failure::usage(what).next(ALLOW_MASS_CHANGE))
             }
             _ => Ok(()),
         }
@@ -149,6 +185,21 @@ impl Stops {
         };
         (percent > 0 && !self.allows_mass_change).then_some(percent)
     }
+
+    /// The same for gains. The option must not be without effect where the cluster has no guard.
+    fn percent_of_gains(&self) -> Option<u64> {
+        let percent = self.percent().unwrap_or(MASS_CHANGE_PERCENT_DEFAULT.into());
+        (self.counts_gains && !self.allows_mass_change).then_some(percent)
+    }
+}
+
+const fn is_mass(changed: u64, holders: u64, percent: u64) -> bool {
+    changed > FEW_HOLDERS && changed * 100 > holders * percent
+}
+
+/// The holders who may get more: by a new row, another class, more members or a later last day.
+fn gaining(rows: &Pass) -> u64 {
+    rows.count(&[EffectKind::Added, EffectKind::Changed])
 }
 
 /// The holders who may get less, or whose permits become permanent. Nothing here knows which of two classes gets more.
@@ -196,6 +247,8 @@ mod tests {
             allows_mass_change: false,
             dated_by: DatedBy::FileSystem,
             is_strict: false,
+            accepted: Vec::new(),
+            counts_gains: false,
             newer: None,
             doubts_schemes: false,
         }
@@ -219,6 +272,31 @@ mod tests {
                 "{plan:?}"
             );
             assert!(stops(0, false).check(&plan, 0, 100).is_ok());
+        }
+    }
+
+    #[test]
+    fn a_mass_gain_stops_only_if_gains_count() {
+        use EffectKind::{Added, Changed, Unchanged};
+        for (plan, holders, is_mass) in [
+            (plan(Changed, "van", "van", 11), 100, true),
+            (plan(Changed, "van", "van", 10), 100, false),
+            (plan(Changed, "other", "van", 11), 100, true),
+            (plan(Changed, "other", "van", 11), 0, true),
+            (plan(Added, "other", "van", 11), 100, true),
+            (plan(Added, "other", "van", 2), 3, false),
+            (plan(Added, "other", "van", 1000), 0, false),
+            (plan(Unchanged, "van", "van", 100), 100, false),
+        ] {
+            for guard in [0, 10] {
+                let mut stops = stops(guard, false);
+                assert!(stops.check(&plan, 0, holders).is_ok());
+                stops.counts_gains = true;
+                assert_eq!(stops.check(&plan, 0, holders).is_err(), is_mass, "{plan:?}");
+                assert!(stops.needs_count(&plan) || !is_mass);
+                stops.allows_mass_change = true;
+                assert!(stops.check(&plan, 0, holders).is_ok());
+            }
         }
     }
 

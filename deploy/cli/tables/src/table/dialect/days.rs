@@ -9,7 +9,10 @@ use jiff::{ToSpan as _, civil::Date};
 use super::question::{Place, Question};
 use crate::{
     dates::{SHORT_YEAR, Written},
-    table::{Calendar, DateOrder, Findings, Setting, TableOptions},
+    table::{
+        Calendar, Damage, DateOrder, Findings, Setting, TableOptions,
+        glossary::{Entry, Kind},
+    },
 };
 
 /// How long ago a sale on a list is expected to be: a little more than a ledger accepts.
@@ -41,6 +44,8 @@ pub(super) struct Days {
     foreign: Option<(Place, i16, i16)>,
     /// The first year that is unlikely in any calendar.
     unlikely: Option<Place>,
+    /// The first such year of a last day. In a first day, a year such as 0001 does no harm.
+    unlikely_end: Option<Place>,
 }
 
 impl Days {
@@ -123,7 +128,11 @@ impl Days {
             let (_, lowest, highest) = self.foreign.get_or_insert((place, year, year));
             (*lowest, *highest) = (year.min(*lowest), year.max(*highest));
         } else if !LIKELY_YEARS.contains(&year) && !Calendar::means_never(year) {
-            self.unlikely.get_or_insert(place);
+            if Entry::of(place.column).kind == Kind::LastDay {
+                self.unlikely_end.get_or_insert(place);
+            } else {
+                self.unlikely.get_or_insert(place);
+            }
         }
     }
 
@@ -243,9 +252,13 @@ impl Days {
     }
 
     pub(super) fn note(&self, findings: &mut Findings) {
+        let text =
+            |place: Place| format!("{place}: the year is unlikely, and is read as it is written");
         if let Some(place) = self.unlikely {
-            findings
-                .note(|| format!("{place}: the year is unlikely, and is read as it is written"));
+            findings.note(|| text(place));
+        }
+        if let Some(place) = self.unlikely_end {
+            findings.suspect(Damage::OddLastDays, || text(place));
         }
     }
 }

@@ -3,6 +3,8 @@
 //! Invariant: a header alone raises no question, because earlier releases read such files correctly. A cell must hold something that
 //! would change the result if it were read.
 
+use std::ops::RangeInclusive;
+
 use quorate_proto::id_scheme::DefinedScheme;
 
 use super::question::{Question, typed};
@@ -26,6 +28,9 @@ const MISFITS_MAX: u64 = 1000;
 /// The largest count of tills that points to such a column.
 const SMALL_COUNT_MAX: u32 = 99;
 
+/// The Gregorian years in which two numbers are taken for a month.
+const MONTH_YEARS: RangeInclusive<i16> = 2000..=2099;
+
 /// Bytes of the longest hint that is also a part of unrelated words, as `end` is of `amended`.
 const SHORT_HINT_BYTES_MAX: usize = 4;
 
@@ -46,6 +51,8 @@ pub(super) struct Suspect {
     fitting: u64,
     /// Whether a cell would change the result.
     matters: bool,
+    /// Whether a cell would change it if it were a month or a year.
+    may_matter: bool,
 }
 
 /// How clearly a header points to a column, the clearest first.
@@ -63,6 +70,8 @@ enum Fit {
     No,
     /// It could be such a cell, but need not be, or changes nothing.
     Idle,
+    /// It would matter as a month or a year, but other numbers look the same. So it counts only if most cells fit.
+    Vague,
     Matters,
 }
 
@@ -85,7 +94,7 @@ pub(super) fn suspects(header: &Header, names: &Names<'_>) -> Vec<Suspect> {
 pub(super) fn questions<'a>(suspects: impl Iterator<Item = &'a Suspect>) -> Vec<Question> {
     let mut asked = Vec::new();
     let first = suspects
-        .filter(|it| it.matters && it.is_likely())
+        .filter(|it| it.matters && it.is_likely() || it.may_matter && it.mostly_fits())
         .filter(|it| {
             let is_new = !asked.contains(&&it.title);
             asked.push(&it.title);
@@ -135,6 +144,7 @@ impl Suspect {
             filled: 0,
             fitting: 0,
             matters: false,
+            may_matter: false,
         })
     }
 
@@ -156,6 +166,7 @@ impl Suspect {
         self.filled += 1;
         self.fitting += u64::from(fit != Fit::No);
         self.matters |= fit == Fit::Matters;
+        self.may_matter |= fit == Fit::Vague;
     }
 
     /// Whether it seems to be the missing column, and only today's cells change nothing. A saved dialect must not ignore it unasked.
@@ -169,7 +180,11 @@ impl Suspect {
     }
 
     fn is_likely(&self) -> bool {
-        self.hint != Hint::None || self.fitting * 2 >= self.filled
+        self.hint != Hint::None || self.mostly_fits()
+    }
+
+    const fn mostly_fits(&self) -> bool {
+        self.fitting * 2 >= self.filled
     }
 
     /// For a column that the table lacks.
@@ -187,12 +202,8 @@ impl Suspect {
             Kind::FirstDay | Kind::LastDay | Kind::PastDay if !is_hinted && is_number() => Fit::No,
             Kind::FirstDay | Kind::LastDay | Kind::PastDay => {
                 match Written::parse_day(cell, None, setting.zone.as_ref()) {
-                    Err(_) => Fit::No,
-                    Ok(day)
-                        if (is_hinted && self.kind == Kind::LastDay) || is_future(&day, names) =>
-                    {
-                        Fit::Matters
-                    }
+                    Err(_) => self.fit_of_month(cell, names),
+                    Ok(day) if self.would_limit(&day, names) => Fit::Matters,
                     Ok(_) => Fit::Idle,
                 }
             }
@@ -230,6 +241,40 @@ impl Suspect {
             }
             Kind::Text | Kind::Id | Kind::Degrees => Fit::Matters,
         }
+    }
+
+    /// For a cell that is no day. A permit may also end with a month or a year.
+    fn fit_of_month(&self, cell: &str, names: &Names<'_>) -> Fit {
+        let text = plain(cell);
+        let is_year = text.len() == 4 && text.bytes().all(|it| it.is_ascii_digit());
+        let written = Written::parse_month(&if is_year {
+            format!("{text}-01")
+        } else {
+            text.clone()
+        });
+        // `3/1250` is the number of a house.
+        let is_near =
+            |it: &Written| readings(it, names).any(|day| MONTH_YEARS.contains(&day.year()));
+        let Some(month) = written.filter(is_near) else {
+            return Fit::No;
+        };
+        // `12.2045` may be a latitude, `202601` the number of a customer, and `10/12` that of a flat.
+        let is_clear = month.year().is_some()
+            && !text
+                .chars()
+                .all(|it| it.is_ascii_digit() || ".,".contains(it))
+            && !text.starts_with('-');
+        match (self.would_limit(&month, names), is_clear) {
+            (_, false) if self.hint == Hint::None => Fit::No,
+            (true, true) => Fit::Matters,
+            (true, false) => Fit::Vague,
+            (false, _) => Fit::Idle,
+        }
+    }
+
+    /// Whether this day would limit a ration if the column were read.
+    fn would_limit(&self, day: &Written, names: &Names<'_>) -> bool {
+        (self.hint != Hint::None && self.kind == Kind::LastDay) || is_future(day, names)
     }
 
     /// For a column that the table has. `read`: its cell in the same row.

@@ -4,6 +4,7 @@
 
 mod columns;
 mod date_cells;
+mod months;
 mod random;
 
 use std::ops::ControlFlow;

@@ -88,8 +88,21 @@ impl Translator {
         stored: CellKind,
         kind: Kind,
     ) -> Result<Option<String>, &'static str> {
+        // Only the Gregorian calendar is sure to end its months where `last_of_month` does.
+        let is_gregorian = |it: &Written| it.year().is_some_and(|year| year / 100 == 20);
+        let is_permit = matches!(kind, Kind::FirstDay | Kind::LastDay);
+        let written = if is_permit {
+            Written::parse_day(cell, self.today, self.zone.as_ref())
+        } else {
+            Written::parse(cell, self.today)
+        };
+        // `201201` may also be a day with a short year.
+        let may_be_month = is_permit && written.is_err() && !cell.chars().all(char::is_numeric);
+        let typed_month = may_be_month.then(|| Written::parse_month(cell));
+        let typed_month = typed_month.flatten().filter(is_gregorian);
         // A class that begins in a month begins on its first day.
-        let is_month = stored == CellKind::Month && kind != Kind::FirstDay;
+        let is_month =
+            (stored == CellKind::Month || typed_month.is_some()) && kind != Kind::FirstDay;
         if is_month && self.month_cells.is_none() {
             return Err(if self.has_options {
                 ONLY_MONTH_WITH_OPTIONS
@@ -97,12 +110,7 @@ impl Translator {
                 ONLY_MONTH
             });
         }
-        let written = if matches!(kind, Kind::FirstDay | Kind::LastDay) {
-            Written::parse_day(cell, self.today, self.zone.as_ref())
-        } else {
-            Written::parse(cell, self.today)
-        };
-        let Ok(written) = written else {
+        let Some(written) = written.ok().or(typed_month) else {
             return Ok(None);
         };
         // The survey does not see the rows above the header.

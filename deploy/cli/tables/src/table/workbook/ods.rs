@@ -15,7 +15,7 @@ use super::{
     sheet_name, sheets, unreadable, value,
 };
 use crate::table::{
-    Grid, TableError, View, Visitor,
+    Grid, HiddenRows, TableError, View, Visitor,
     header::{Header, Holds},
     row::UNCOMPUTED,
     source::Input,
@@ -31,6 +31,7 @@ pub(super) struct Book<'a> {
 #[derive(Default)]
 struct Look {
     merged: Vec<Dimensions>,
+    hidden: HiddenRows,
     /// The cells that show a code, or have a formula without a result.
     texts: Vec<(Dimensions, String)>,
     /// The date cells that show no day, by their first position.
@@ -66,6 +67,11 @@ impl<'a> Book<'a> {
 impl Grid for Book<'_> {
     fn views(&self) -> Vec<View> {
         sheets(&self.values)
+    }
+
+    fn hidden_rows(&self, view: usize) -> Result<HiddenRows, TableError> {
+        let look = self.looks.get(view).ok_or(TableError::Workbook)?;
+        Ok(look.hidden.clone())
     }
 
     fn scan(
@@ -123,6 +129,14 @@ fn looks(content: impl BufRead) -> Result<Vec<Look>, TableError> {
                 ("table:table-row", _) => {
                     next = (next.0.saturating_add(row_count), 0);
                     row_count = repetitions(&element, "table:number-rows-repeated");
+                    let visibility = element.try_get_attribute("table:visibility");
+                    if visibility
+                        .ok()
+                        .flatten()
+                        .is_some_and(|it| it.value != "visible")
+                    {
+                        look.hidden.add(next.0, row_count);
+                    }
                 }
                 ("table:table-cell" | "table:covered-table-cell", _) => {
                     let count = repetitions(&element, "table:number-columns-repeated");

@@ -24,7 +24,7 @@ use super::{rows::Rows, unreadable, value};
 use crate::{
     limits::{UNPACKED_BYTES_MAX, XLS_BYTES_MAX},
     table::{
-        CellKind, Grid, TableError, View, Visitor,
+        CellKind, Grid, HiddenRows, TableError, View, Visitor,
         header::{Header, Holds},
         row::{UNCOMPUTED, cell},
         source::{Input, first_bytes},
@@ -63,6 +63,14 @@ impl Book {
             text_bytes_max: UNPACKED_BYTES_MAX,
             is_full: false,
         })
+    }
+
+    fn content(&self, view: usize) -> Result<Content, TableError> {
+        let records = self.stream.get(self.globals.sheets[view].bytes.clone());
+        Content::read(
+            records.ok_or(TableError::Workbook)?,
+            self.globals.was_computed,
+        )
     }
 
     /// `holds`: `None` if the column is not used. Returns `None` if the cell refers to something that the file lacks.
@@ -114,9 +122,7 @@ impl Grid for Book {
         header: Option<&Header>,
         visit: Visitor<'_>,
     ) -> Result<(), TableError> {
-        let records = self.stream.get(self.globals.sheets[view].bytes.clone());
-        let records = records.ok_or(TableError::Workbook)?;
-        let mut content = Content::read(records, self.globals.was_computed)?;
+        let mut content = self.content(view)?;
         self.is_full = content.cells.last().is_some_and(|it| it.row == u16::MAX);
         let mut rows = Rows::new(header, std::mem::take(&mut content.merged), visit);
         let mut text_bytes = 0;
@@ -143,6 +149,14 @@ impl Grid for Book {
         }
         let _last = rows.end_row();
         Ok(())
+    }
+
+    fn hidden_rows(&self, view: usize) -> Result<HiddenRows, TableError> {
+        let mut hidden = HiddenRows::default();
+        for row in self.content(view)?.hidden {
+            hidden.add(row.into(), 1);
+        }
+        Ok(hidden)
     }
 
     fn doubt(&self) -> Option<&'static str> {

@@ -1,6 +1,10 @@
 //! The sheets of an `.xlsx` file, cell by cell.
 
-use calamine::{Data, DataRef, Xlsx};
+mod hidden;
+
+use std::collections::BTreeMap;
+
+use calamine::{Data, DataRef, Reader as _, Xlsx};
 
 use super::{
     date_format,
@@ -9,15 +13,40 @@ use super::{
     sheet_name, sheets, unreadable, value,
 };
 use crate::table::{
-    Grid, TableError, View, Visitor,
+    Grid, HiddenRows, TableError, View, Visitor,
     header::{Header, Holds},
     row::UNCOMPUTED,
     source::Input,
 };
 
-impl Grid for Xlsx<Input<'_>> {
+pub(super) struct Book<'a> {
+    values: Xlsx<Input<'a>>,
+    /// By the name of the sheet.
+    hidden: BTreeMap<String, HiddenRows>,
+}
+
+impl<'a> Book<'a> {
+    /// Its size must have been checked.
+    pub(super) fn open(mut input: Input<'a>) -> Result<Self, TableError> {
+        let hidden = hidden::of_sheets(&mut input).ok_or(TableError::Workbook)?;
+        input.rewind()?;
+        let values = Xlsx::new(input).map_err(unreadable)?;
+        let names = values.sheet_names();
+        Ok(Self {
+            hidden: names.into_iter().zip(hidden).collect(),
+            values,
+        })
+    }
+}
+
+impl Grid for Book<'_> {
     fn views(&self) -> Vec<View> {
-        sheets(self)
+        sheets(&self.values)
+    }
+
+    fn hidden_rows(&self, view: usize) -> Result<HiddenRows, TableError> {
+        let hidden = self.hidden.get(&sheet_name(&self.values, view));
+        Ok(hidden.cloned().unwrap_or_default())
     }
 
     fn scan(
@@ -26,18 +55,19 @@ impl Grid for Xlsx<Input<'_>> {
         header: Option<&Header>,
         visit: Visitor<'_>,
     ) -> Result<(), TableError> {
-        let (name, is_1904) = (sheet_name(self, view), self.has_1904_epoch());
+        let book = &mut self.values;
+        let (name, is_1904) = (sheet_name(book, view), book.has_1904_epoch());
         // The library needs a pass over the sheet for each of these.
         let (merged, uncomputed) = match header {
             Some(header) => (
-                self.merge_cells_by_sheet_name(&name).map_err(unreadable)?,
-                uncomputed(self, &name, header)?,
+                book.merge_cells_by_sheet_name(&name).map_err(unreadable)?,
+                uncomputed(book, &name, header)?,
             ),
             None => Default::default(),
         };
         let mut rows = Rows::new(header, merged, visit);
         let mut uncomputed = uncomputed.into_iter().peekable();
-        let mut cells = self.worksheet_cells_reader(&name).map_err(unreadable)?;
+        let mut cells = book.worksheet_cells_reader(&name).map_err(unreadable)?;
         let formats = cells
             .styles()
             .iter()

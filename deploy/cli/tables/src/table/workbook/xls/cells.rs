@@ -1,5 +1,7 @@
 //! The cells of one sheet of an `.xls` file, as they are stored.
 
+use std::collections::BTreeSet;
+
 use calamine::Dimensions;
 
 use super::records::{BEGIN, END, Fields, Records, Strings};
@@ -15,7 +17,11 @@ const NUMBER: u16 = 0x0203;
 const TEXT: u16 = 0x0204;
 const BOOL_OR_ERROR: u16 = 0x0205;
 const TEXT_OF_FORMULA: u16 = 0x0207;
+const ROW: u16 = 0x0208;
 const SHORT_NUMBER: u16 = 0x027e;
+
+/// The flag `fDyZero` of a [`ROW`].
+const IS_HIDDEN: u8 = 0x20;
 
 #[derive(Default)]
 pub(super) struct Content {
@@ -24,6 +30,8 @@ pub(super) struct Content {
     /// The texts that are not shared with other sheets.
     pub(super) strings: Strings,
     pub(super) merged: Vec<Dimensions>,
+    /// The rows that are not shown, from 0.
+    pub(super) hidden: BTreeSet<u16>,
     /// Whether a formula whose result is 0 or an empty text has been computed. Scripts write these in place of a result.
     was_computed: bool,
 }
@@ -82,6 +90,14 @@ impl Content {
     fn add(&mut self, kind: u16, fields: &mut Fields<'_>) -> Option<()> {
         match kind {
             NOT_COMPUTED => self.was_computed = false,
+            ROW => {
+                // No cell depends on this record, so a short one is no reason to refuse the file.
+                if let Some([low, high, .., flags]) = fields.array::<13>()
+                    && flags & IS_HIDDEN != 0
+                {
+                    self.hidden.insert(u16::from_le_bytes([low, high]));
+                }
+            }
             MERGED => {
                 for _ in 0..fields.u16()? {
                     let mut next = || fields.u16().map(u32::from);

@@ -183,6 +183,19 @@ fn a_full_sheet_is_pointed_out() {
 }
 
 #[test]
+fn a_hidden_row_is_pointed_out() {
+    let row = |number, flags| {
+        record(
+            0x0208,
+            &[number, 0, 0, 0, 1, 0, 255, 0, 0, 0, 0, 0, flags, 1, 15, 0],
+        )
+    };
+    let cells = [row(1, 0x40), row(2, 0x60), text(1, 0, "a"), text(2, 0, "b")];
+    let read = scripted(&[], &cells).unwrap();
+    assert!(read[2].starts_with("line 3 is hidden"), "{read:?}");
+}
+
+#[test]
 fn a_password_an_older_version_and_a_cut_off_sheet_are_refused() {
     let is_refused = |read| matches!(read, Err(TableError::Workbook));
     assert!(is_refused(scripted(&[record(0x002f, &[0; 6])], &[])));

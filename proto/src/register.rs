@@ -8,6 +8,7 @@ pub mod scan;
 #[doc(hidden)]
 pub mod statement;
 
+mod additions;
 mod digest;
 mod permit;
 
@@ -217,6 +218,15 @@ impl RegisterRow {
     pub fn is_held(&self) -> bool {
         self.hold.is_some_and(|hold| hold.is_held)
     }
+
+    /// See [`Entitlement::as_of`].
+    #[must_use]
+    pub fn as_of(&self, date: Date) -> Self {
+        Self {
+            entitlement: self.entitlement.as_of(date),
+            ..*self
+        }
+    }
 }
 
 impl Hold {
@@ -316,6 +326,8 @@ impl From<&RegisterRow> for admin::RegisterRow {
                 .unwrap_or_default(),
             is_held: row.is_held(),
             feed_reference: entitlement.reference.map(|it| it.to_string()),
+            own_site: entitlement.site.map(|it| it.to_string()),
+            next_permit: entitlement.next.as_ref().map(Into::into),
             hold_changed_at: row.hold.map(|hold| timestamp(hold.ordered_ms)),
         }
     }

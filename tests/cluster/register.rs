@@ -2,6 +2,7 @@
 
 mod imports;
 mod nightly;
+mod permits;
 
 use std::{fs, ops::Range, time::Duration};
 

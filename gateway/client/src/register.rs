@@ -5,7 +5,9 @@
 
 use std::{collections::VecDeque, time::Duration};
 
-use quorate_proto::admin::{FileRow, ImportRowsRequest, ImportRowsResponse};
+use quorate_proto::admin::{
+    FileRow, HolderRow, ImportHolderRowsRequest, ImportRowsRequest, ImportRowsResponse,
+};
 use thiserror::Error;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -77,6 +79,22 @@ impl Operator {
         &self,
         mut start: ImportRowsRequest,
         batches: mpsc::Receiver<Vec<FileRow>>,
+        silence_max: Duration,
+        answered: impl FnMut(ImportRowsResponse) + Send,
+    ) -> Result<(), RegisterImportError> {
+        let first = std::mem::take(&mut start.rows);
+        self.import(start, first, batches, silence_max, answered)
+            .await
+    }
+
+    /// As [`Self::import_rows`], with each holder's own site and next permit. It needs cluster version 8.
+    ///
+    /// # Errors
+    /// See [`RegisterImportError`].
+    pub async fn import_holder_rows(
+        &self,
+        mut start: ImportHolderRowsRequest,
+        batches: mpsc::Receiver<Vec<HolderRow>>,
         silence_max: Duration,
         answered: impl FnMut(ImportRowsResponse) + Send,
     ) -> Result<(), RegisterImportError> {
@@ -181,6 +199,28 @@ async fn next_answer<C: Call>(
             Some(answer) => return Ok(answer),
             None => return Err(Status::unavailable("the stream ended early")),
         }
+    }
+}
+
+impl Call for ImportHolderRowsRequest {
+    type Row = HolderRow;
+    type Answer = ImportRowsResponse;
+
+    fn batch(batch: u32, rows: Vec<HolderRow>) -> Self {
+        let mut request = Self::default();
+        (request.batch, request.rows) = (batch, rows);
+        request
+    }
+
+    async fn open(
+        client: &mut AdminClient,
+        requests: Request<ReceiverStream<Self>>,
+    ) -> Result<Response<Streaming<Self::Answer>>, Status> {
+        client.import_holder_rows(requests).await
+    }
+
+    fn is_heartbeat(answer: &Self::Answer) -> bool {
+        answer.is_heartbeat
     }
 }
 

@@ -29,11 +29,13 @@ import { words } from "./words.js";
  *   grants: { date: string, lines: Line[], case_number: string }[] }} Balance
  */
 
+/** @typedef {{ class: string, members: number, first_day: string, until: string, own_site: string }} NextPermit */
+
 /**
  * A `quorate.admin.v1.GetHolderResponse`.
  * @typedef {object} Holder
  * @property {{ entitlement: Omit<import("./corrections.js").Entitlement, "first_day">, first_day: string, dated_at?: string,
- *   card_serial: number, is_held: boolean, hold_changed_at?: string }} [row]
+ *   card_serial: number, is_held: boolean, hold_changed_at?: string, own_site?: string, next_permit?: NextPermit }} [row]
  * @property {string} read_at
  * @property {Balance} [balance] from cluster version 6 on
  * @property {string} holder_class
@@ -106,6 +108,14 @@ function Register({ found, subject, holder }) {
   const { entitlement, dated_at: datedAt, card_serial: serial = 0 } = holder.row ?? {};
   const { first_day: firstDay = "", is_held: isHeld = false, hold_changed_at: heldAt } = holder.row ?? {};
   const row = datedAt && entitlement ? { ...entitlement, first_day: firstDay } : undefined;
+  const { own_site: ownSite, next_permit: next } = holder.row ?? {};
+  const nextPermit = next && [
+    className(program, next.class),
+    `${words.desk.members}: ${next.members}`,
+    `${words.desk.firstDay}: ${day(next.first_day)}`,
+    next.until && `${words.desk.validity}: ${day(next.until)}`,
+    next.own_site && `${words.desk.ownSite}: ${siteName(found, next.own_site)}`,
+  ];
   const hasCards = program.cards !== "CARD_USE_UNSPECIFIED";
   const isBlocked = found.card_serial !== null && found.card_serial < serial;
   const scanned = isBlocked ? ["HEALTH_BAD", words.desk.cardBlocked] : ["HEALTH_OK", words.desk.cardValid];
@@ -118,6 +128,8 @@ function Register({ found, subject, holder }) {
       row?.until &&
         `${className(program, row.class)} · ${words.desk.untilThen(day(row.until), className(program, row.then || "other"))}`,
     ],
+    [words.desk.ownSite, ownSite && siteName(found, ownSite)],
+    [words.desk.nextPermit, nextPermit?.filter(Boolean).join(" · ")],
     [words.desk.dated, datedAt && moment(program, datedAt)],
     [words.desk.validFrom, hasCards && String(serial)],
     [words.desk.scannedCard, found.card_serial !== null && html`<span class=${scanned[0]}>${scanned[1]}</span>`],

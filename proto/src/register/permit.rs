@@ -141,6 +141,12 @@ impl Entitlement {
         days.into_iter().flatten()
     }
 
+    /// This day and the later [changes](Self::changes). What holds on all of them holds from this day on.
+    pub fn days_from(&self, date: Date) -> impl Iterator<Item = Date> + use<> {
+        let later = self.changes().filter(move |day| *day > date);
+        later.chain([date])
+    }
+
     /// The row without a permit that the other has replaced for good by this local day. From that day on, it gives the same.
     #[must_use]
     pub fn as_of(&self, date: Date) -> Self {

@@ -3,7 +3,7 @@
 use jiff::civil::Date;
 use minicbor::{Decode, Encode};
 
-use super::{Entitlement, Hold, RowChange};
+use super::{Entitlement, Hold, NextPermit, RowChange};
 use crate::{
     admin::{self, EffectKind, RowValues},
     encoding::field,
@@ -19,7 +19,7 @@ pub struct Statement {
     /// The defaults stand in for omitted values.
     #[n(0)]
     pub values: Entitlement,
-    /// A sum of [`Self::MEMBERS`], [`Self::FROM`], [`Self::UNTIL`], [`Self::THEN`] and [`Self::REFERENCE`].
+    /// A sum of flags such as [`Self::MEMBERS`].
     #[n(1)]
     pub omitted: u8,
     /// The scheme of the holder's ID. From cluster version 7 on, and not from the older calls.
@@ -103,6 +103,10 @@ impl Statement {
     pub const THEN: u8 = 8;
     /// The reference for the feed is omitted.
     pub const REFERENCE: u8 = 16;
+    /// The own site is omitted. From cluster version 8 on.
+    pub const SITE: u8 = 32;
+    /// The next permit is omitted. From cluster version 8 on.
+    pub const NEXT: u8 = 64;
 
     /// One that names no scheme.
     #[must_use]
@@ -114,11 +118,19 @@ impl Statement {
         }
     }
 
-    /// Names the holder's scheme, if the cluster version can store it.
+    /// Names the holder's scheme if the cluster version can store it, and drops the flags that the version lacks.
     #[must_use]
     pub fn about(self, scheme: SchemeTag, version: ClusterVersion) -> Self {
         let scheme = (version >= ClusterVersion::SEVENTH).then_some(scheme);
-        Self { scheme, ..self }
+        let mut omitted = self.omitted;
+        if version < ClusterVersion::EIGHTH {
+            omitted &= !(Self::SITE | Self::NEXT);
+        }
+        Self {
+            omitted,
+            scheme,
+            ..self
+        }
     }
 
     /// The values of a message that has no field for a first day or a reference.
@@ -131,6 +143,14 @@ impl Statement {
             0
         };
         Self::new(values, from + reference)
+    }
+
+    /// The same, if the message has no field for a site or a next permit either.
+    #[must_use]
+    pub const fn of_plain(values: Entitlement) -> Self {
+        let site = if values.site.is_none() { Self::SITE } else { 0 };
+        let next = if values.next.is_none() { Self::NEXT } else { 0 };
+        Self::new(values, Self::of(values).omitted + site + next)
     }
 
     /// Reads and checks the values of a row of this program.
@@ -167,20 +187,27 @@ impl Statement {
             (message.until.is_none(), Self::UNTIL),
             (message.then.is_none(), Self::THEN),
             (message.feed_reference.is_none(), Self::REFERENCE),
+            (true, Self::SITE + Self::NEXT),
         ];
         let omitted = omitted.iter().filter(|(is_omitted, _)| *is_omitted);
         Ok(Self::new(values, omitted.map(|(_, flag)| flag).sum()))
     }
 
-    /// The row after this statement. Dates belong to their class, so a new class does not inherit them.
+    /// The row after this statement, which is about this local day. Dates belong to their class, so a new class does not
+    /// inherit them.
     #[must_use]
-    pub fn applied_to(&self, stored: &Entitlement) -> Entitlement {
+    pub fn applied_to(&self, stored: &Entitlement, day: Date) -> Entitlement {
+        // Omitted values are those of the permit that counts by now.
+        let stored = &stored.as_of(day);
         let mut row = self.values;
         if self.omits(Self::MEMBERS) {
             row.members = stored.members;
         }
         if self.omits(Self::REFERENCE) {
             row.reference = stored.reference;
+        }
+        if self.omits(Self::SITE) {
+            row.site = stored.site;
         }
         if row.class == stored.class {
             if self.omits(Self::FROM) {
@@ -193,7 +220,27 @@ impl Statement {
                 row.then = stored.then;
             }
         }
+        row.next = if self.omits(Self::NEXT) {
+            kept_next(stored, &row, day)
+        } else {
+            row.next.map(|next| self.completed(next, stored))
+        };
         row
+    }
+
+    /// A stated next permit, with the stored values of its first day for those that are omitted.
+    fn completed(&self, mut next: NextPermit, stored: &Entitlement) -> NextPermit {
+        let stored = stored.as_of(next.from);
+        if self.omits(Self::MEMBERS) {
+            next.members = stored.members;
+        }
+        if self.omits(Self::REFERENCE) {
+            next.reference = stored.reference;
+        }
+        if self.omits(Self::SITE) {
+            next.site = stored.site;
+        }
+        next
     }
 
     /// Whether it omits the value with this flag.
@@ -201,6 +248,25 @@ impl Statement {
     pub const fn omits(&self, value: u8) -> bool {
         self.omitted & value != 0
     }
+}
+
+/// The stored next permit, if it still follows the changed row. A value that both permits had in common changes in both.
+fn kept_next(stored: &Entitlement, row: &Entitlement, day: Date) -> Option<NextPermit> {
+    let span = |it: &Entitlement| (it.class, it.from, it.until, it.then);
+    // One that has begun would hide the change.
+    let mut next = stored
+        .next
+        .filter(|next| next.from > day && span(stored) == span(row))?;
+    if next.members == stored.members {
+        next.members = row.members;
+    }
+    if next.site == stored.site {
+        next.site = row.site;
+    }
+    if next.reference == stored.reference {
+        next.reference = row.reference;
+    }
+    Some(next)
 }
 
 impl RowEffect {
@@ -217,8 +283,12 @@ impl RowEffect {
         // Databases write a year such as 9999 for never.
         const FAR: Date = Date::constant(9000, 1, 1);
         let (had, has) = (self.before.class_on(FAR), self.after().class_on(FAR));
-        let had_end = self.before.until.is_some_and(|it| it < FAR);
-        had_end && self.before.class != ClassId::other() && has != had && has != ClassId::other()
+        let other = ClassId::other();
+        let ends = |class, until: Option<Date>| class != other && until.is_some_and(|it| it < FAR);
+        let next = self.before.next;
+        let had_end = ends(self.before.class, self.before.until)
+            || next.is_some_and(|next| next.class == other || ends(next.class, next.until));
+        had_end && has != had && has != other
     }
 
     /// What it means for the holder from this local day on.
@@ -232,21 +302,23 @@ impl RowEffect {
             let (had, has) = (before.class_on(day), after.class_on(day));
             had != other && has != had && (has == other || has != after.class_on(today))
         };
-        let changes =
-            [before, after].map(|row| [row.from, row.until.and_then(|it| it.tomorrow().ok())]);
-        let mut later_days = changes
-            .into_iter()
-            .flatten()
-            .flatten()
-            .filter(|day| *day > today);
+        let shrinks_on = |day: Date| {
+            // Between two permits, the size of the household gives nothing.
+            let matters = day == today || before.class_on(day) != other || before.class == other;
+            matters && after.members_on(day) < before.members_on(day)
+        };
+        let mut days = before.days_from(today).chain(after.days_from(today));
+        let is_reduced = days.any(|day| shrinks_on(day) || day > today && loses_on(day));
         match self.change {
             RowChange::Added => EffectKind::Added,
             RowChange::Unchanged => EffectKind::Unchanged,
             RowChange::Outdated => EffectKind::Outdated,
-            RowChange::Replaced if has_ended => EffectKind::Ended,
-            RowChange::Replaced if after.members < before.members || later_days.any(loses_on) => {
-                EffectKind::Reduced
+            // The row only loses a permit that its next one has replaced.
+            RowChange::Replaced if before.next.is_some() && after == before.as_of(today) => {
+                EffectKind::Unchanged
             }
+            RowChange::Replaced if has_ended => EffectKind::Ended,
+            RowChange::Replaced if is_reduced => EffectKind::Reduced,
             RowChange::Replaced => EffectKind::Changed,
         }
     }
@@ -287,7 +359,16 @@ mod tests {
     use super::*;
 
     /// From a text such as `van 2 5 20`: the class, the members, and the first and last day in May, 0 for none; then perhaps the next class.
+    /// The next permit follows ` + `.
     fn row(text: &str) -> Entitlement {
+        if let Some((first, next)) = text.split_once(" + ") {
+            let next = row(next);
+            let next = Some(NextPermit {
+                until: next.until,
+                ..NextPermit::new(next.from.unwrap(), next.class, next.members)
+            });
+            return Entitlement { next, ..row(first) };
+        }
         let words: Vec<_> = text.split(' ').collect();
         let day = |word: &str| (word != "0").then(|| date(2026, 5, word.parse().unwrap()));
         Entitlement {
@@ -312,8 +393,73 @@ mod tests {
             ("car 1 0 0", all, "car 4 0 0"),
         ] {
             let values = row(values);
-            let applied = Statement::new(values, omitted).applied_to(&row("van 4 5 20"));
+            let applied =
+                Statement::new(values, omitted).applied_to(&row("van 4 5 20"), date(2026, 5, 10));
             assert_eq!(applied, row(expected));
+        }
+    }
+
+    #[test]
+    fn a_row_gives_each_permit_on_its_days() {
+        for (text, expected, last) in [
+            (
+                "van 4 2 3 + car 5 4 5",
+                "other4 van4 van4 car5 car5 other5",
+                5,
+            ),
+            (
+                "van 4 0 1 + car 5 4 5",
+                "van4 other4 other4 car5 car5 other5",
+                5,
+            ),
+            (
+                "van 4 0 5 + car 5 2 3",
+                "van4 car5 car5 van4 van4 other4",
+                5,
+            ),
+            (
+                "van 4 0 1 bus + other 1 4 0",
+                "van4 bus4 bus4 other1 other1 other1",
+                3,
+            ),
+        ] {
+            let (row, may) = (row(text), |day| date(2026, 5, day));
+            let given =
+                |row: &Entitlement, day| format!("{}{}", row.class_on(day), row.members_on(day));
+            let days: Vec<_> = (1..=6).map(|day| given(&row, may(day))).collect();
+            assert_eq!((&*days.join(" "), row.last_day()), (expected, may(last)));
+            for (from, day) in (1..=6).flat_map(|from| (from..=6).map(move |day| (from, day))) {
+                assert_eq!(
+                    given(&row.as_of(may(from)), may(day)),
+                    given(&row, may(day))
+                );
+            }
+        }
+    }
+
+    #[test]
+    fn a_statement_without_dates_changes_the_permit_of_its_day() {
+        let omitted = Statement::FROM + Statement::UNTIL + Statement::THEN + Statement::NEXT;
+        for (stored, values, day, expected) in [
+            (
+                "van 4 0 9 + van 5 10 20",
+                "van 3 0 0",
+                9,
+                "van 3 0 9 + van 5 10 20",
+            ),
+            ("van 4 0 9 + van 5 10 20", "van 3 0 0", 10, "van 3 10 20"),
+            (
+                "van 4 0 9 + car 4 10 20",
+                "van 3 0 0",
+                9,
+                "van 3 0 9 + car 3 10 20",
+            ),
+            ("van 4 0 9 + van 5 10 20", "other 1 0 0", 9, "other 1 0 0"),
+            ("van 4 0 0 + van 5 10 20", "van 3 0 0", 15, "van 3 0 0"),
+        ] {
+            let statement = Statement::new(row(values), omitted);
+            let applied = statement.applied_to(&row(stored), date(2026, 5, day));
+            assert_eq!(applied, row(expected), "{stored} on day {day}");
         }
     }
 
@@ -333,6 +479,15 @@ mod tests {
             ("van 1 0 20", "van 2 3 25", EffectKind::Changed),
             ("van 1 0 5", "van 1 0 4", EffectKind::Changed),
             ("van 1 0 0", "car 1 0 0", EffectKind::Changed),
+            (
+                "van 5 0 9 + van 4 10 0",
+                "van 4 10 0",
+                EffectKind::Unchanged,
+            ),
+            ("van 5 0 20", "van 5 0 20 + van 4 21 0", EffectKind::Changed),
+            ("van 5 0 0", "van 5 0 20 + van 4 21 0", EffectKind::Reduced),
+            ("van 4 0 20 + van 5 21 0", "van 4 0 20", EffectKind::Reduced),
+            ("van 4 0 5 + van 5 21 0", "van 4 0 5", EffectKind::Ended),
         ] {
             let kind = replacement(before, after).kind(date(2026, 5, 10));
             assert_eq!(kind, expected, "{before} to {after}");
@@ -344,6 +499,9 @@ mod tests {
         for (before, after, expected) in [
             ("van 1 0 5", "van 1 0 0", true),
             ("car 1 0 5", "van 1 0 0", true),
+            ("van 1 0 0 + van 2 9 0", "van 2 9 0", false),
+            ("van 1 0 0 + other 1 9 0", "van 1 0 0", true),
+            ("van 1 0 5 + car 1 9 0", "car 1 9 0", false),
             ("van 1 0 5", "van 1 0 5 car", true),
             ("van 1 0 5 car", "van 1 0 0", true),
             ("van 1 0 5 car", "car 1 0 0", false),

@@ -92,8 +92,10 @@ impl Register {
         context: &CliContext,
     ) -> Result<u64, Failure> {
         let env = context.file.on_cluster_clock(&context.env);
+        let history = register_import::history(program, context).await?;
         let importer = Importer {
             context,
+            accepts_additions: history.as_ref().is_some_and(|it| it.accepts_additions),
             dated: day_of(&self.file, program, env.unix_ms()).to_string(),
             file: RegisterFile {
                 path: self.file.clone(),
@@ -105,7 +107,7 @@ impl Register {
             },
         };
         let mut done = Pass::default();
-        if register_import::history(program, context).await?.is_some() {
+        if history.is_some() {
             let (sha256, plan) = (importer.file.sha256()?, importer.plan().await?);
             let import = importer.begin(&plan, &sha256, false, 0).await?;
             importer.write(import.number, &plan, &mut done).await?;

@@ -148,7 +148,7 @@ pub(crate) fn note_opened(dir: &ClusterDir) -> Result<(), Failure> {
     )
 }
 
-/// Gives the cluster the program, the register, the sites and the terminal, as far as the directory has them.
+/// Gives the cluster the program, the sites, the register and the terminal, as far as the directory has them.
 async fn fill(
     dir: &ClusterDir,
     operator: &CliContext,
@@ -157,22 +157,24 @@ async fn fill(
     output: Output,
 ) -> Result<(), Failure> {
     let existing = |name| Some(dir.path(name)).filter(|path| path.exists());
-    let mut languages = Vec::new();
+    let (mut languages, mut register) = (Vec::new(), None);
     if let Some(path) = existing(PROGRAM_FILE) {
         let program = quorate_policy::load(&path)?;
         languages = program.languages().to_vec();
         let name = format!("applying program {}", program.id());
         step(&name, founder.apply_program(&program), output).await?;
-        if let Some(register) = FirstDay::read(&dir.path(""))?.register {
-            let name = format!("importing {}", register.file.display());
-            let rows = step(&name, register.import(&program, operator), output).await?;
-            output.print_progress(&format!("the register has {}", counted(rows, "row")));
-        }
+        register = FirstDay::read(&dir.path(""))?.register.zip(Some(program));
     }
     for path in SITES_FILES.into_iter().filter_map(existing) {
         let sites = sites_file::read_whole(&path, &languages)?.sites;
         let name = format!("importing {}", path.display());
         step(&name, founder.import_sites(&sites), output).await?;
+    }
+    // Its rows may name sites.
+    if let Some((register, program)) = register {
+        let name = format!("importing {}", register.file.display());
+        let rows = step(&name, register.import(&program, operator), output).await?;
+        output.print_progress(&format!("the register has {}", counted(rows, "row")));
     }
     if let Some(context) = terminal {
         let terminal = context.terminal()?;

@@ -11,10 +11,10 @@ use data_encoding::HEXLOWER;
 use jiff::{Timestamp, civil::Date};
 use quorate_common::exit::Failure;
 use quorate_link::Env;
-use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
+use quorate_proto::{admin::HolderRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
 use quorate_tables::{
     Findings, Source, TableError,
-    register::{RegisterContext, Repeats},
+    register::{RegisterContext, Repeats, Room},
 };
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{mpsc, oneshot};
@@ -60,14 +60,15 @@ impl RegisterFile {
     pub(crate) fn read<Row: Send + 'static>(
         &self,
         env: &Env,
-        mut prepare: impl FnMut(Vec<FileRow>) -> Result<Vec<Row>, Failure> + Send + 'static,
+        room: Room,
+        mut prepare: impl FnMut(Vec<HolderRow>) -> Result<Vec<Row>, Failure> + Send + 'static,
     ) -> Result<Reading<Row>, Failure> {
         let (batch_sender, batches) = mpsc::channel(1);
         let (findings_sender, findings) = oneshot::channel();
         let (file, now_ms) = (self.clone(), env.unix_ms());
         let read = async move {
             let mut failure = None;
-            let mut send = |batch: Vec<FileRow>| {
+            let mut send = |batch: Vec<HolderRow>| {
                 if batch.is_empty() || failure.is_some() {
                     return ControlFlow::Continue(());
                 }
@@ -84,7 +85,7 @@ impl RegisterFile {
                 now_ms,
             };
             let mut batch = Vec::new();
-            let read = file.read_holders(&context, |row| {
+            let read = file.read_holders(&context, room, |row| {
                 if row.line >= file.from_line {
                     batch.push(row);
                 }
@@ -106,12 +107,13 @@ impl RegisterFile {
     fn read_holders(
         &self,
         context: &RegisterContext,
-        take: impl FnMut(FileRow) -> ControlFlow<()>,
+        room: Room,
+        take: impl FnMut(HolderRow) -> ControlFlow<()>,
     ) -> Result<Findings, TableError> {
         let repeats = match self.repeats.get() {
             Some(known) => known,
             None => {
-                let found = Repeats::find(&self.source, context)?;
+                let found = Repeats::find(&self.source, context, room)?;
                 self.repeats.get_or_init(|| found)
             }
         };

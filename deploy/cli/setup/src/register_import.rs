@@ -2,8 +2,9 @@
 //!
 //! Invariant: a pass keeps only one digest for each batch.
 
-use std::sync::mpsc;
+use std::{convert::identity, sync::mpsc};
 
+use jiff::civil::Date;
 use quorate_client::{AdminClient, AdminError, RegisterImportError};
 use quorate_common::{
     context::CliContext,
@@ -12,17 +13,17 @@ use quorate_common::{
 };
 use quorate_proto::{
     admin::{
-        BeginImportRequest, EffectKind, FileRow, ImportEffect, ImportRegisterRequest,
-        ImportRegisterResponse, ImportRowsRequest, ImportedRow, ListImportsRequest,
-        ListImportsResponse, RefusedRow, RegisterImport,
+        BeginImportRequest, EffectKind, FileRow, HolderRow, ImportEffect, ImportHolderRowsRequest,
+        ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
+        ImportedRow, ListImportsRequest, ListImportsResponse, RefusedRow, RegisterImport,
     },
     limits::IMPORT_NAME_BYTES_MAX,
     program::Program,
     register::BatchDigest,
     status::ErrorReason,
 };
-use quorate_tables::Findings;
-use tokio::sync::oneshot;
+use quorate_tables::{Findings, register::Room};
+use tokio::sync::{mpsc::Receiver, oneshot};
 
 use crate::register_file::{Reading, RegisterFile};
 
@@ -35,6 +36,9 @@ const EXAMPLES_KEPT: usize = 3;
 /// Where no bar is shown, a line is printed after this many rows: about four a minute.
 const PROGRESS_ROWS: u64 = 1_000_000;
 
+/// Takes the response to each batch.
+type Answered<'a> = Box<dyn FnMut(ImportRowsResponse) + Send + 'a>;
+
 /// One file on its way into a register.
 pub struct Importer<'c> {
     /// A registrar's.
@@ -43,6 +47,8 @@ pub struct Importer<'c> {
     pub file: RegisterFile,
     /// The day whose state it has.
     pub dated: String,
+    /// Whether the cluster stores own sites and next permits, as [`history`] says.
+    pub accepts_additions: bool,
 }
 
 /// What one pass over a file has done so far, or has found that it would do.
@@ -162,14 +168,14 @@ impl Importer<'_> {
     /// As for [`Self::write`], or a row has a first day.
     pub async fn write_unnumbered(&self, dry_run: bool, done: &mut Pass) -> Result<(), Failure> {
         let (line_sender, last_lines) = mpsc::channel();
-        let prepare = move |rows: Vec<FileRow>| {
+        let prepare = move |rows: Vec<HolderRow>| {
             let _aborted = line_sender.send(rows.last().map(|it| it.line));
             rows.into_iter().map(for_fifth_version).collect()
         };
         let Reading {
             mut batches,
             findings,
-        } = self.file.read(&self.env(), prepare)?;
+        } = self.file.read(&self.env(), Room::OnePermit, prepare)?;
         if let Some(rows) = batches.recv().await {
             let start = ImportRegisterRequest {
                 program: self.program(),
@@ -196,31 +202,65 @@ impl Importer<'_> {
         mut start: ImportRowsRequest,
         pass: &mut Pass,
     ) -> Result<(), Failure> {
+        let (is_write, limit) = (start.number > 0, self.context.time_limit);
+        let failed = |error| failure(error, is_write);
+        if !self.accepts_additions {
+            let call = async |rows, batches, answered: Answered<'_>| {
+                start.rows = rows;
+                let operator = self.context.operator()?;
+                let sent = operator.import_rows(start, batches, limit, answered);
+                sent.await.map_err(failed)
+            };
+            return self
+                .send_as(what, Room::OnePermit, for_seventh_version, call, pass)
+                .await;
+        }
+        let call = async |rows, batches, answered: Answered<'_>| {
+            let mut start = ImportHolderRowsRequest::from(start);
+            start.rows = rows;
+            let operator = self.context.operator()?;
+            let sent = operator.import_holder_rows(start, batches, limit, answered);
+            sent.await.map_err(failed)
+        };
+        // The cluster refuses a date that is none.
+        let dated = self.dated.parse().unwrap_or(Date::MAX);
+        self.send_as(what, Room::TwoPermits { dated }, identity, call, pass)
+            .await
+    }
+
+    /// `call` gets the first batch and the channel of the others.
+    async fn send_as<Row: Send + 'static>(
+        &self,
+        what: &'static str,
+        room: Room,
+        convert: fn(HolderRow) -> Row,
+        call: impl AsyncFnOnce(Vec<Row>, Receiver<Vec<Row>>, Answered<'_>) -> Result<(), Failure>,
+        pass: &mut Pass,
+    ) -> Result<(), Failure> {
         let (fact_sender, facts) = mpsc::channel();
-        let prepare = move |rows: Vec<FileRow>| {
-            let _aborted =
-                fact_sender.send((BatchDigest::of(&rows), rows.last().map(|it| it.line)));
-            Ok(rows)
+        let prepare = move |rows: Vec<HolderRow>| {
+            let _aborted = fact_sender.send((
+                BatchDigest::of_holders(&rows),
+                rows.last().map(|it| it.line),
+            ));
+            Ok(rows.into_iter().map(convert).collect())
         };
         let Reading {
             mut batches,
             findings,
-        } = self.file.read(&self.env(), prepare)?;
+        } = self.file.read(&self.env(), room, prepare)?;
         // A file without a valid row does not reach the cluster or its audit log.
         if let Some(rows) = batches.recv().await {
-            start.rows = rows;
-            let (operator, mut shown) = (self.context.operator()?, self.progress(what));
-            let (is_write, time_limit) = (start.number > 0, self.context.time_limit);
-            let pass = &mut *pass;
-            let sent = operator.import_rows(start, batches, time_limit, move |answer| {
+            let (pass, mut shown) = (&mut *pass, self.progress(what));
+            let answered = move |answer: ImportRowsResponse| {
                 if let Ok((digest, last_line)) = facts.try_recv() {
                     pass.digests.push(digest);
                     pass.last_line = last_line;
                 }
                 pass.add(answer.effects, answer.refused);
                 shown(pass);
-            });
-            sent.await.map_err(|error| failure(error, is_write))?;
+            };
+            call(rows, batches, Box::new(answered)).await?;
         }
         pass.finish(findings).await
     }
@@ -315,7 +355,15 @@ fn failure(error: RegisterImportError, is_write: bool) -> Failure {
     }
 }
 
-fn for_fifth_version(row: FileRow) -> Result<ImportedRow, Failure> {
+fn for_seventh_version(row: HolderRow) -> FileRow {
+    FileRow {
+        line: row.line,
+        citizen: row.citizen,
+        values: row.values,
+    }
+}
+
+fn for_fifth_version(row: HolderRow) -> Result<ImportedRow, Failure> {
     let values = row.values.unwrap_or_default();
     let newer = [
         ("a first day", values.first_day()),

@@ -73,6 +73,8 @@ impl Desk {
         let denials = holder.iter().flat_map(|holder| &holder.denials);
         let sold_at = sales.iter().flatten().map(|sale| sale.site_code.clone());
         let codes = sold_at.chain(denials.map(|denial| denial.site_code.clone()));
+        let row = holder.as_ref().and_then(|holder| holder.row.as_ref());
+        let codes = codes.chain(row.and_then(|row| row.own_site.clone()));
         let sites = self.site_names(codes.collect()).await?;
         Ok(json!({
             "program": program,

@@ -3,6 +3,7 @@
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
+mod legacy_permits;
 mod only_ids;
 mod permits;
 mod repeats;
@@ -14,14 +15,17 @@ use std::{cell::Cell, collections::BTreeMap, ops::ControlFlow};
 
 use quorate_client::NationalId;
 use quorate_proto::{
-    admin::{FileRow, RowValues},
-    ids::ClassId,
+    admin::{FileRow, HolderRow, RowAdditions, RowValues},
+    ids::{ClassId, SiteCode},
     limits::MEMBERS_MAX,
     program::{Allowance, Limit, Program},
     register::statement::Statement,
 };
 
-pub use self::{only_ids::read_ids, repeats::Repeats};
+pub use self::{
+    only_ids::read_ids,
+    repeats::{Repeats, Room},
+};
 use crate::{
     counts, dates,
     ids::Ids,
@@ -31,7 +35,7 @@ use crate::{
 };
 
 /// By whether `class` is required, and then by whether `members` is.
-static COLUMNS: [[[Column; 7]; 2]; 2] = [
+static COLUMNS: [[[Column; 8]; 2]; 2] = [
     [columns(false, false), columns(false, true)],
     [columns(true, false), columns(true, true)],
 ];
@@ -42,6 +46,7 @@ const UNTIL: usize = 3;
 const THEN: usize = 4;
 const FIRST_DAY: usize = 5;
 const FEED_REFERENCE: usize = 6;
+const OWN_SITE: usize = 7;
 
 /// An earlier last day gets a note.
 const PLAUSIBLE_DAY_MIN: &str = "2000-01-01";
@@ -72,7 +77,7 @@ pub struct RegisterContext<'a> {
 pub fn read<'a>(
     source: impl Into<Source<'a>>,
     context: &RegisterContext,
-    mut take: impl FnMut(FileRow) -> ControlFlow<()>,
+    mut take: impl FnMut(HolderRow) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let program = context.program;
     let (mut ids, classes) = (Ids::of_register(context), Classes::of(program));
@@ -87,6 +92,8 @@ pub fn read<'a>(
         };
         ids.count(row, ID, &number);
         check_last_day(row, read.values.as_ref().and_then(|it| it.until.as_deref()));
+        let mut read = HolderRow::from(read);
+        read.additions = additions(row)?;
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
         }
@@ -133,7 +140,7 @@ fn layout(program: &Program) -> Layout {
     }
 }
 
-const fn columns(needs_class: bool, needs_members: bool) -> [Column; 7] {
+const fn columns(needs_class: bool, needs_members: bool) -> [Column; 8] {
     [
         Column::required(
             &["id"],
@@ -155,6 +162,8 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 7] {
         Column::optional(&["then"], &["next_class"]),
         Column::optional(&["first_day"], &["valid_from"]),
         Column::optional(&["feed_reference"], &[]),
+        // It has no other names: a column such as `site` may say where a holder has applied, and must not bind them to it.
+        Column::optional(&["own_site"], &[]),
     ]
 }
 
@@ -219,6 +228,21 @@ fn values(row: &Row<'_>, classes: &Classes, program: &Program) -> Result<RowValu
         ));
     }
     Ok(message)
+}
+
+/// `None`: the table has no column of own sites. The cluster checks that a site exists.
+fn additions(row: &Row<'_>) -> Result<Option<RowAdditions>, Fault> {
+    if !row.has(OWN_SITE) {
+        return Ok(None);
+    }
+    let code = table::plain(row.text(OWN_SITE));
+    if !code.is_empty() && SiteCode::parse(&code).is_err() {
+        let why = "must be the code of a site: at most 32 letters, digits and hyphens";
+        return Err(row.fault(OWN_SITE, why));
+    }
+    let mut additions = RowAdditions::default();
+    additions.own_site = Some(code);
+    Ok(Some(additions))
 }
 
 /// The classes of a program by their [`folded`] ids and names. `None`: several have that name.

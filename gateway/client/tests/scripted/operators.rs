@@ -703,6 +703,22 @@ impl Admin for Gateway {
         Err(Status::unimplemented("not scripted"))
     }
 
+    async fn correct_holder_row(
+        &self,
+        _: Request<admin::CorrectHolderRowRequest>,
+    ) -> Result<Response<admin::CorrectRegisterRowResponse>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
+    type ImportHolderRowsStream = Self::ImportRowsStream;
+
+    async fn import_holder_rows(
+        &self,
+        _: Request<Streaming<admin::ImportHolderRowsRequest>>,
+    ) -> Result<Response<Self::ImportHolderRowsStream>, Status> {
+        Err(Status::unimplemented("not scripted"))
+    }
+
     async fn set_hold(
         &self,
         _: Request<admin::SetHoldRequest>,

@@ -190,7 +190,9 @@ async fn card(
     }
     let printed = Printed {
         class: found.class,
-        members: row.entitlement.members,
+        members: row
+            .entitlement
+            .members_on(super::register::day(program, found.now_ms)),
         // A card above the row has replaced one whose block is lost, and that one must not be printed again.
         serial: row.card_serial.max(person.card_serial.unwrap_or(0)),
     };

@@ -19,12 +19,14 @@ use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
         BlockCardsRequest, BlockCardsResponse, CorrectRegisterRowRequest,
-        CorrectRegisterRowResponse, DeniedSale, GetHolderResponse, SetHoldRequest, SetHoldResponse,
+        CorrectRegisterRowResponse, DeniedSale, GetHolderResponse, RegisterRow, RowAdditions,
+        SetHoldRequest, SetHoldResponse,
     },
     command::GatewayCommand,
     desk::DeskAction,
     ids::CitizenKey,
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
+    program::Program,
     query::Query,
     register::{
         self, BlockCards, Entitlement, Hold, HolderAnswer, RowChange, RowOutcome,
@@ -37,6 +39,7 @@ use tonic::Status;
 use super::{
     Admitted, Unrecorded,
     desk::{self, Work},
+    register::{day, own_sites},
     subject,
 };
 
@@ -70,7 +73,7 @@ pub(super) async fn get(
         }
     };
     Ok(GetHolderResponse {
-        row: answer.row.as_ref().map(Into::into),
+        row: answer.row.map(|row| shown(&row, program, answer.now_ms)),
         holder_class: answer.class.to_string(),
         rule_version: answer.rule.map(|it| it.to_string()).unwrap_or_default(),
         standings: answers::standings(&answer.standings, None, answer.rule, program),
@@ -78,6 +81,11 @@ pub(super) async fn get(
         read_at: Some(timestamp(answer.now_ms)),
         balance,
     })
+}
+
+/// A row as of this instant, Unix milliseconds. Callers who know of no next permit then still see the one that counts.
+fn shown(row: &register::RegisterRow, program: &Program, now_ms: i64) -> RegisterRow {
+    (&row.as_of(day(program, now_ms))).into()
 }
 
 /// For the audit log.
@@ -90,6 +98,9 @@ pub(super) fn describe(statement: &Statement) -> String {
         row.reference
             .map(|_| ", with a reference for the feed".to_owned()),
         (!statement.omits(Statement::MEMBERS)).then(|| format!(", members {}", row.members)),
+        row.site.map(|site| format!(", own site {site}")),
+        row.next
+            .map(|next| format!(", class {} from {}", next.class, next.from)),
     ];
     let parts: String = parts.into_iter().flatten().collect();
     format!("class {}{parts}", row.class)
@@ -99,6 +110,7 @@ pub(super) async fn correct(
     shared: &Shared,
     id: Option<ClearId>,
     request: &CorrectRegisterRowRequest,
+    additions: Option<RowAdditions>,
     call: Unrecorded,
 ) -> Result<CorrectRegisterRowResponse, Status> {
     let deadline = call.admitted.deadline;
@@ -107,9 +119,19 @@ pub(super) async fn correct(
     let decided_ms = decided_ms(request.decided_at)?;
     let map = shared.shard_map(deadline).await?;
     let program = super::register::numbered_program(&map, &request.program)?;
-    let statement = Statement::read(&request.values.clone().unwrap_or_default(), program);
-    let statement = statement
-        .map_err(|error| errors::invalid(&format!("values.{}", error.field), error.to_string()))?;
+    let values = request.values.clone().unwrap_or_default();
+    let statement =
+        Statement::read_with(&values, additions.as_ref(), program).map_err(|error| {
+            let is_added = matches!(&*error.field, "own_site" | "next_permit");
+            let part = if is_added { "additions" } else { "values" };
+            errors::invalid(&format!("{part}.{}", error.field), error.to_string())
+        })?;
+    if !own_sites::unknown(shared, statement.sites().collect())
+        .await?
+        .is_empty()
+    {
+        return Err(errors::invalid("additions.own_site", own_sites::UNKNOWN));
+    }
     let (who, what) = (subject(&person), describe(&statement));
     let about = format!("{who}, {what}: {}", request.reason);
     let admitted = call.record(shared, &about).await?;
@@ -124,7 +146,7 @@ pub(super) async fn correct(
     };
     let outcome = change(shared, &person, command, deadline).await?;
     Ok(CorrectRegisterRowResponse {
-        row: Some((&outcome.row).into()),
+        row: Some(shown(&outcome.row, program, shared.snapshot.now_ms())),
         is_outdated: outcome.change == RowChange::Outdated,
     })
 }
@@ -140,7 +162,7 @@ pub(super) async fn set_hold(
     let reason = parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let hold = Hold::new(request.is_held, decided_ms(request.decided_at)?);
     let map = shared.shard_map(deadline).await?;
-    super::register::numbered_program(&map, &request.program)?;
+    let program = super::register::numbered_program(&map, &request.program)?;
     let what = if hold.is_held { "on hold" } else { "released" };
     let about = format!("{}, {what}: {reason}", subject(&person));
     let admitted = call.record(shared, &about).await?;
@@ -164,7 +186,7 @@ pub(super) async fn set_hold(
     };
     let outcome = change(shared, &person, command, deadline).await?;
     Ok(SetHoldResponse {
-        row: Some((&outcome.row).into()),
+        row: Some(shown(&outcome.row, program, shared.snapshot.now_ms())),
         is_outdated: outcome.change == RowChange::Outdated,
     })
 }
@@ -198,8 +220,9 @@ async fn count_row(
 
 /// Whether a statement gives a ration to a holder whose row gives none any more: a class, or more members than a holder without a row has.
 fn revives(stored: &Entitlement, statement: &Statement, today: Date) -> bool {
-    let stated = statement.applied_to(stored);
-    let gets_members = stored.members_on(today) == 1 && stated.members_on(today) > 1;
+    let stated = statement.applied_to(stored, today);
+    let grows_on = |day| stored.members_on(day) == 1 && stated.members_on(day) > 1;
+    let gets_members = stated.days_from(today).any(grows_on);
     stored.last_day() < today && (stated.last_day() >= today || gets_members)
 }
 
@@ -243,8 +266,9 @@ pub(super) async fn block_cards(
     let row = change(shared, person, command, admitted.deadline)
         .await?
         .row;
+    let program = parse::program(&map, &request.program)?;
     Ok(BlockCardsResponse {
-        row: Some((&row).into()),
+        row: Some(shown(&row, program, found.now_ms)),
     })
 }
 

@@ -11,6 +11,7 @@ mod batch;
 pub(super) mod imports;
 pub(super) mod legacy;
 pub(super) mod numbered;
+pub(super) mod own_sites;
 pub(super) mod scan;
 mod sender;
 
@@ -59,7 +60,7 @@ fn start_ms(date: Option<Date>, program: &Program, now_ms: i64) -> Result<i64, S
 }
 
 /// The program's local day at an instant, Unix milliseconds.
-fn day(program: &Program, at_ms: i64) -> Date {
+pub(super) fn day(program: &Program, at_ms: i64) -> Date {
     let at = jiff::Timestamp::from_millisecond(at_ms).unwrap_or_default();
     program.zone().to_datetime(at).date()
 }

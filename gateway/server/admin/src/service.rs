@@ -1,6 +1,6 @@
 //! The handler of each method: it admits the call, says what the audit log is to record, and passes the call on to its module.
 
-use futures_util::stream::BoxStream;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
 use quorate_gateway_access::{auth::take_id, errors};
 use quorate_gateway_api::{parse, service::statements};
 use quorate_proto::{
@@ -76,7 +76,21 @@ impl Admin for AdminService {
         request: Request<Streaming<admin::ImportRowsRequest>>,
     ) -> Reply<Self::ImportRowsStream> {
         let call = self.admit(&request).await?;
-        let requests = request.into_inner();
+        let requests = request
+            .into_inner()
+            .map_ok(admin::ImportHolderRowsRequest::from);
+        let responses = register::numbered::import(self.shared.clone(), requests.boxed(), call);
+        Ok(Response::new(responses.await?))
+    }
+
+    type ImportHolderRowsStream = Self::ImportRowsStream;
+
+    async fn import_holder_rows(
+        &self,
+        request: Request<Streaming<admin::ImportHolderRowsRequest>>,
+    ) -> Reply<Self::ImportHolderRowsStream> {
+        let call = self.admit(&request).await?;
+        let requests = request.into_inner().boxed();
         let responses = register::numbered::import(self.shared.clone(), requests, call).await?;
         Ok(Response::new(responses))
     }
@@ -614,8 +628,20 @@ impl Admin for AdminService {
     ) -> Reply<admin::CorrectRegisterRowResponse> {
         let id = take_id(&mut request.get_mut().citizen);
         let call = self.admit_about(&mut request, id.as_ref()).await?;
-        let response = holder::correct(&self.shared, id, request.get_ref(), call).await?;
+        let response = holder::correct(&self.shared, id, request.get_ref(), None, call).await?;
         Ok(Response::new(response))
+    }
+
+    async fn correct_holder_row(
+        &self,
+        mut request: Request<admin::CorrectHolderRowRequest>,
+    ) -> Reply<admin::CorrectRegisterRowResponse> {
+        let additions = request.get_mut().additions.take();
+        let mut request = request.map(|it| it.correction.unwrap_or_default());
+        let id = take_id(&mut request.get_mut().citizen);
+        let call = self.admit_about(&mut request, id.as_ref()).await?;
+        let corrected = holder::correct(&self.shared, id, request.get_ref(), additions, call);
+        Ok(Response::new(corrected.await?))
     }
 
     async fn set_hold(

@@ -51,6 +51,8 @@ pub enum Feature {
     Merges,
     /// Portals can register holders, and every shard counts their calls.
     Portals,
+    /// A row of the register has room for the holder's own site and next permit.
+    RowAdditions,
 }
 
 impl Feature {
@@ -77,7 +79,7 @@ impl Feature {
             | Self::StaffAccounts
             | Self::StatementsByProgram
             | Self::TrustHistory => ClusterVersion::SEVENTH,
-            Self::Merges | Self::Portals => ClusterVersion::EIGHTH,
+            Self::Merges | Self::Portals | Self::RowAdditions => ClusterVersion::EIGHTH,
         }
     }
 

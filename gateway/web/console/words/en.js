@@ -373,6 +373,8 @@ export const words = {
     members: "Members",
     validity: "End",
     firstDay: "First day",
+    ownSite: "Own site",
+    nextPermit: "Next permit",
     held: (time) => `On hold since ${time}: nothing is sold to this holder.`,
     untilThen: (date, next) => `until ${date}, then ${next}`,
     dated: "Row dated",

@@ -369,6 +369,8 @@ export const words = {
     members: "가구원 수",
     validity: "만료",
     firstDay: "시작일",
+    ownSite: "지정 판매처",
+    nextPermit: "다음 자격",
     held: (time) => `${time}부터 지급 정지: 이 대상자에게는 판매하지 않습니다.`,
     untilThen: (date, next) => `${date}까지, 이후 ${next}`,
     dated: "기준 시각",

@@ -21,7 +21,7 @@ pub(super) mod numbered;
 pub(super) mod portal;
 pub(super) mod scan;
 
-use jiff::civil::Date;
+use jiff::{civil::Date, tz::TimeZone};
 use quorate_proto::{
     ids::{CitizenKey, ClassId, ProgramId},
     outcome::{CommandError, CommandErrorKind, Outcome},
@@ -51,6 +51,7 @@ pub(super) struct Register<'s> {
     facts: &'s ShardFacts,
     now_ms: i64,
     today: Date,
+    zone: TimeZone,
     counts_members_of_others: bool,
 }
 
@@ -64,6 +65,7 @@ impl<'s> Register<'s> {
             facts,
             now_ms,
             today: known.calendar.day(now_ms)?.date,
+            zone: known.program.zone().clone(),
             counts_members_of_others: counts_members_of_others(&known.program),
         })
     }
@@ -71,14 +73,13 @@ impl<'s> Register<'s> {
     /// Whether these values give more than no row would, today or later.
     fn gives_more(&self, row: &Entitlement) -> bool {
         row.last_day() >= self.today
-            || (row.members > 1 && self.counts_members_of_others)
-            || has_lasting_reference(row)
+            || matters_without_class(row, self.today, self.counts_members_of_others)
     }
 }
 
 /// Sets one row.
 pub(super) fn set(step: &mut Step<'_, '_>, command: &SetRegisterRow) -> Result<Outcome, Undecided> {
-    let statement = Statement::of(command.entitlement);
+    let statement = Statement::of_plain(command.entitlement);
     let edit = match command.dated_ms {
         Some(dated_ms) => Edit::File(statement, dated_ms),
         None => Edit::Correction(statement, None),
@@ -102,7 +103,7 @@ pub(super) fn import(
         .ok_or_else(|| unknown_program(program))?;
     let mut changes = Vec::with_capacity(command.rows.len());
     for (citizen, entitlement) in &command.rows {
-        let edit = Edit::File(Statement::of(*entitlement), command.dated_ms);
+        let edit = Edit::File(Statement::of_plain(*entitlement), command.dated_ms);
         changes.push(match change(step, citizen, program, edit) {
             Ok(outcome) => Some(outcome.change),
             Err(Undecided::Refused(_)) => None,
@@ -203,9 +204,12 @@ pub(super) fn erase_lapsed(
         return Ok(false);
     }
     let entitlement = row.entitlement;
+    let (day, counts_members) = (
+        known.calendar.day(erased_ms)?.date,
+        counts_members_of_others(&known.program),
+    );
     if !has_ended(&entitlement, known, erased_ms)?
-        || (entitlement.members > 1 && counts_members_of_others(&known.program))
-        || has_lasting_reference(&entitlement)
+        || matters_without_class(&entitlement, day, counts_members)
     {
         return Ok(false);
     }
@@ -247,6 +251,12 @@ pub(super) fn has_ended(
     })
 }
 
+/// Whether a row differs from no row on this local day or later, even for a holder of the class `other`.
+fn matters_without_class(row: &Entitlement, from: Date, counts_members: bool) -> bool {
+    let matters_on = |day| row.site_on(day).is_some() || counts_members && row.members_on(day) > 1;
+    row.days_from(from).any(matters_on) || has_lasting_reference(&row.as_of(Date::MAX))
+}
+
 /// A row can exist for its reference alone. With a last day, the reference lapses with the row.
 pub(super) const fn has_lasting_reference(row: &Entitlement) -> bool {
     row.reference.is_some() && row.until.is_none()
@@ -267,13 +277,18 @@ fn change(
     edit: Edit,
 ) -> Result<RowOutcome, Undecided> {
     step.check_person(citizen, program)?;
-    step.program(program)?
-        .ok_or_else(|| unknown_program(program))?;
+    let known = step.program(program)?;
+    let known = known.ok_or_else(|| unknown_program(program))?;
     let key = keys::citizen(citizen, program);
     let mut record = rows::load_record(&*step.overlay, &key)?;
     let (before, was_cut) = (edit::row_of(&record), record.was_cut);
     check_time(&edit, &before, step.now_ms)?;
-    let change = edit.apply(&mut record, step.now_ms, step.facts.keeps_row_history());
+    let change = edit.apply(
+        &mut record,
+        step.now_ms,
+        known.program.zone(),
+        step.facts.keeps_row_history(),
+    );
     let row = edit::row_of(&record);
     if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms) {
         mark::all_mut(&mut record).for_each(mark::ImportMark::supersede);

@@ -124,10 +124,12 @@ impl<'s, 'v> Step<'s, 'v> {
             return record.row.as_ref()?.entitlement.reference;
         }
         let is_remembered = sale.sold_at_ms > self.now_ms - known.program.erase_after_ms();
-        earlier::row_at(record, sale.sold_at_ms)
-            .entitlement
-            .reference
-            .filter(|_| is_remembered)
+        let row = earlier::row_at(record, sale.sold_at_ms).entitlement;
+        let day = row
+            .next
+            .and_then(|_| known.calendar.day(sale.sold_at_ms).ok());
+        let reference = day.map_or(row.reference, |day| row.reference_on(day.date));
+        reference.filter(|_| is_remembered)
     }
 
     /// See [`pepper::check_person`].

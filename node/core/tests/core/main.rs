@@ -28,6 +28,7 @@ mod mending;
 mod merge_samples;
 mod model;
 mod months_later;
+mod next_permits;
 mod own_site;
 mod ownership;
 mod paper;

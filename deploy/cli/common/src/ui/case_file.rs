@@ -2,7 +2,7 @@
 //! their units; times are in the program's zone.
 
 use quorate_proto::{
-    admin::{DeniedSale, GetHolderResponse, GrantRefusal, GrantResponse},
+    admin::{DeniedSale, GetHolderResponse, GrantRefusal, GrantResponse, NextPermit},
     program::Program,
     v1::{
         Decision, DenialDetail, DenialReason, HolderBalance, HolderGrant, Line, LineBalance,
@@ -164,6 +164,21 @@ fn left_now(program: &Program, lines: &[LineBalance]) -> (&'static str, String) 
     ("left now", balances(program, lines, |it| &it.remaining))
 }
 
+/// Such as "large, 5 members, from 2026-06-01, until 2026-12-31, own site S-2".
+#[must_use]
+pub fn next_permit(next: &NextPermit) -> String {
+    let labelled =
+        |label: &str, text: &str| (!text.is_empty()).then(|| format!(", {label} {text}"));
+    let parts = [
+        (next.members > 1).then(|| format!(", {} members", next.members)),
+        labelled("from", &next.first_day),
+        labelled("until", &next.until),
+        labelled("own site", &next.own_site),
+    ];
+    let parts: String = parts.into_iter().flatten().collect();
+    format!("{}{parts}", next.class)
+}
+
 fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str, String)> {
     let row = holder.row.clone().unwrap_or_default();
     let mut about = vec![("class", holder.holder_class.clone())];
@@ -186,6 +201,11 @@ fn register(program: &Program, holder: &GetHolderResponse) -> Vec<(&'static str,
         )
     });
     about.push(("register", listed.unwrap_or_else(|| "no row".to_owned())));
+    about.extend(row.own_site.map(|site| ("own site", site)));
+    about.extend(
+        row.next_permit
+            .map(|next| ("next permit", next_permit(&next))),
+    );
     if row.is_held {
         let since = time::day(row.hold_changed_at, program.zone());
         about.push(("on hold", format!("since {since}: nothing is sold")));

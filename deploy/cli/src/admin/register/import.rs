@@ -37,7 +37,7 @@ use super::count::{self, Counts};
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, first_day, until and then
+    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, first_day, until, then and own_site
     file: PathBuf,
 
     /// The program [default: the context's]
@@ -138,6 +138,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
             context,
             file,
             dated: dated.to_string(),
+            accepts_additions: history.as_ref().is_some_and(|it| it.accepts_additions),
         },
         args: &args,
         done: Pass::default(),
@@ -186,7 +187,10 @@ pub(in crate::admin) fn scheme(
 
 impl Run<'_> {
     async fn import(&mut self, history: Option<ListImportsResponse>) -> Result<(), Failure> {
-        let Some(ListImportsResponse { imports, guards }) = history else {
+        let Some(ListImportsResponse {
+            imports, guards, ..
+        }) = history
+        else {
             return self.import_unnumbered().await;
         };
         let guards = guards.unwrap_or_default();

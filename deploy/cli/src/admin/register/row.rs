@@ -10,14 +10,16 @@ use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     ui::{
+        case_file::next_permit,
         output::{Style, facts},
         time,
     },
 };
 use quorate_proto::{
     admin::{
-        CorrectRegisterRowRequest, CorrectRegisterRowResponse, GetHolderRequest, GetHolderResponse,
-        RegisterRow, RowValues, SetHoldRequest, SetRegisterRowRequest, SetRegisterRowResponse,
+        CorrectHolderRowRequest, CorrectRegisterRowRequest, CorrectRegisterRowResponse,
+        GetHolderRequest, GetHolderResponse, NextPermit, RegisterRow, RowAdditions, RowValues,
+        SetHoldRequest, SetRegisterRowRequest, SetRegisterRowResponse,
     },
     limits::MEMBERS_MAX,
     program::Program,
@@ -74,6 +76,14 @@ struct RowArgs {
     /// A random UUID that the feed repeats with the holder's sales; an empty text removes it [default: as in the holder's row]
     #[arg(long, value_name = "UUID")]
     feed_reference: Option<String>,
+
+    /// The code of the holder's own site; an empty text removes it [default: as in the holder's row]
+    #[arg(long, value_name = "CODE")]
+    own_site: Option<String>,
+
+    /// Remove the next permit [default: it stays if it has yet to begin, and the class and dates stay the same]
+    #[arg(long)]
+    no_next_permit: bool,
 }
 
 #[derive(Args, Debug)]
@@ -106,7 +116,16 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
         reason: args.reason.unwrap_or_default(),
         decided_at: Some(decided_at(read_at, row.dated_at)),
     };
-    let corrected = correct(request, &context.operator()?, context.time_limit).await?;
+    let corrected = match args.row.additions(&row) {
+        None => correct(request, &context.operator()?, context.time_limit).await?,
+        additions => {
+            let mut extended = CorrectHolderRowRequest::default();
+            (extended.correction, extended.additions) = (Some(request), additions);
+            context
+                .change(extended, AdminClient::correct_holder_row)
+                .await?
+        }
+    };
     if corrected.is_outdated {
         return Err(changed_meanwhile());
     }
@@ -130,7 +149,7 @@ fn why_idle(row: &RegisterRow, today: &str) -> Option<&'static str> {
     let until = row.entitlement.as_ref().map_or("", |it| &it.until);
     if row.is_held {
         Some("note: the holder is on hold, and gets nothing until they are released")
-    } else if !until.is_empty() && until < today {
+    } else if !until.is_empty() && until < today && row.next_permit.is_none() {
         Some("note: the last day of this class is past; --until or --no-end renews it")
     } else {
         (*row.first_day > *today).then_some("note: the first day of this class is still to come")
@@ -244,6 +263,15 @@ impl RowArgs {
             feed_reference: self.feed_reference.clone(),
         }
     }
+
+    /// `None`: the options need no call of cluster version 8.
+    fn additions(&self, row: &RegisterRow) -> Option<RowAdditions> {
+        let mut additions = RowAdditions::default();
+        additions.own_site.clone_from(&self.own_site);
+        let removes_next = self.no_next_permit && row.next_permit.is_some();
+        additions.next_permit = removes_next.then(NextPermit::default);
+        Some(additions).filter(|it| *it != RowAdditions::default())
+    }
 }
 
 pub(super) async fn show(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -287,6 +315,14 @@ fn describe(row: Option<&RegisterRow>, program: &Program) -> Vec<(&'static str, 
             ("first day", row.first_day),
             ("until", entitlement.until),
             ("then", entitlement.then),
+            ("own site", row.own_site.unwrap_or_default()),
+            (
+                "next permit",
+                row.next_permit
+                    .as_ref()
+                    .map(next_permit)
+                    .unwrap_or_default(),
+            ),
             ("feed reference", row.feed_reference.unwrap_or_default()),
             (
                 "dated",

@@ -10,24 +10,33 @@ use std::{
 };
 
 use jiff::{Timestamp, civil::Date};
-use quorate_proto::{
-    admin::{FileRow, RowValues},
-    id_scheme::DefinedScheme,
-    v1::CitizenId,
-};
+use quorate_proto::{admin::HolderRow, id_scheme::DefinedScheme, v1::CitizenId};
 
 use super::{
-    RegisterContext, layout,
+    RegisterContext, layout, legacy_permits,
     only_ids::read_column,
-    permits::{self, Conflict},
+    permits::{self, Conflict, Stated},
 };
 use crate::{Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX};
 
+/// What a row of the cluster's register can hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Room {
+    /// One permit and no site, as before cluster version 8.
+    OnePermit,
+    /// Two permits, each with a site.
+    TwoPermits {
+        /// The day whose state the file has.
+        dated: Date,
+    },
+}
+
 /// What becomes of the rows of a file whose holders have several.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Repeats {
+    room: Room,
     /// By line. The last row of a holder gets the values of all their rows together, and the others get none.
-    lines: Vec<(u64, Option<Arc<RowValues>>)>,
+    lines: Vec<(u64, Option<Arc<Stated>>)>,
     /// At most one for each holder, with its two lines.
     conflicts: Vec<(Conflict, [u64; 2])>,
 }
@@ -37,29 +46,41 @@ struct Candidate {
     /// Two hashes of the ID. One alone would confuse two holders in one of 15,000 files of 50 million rows.
     holder: [u64; 2],
     line: u64,
-    values: Arc<RowValues>,
+    values: Arc<Stated>,
 }
 
 /// Keeps equal values once: most rows share theirs with many others.
 #[derive(Default)]
-struct Pool(HashSet<Arc<RowValues>>);
+struct Pool(HashSet<Arc<Stated>>);
 
 impl Repeats {
     /// Reads the IDs of a file, and the whole of it if any of them is repeated.
     ///
     /// # Errors
     /// See [`TableError`].
-    pub fn find(source: &Source<'_>, context: &RegisterContext) -> Result<Self, TableError> {
+    pub fn find(
+        source: &Source<'_>,
+        context: &RegisterContext,
+        room: Room,
+    ) -> Result<Self, TableError> {
+        let mut repeats = Self {
+            room,
+            lines: Vec::new(),
+            conflicts: Vec::new(),
+        };
         let repeated = repeated_hashes(source, context)?;
         if repeated.is_empty() {
-            return Ok(Self::default());
+            return Ok(repeats);
         }
         let (mut candidates, mut pool) = (Vec::new(), Pool::default());
         super::read(source.clone(), context, |row| {
             let id = row.citizen.unwrap_or_default();
             let holder = [0, 1].map(|seed| hash(seed, &id));
             if repeated.binary_search(&holder[0]).is_ok() {
-                let values = pool.share(row.values.unwrap_or_default());
+                let values = pool.share(Stated {
+                    values: row.values.unwrap_or_default(),
+                    additions: row.additions,
+                });
                 candidates.push(Candidate {
                     holder,
                     line: row.line,
@@ -69,11 +90,9 @@ impl Repeats {
             ControlFlow::Continue(())
         })?;
         let now = Timestamp::from_millisecond(context.now_ms).unwrap_or_default();
-        Ok(Self::of(
-            candidates,
-            pool,
-            context.program.zone().to_datetime(now).date(),
-        ))
+        let today = context.program.zone().to_datetime(now).date();
+        repeats.join(candidates, pool, today);
+        Ok(repeats)
     }
 
     /// As [`read`](super::read) for the same file, but with one row for each holder, at their last line.
@@ -84,18 +103,28 @@ impl Repeats {
         &self,
         source: Source<'_>,
         context: &RegisterContext,
-        mut take: impl FnMut(FileRow) -> ControlFlow<()>,
+        mut take: impl FnMut(HolderRow) -> ControlFlow<()>,
     ) -> Result<Findings, TableError> {
-        let mut findings = super::read(source, context, |row| {
+        let mut has_lost_sites = false;
+        let mut findings = super::read(source, context, |mut row| {
+            if self.room == Room::OnePermit {
+                has_lost_sites |= row.additions.take().is_some();
+            }
             let found = self
                 .lines
                 .binary_search_by_key(&row.line, |(line, _)| *line);
             match found.map(|at| self.lines[at].1.as_deref().cloned()) {
                 Err(_) => take(row),
                 Ok(None) => ControlFlow::Continue(()),
-                Ok(values) => take(FileRow { values, ..row }),
+                Ok(Some(joined)) => {
+                    (row.values, row.additions) = (Some(joined.values), joined.additions);
+                    take(row)
+                }
             }
         })?;
+        if has_lost_sites {
+            findings.note(|| "the column of own sites is not read until nodes and gateways have cluster version 8".to_owned());
+        }
         findings.repeats = self
             .lines
             .iter()
@@ -107,32 +136,37 @@ impl Repeats {
             .filter(|it| it.0 == Conflict::Contradiction)
             .count() as u64;
         for alike in self.conflicts.chunk_by(|one, other| one.0 == other.0) {
-            let note = note(alike, &findings.sheets);
+            let note = note(alike, self.room, &findings.sheets);
             findings.note(|| note);
         }
         Ok(findings)
     }
 
-    fn of(mut candidates: Vec<Candidate>, mut pool: Pool, today: Date) -> Self {
+    fn join(&mut self, mut candidates: Vec<Candidate>, mut pool: Pool, today: Date) {
         candidates.sort_unstable_by_key(|it| (it.holder, it.line));
-        let mut repeats = Self::default();
         for rows in candidates.chunk_by(|one, other| one.holder == other.holder) {
-            let (values, conflict) =
-                permits::join(rows.iter().map(|it| (it.line, &*it.values)), today);
+            let lines = rows.iter().map(|it| (it.line, &*it.values));
+            let (values, conflict) = match self.room {
+                Room::TwoPermits { dated } => permits::join(lines, dated, today),
+                Room::OnePermit => {
+                    let lines = lines.map(|(line, it)| (line, &it.values));
+                    let (values, conflict) = legacy_permits::join(lines, today);
+                    let additions = None;
+                    (Stated { values, additions }, conflict)
+                }
+            };
             let mut values = Some(pool.share(values));
-            repeats
-                .lines
+            self.lines
                 .extend(rows.iter().rev().map(|it| (it.line, values.take())));
-            repeats.conflicts.extend(conflict);
+            self.conflicts.extend(conflict);
         }
-        repeats.lines.sort_unstable_by_key(|(line, _)| *line);
-        repeats.conflicts.sort_unstable();
-        repeats
+        self.lines.sort_unstable_by_key(|(line, _)| *line);
+        self.conflicts.sort_unstable();
     }
 }
 
 impl Pool {
-    fn share(&mut self, values: RowValues) -> Arc<RowValues> {
+    fn share(&mut self, values: Stated) -> Arc<Stated> {
         self.0.get(&values).cloned().unwrap_or_else(|| {
             let shared = Arc::new(values);
             self.0.insert(shared.clone());
@@ -172,7 +206,7 @@ fn hash(seed: u8, id: &CitizenId) -> u64 {
 }
 
 /// `conflicts`: at least one, all of one kind.
-fn note(conflicts: &[(Conflict, [u64; 2])], sheets: &Sheets) -> String {
+fn note(conflicts: &[(Conflict, [u64; 2])], room: Room, sheets: &Sheets) -> String {
     let pairs = conflicts.iter().take(CONFLICTS_LISTED_MAX);
     let mut listed: Vec<_> = pairs
         .map(|(_, lines)| lines.map(|it| sheets.short(it)).join(" and "))
@@ -183,8 +217,14 @@ fn note(conflicts: &[(Conflict, [u64; 2])], sheets: &Sheets) -> String {
         Conflict::Contradiction => {
             "these lines give one holder different values, and the later one counts"
         }
+        Conflict::Deferral if room == Room::OnePermit => {
+            "these lines give one holder two permits that do not fit into one row before cluster version 8, so import the file again on the day that the second begins"
+        }
         Conflict::Deferral => {
-            "these lines give one holder two permits that do not fit into one row, so import the file again on the day that the second begins"
+            "a row has room for two permits, and these lines add a third, so import the file again while the second runs"
+        }
+        Conflict::Backdating => {
+            "these lines overlap, and the earlier line counts on its days because it begins later"
         }
     };
     format!("{what}: {}", listed.join(", "))

@@ -170,19 +170,59 @@ fn two_rows_of_one_holder_are_noted_if_they_differ() {
     };
     let (text, mut taken) = (format!("{HEADER}{rows}AB3,small,1,,\n"), Vec::new());
     let source = Source::from(text.as_bytes());
-    let findings = Repeats::find(&source, &context)
-        .unwrap()
-        .read(source, &context, |row| {
-            taken.push(format!("{} {}", row.line, row.values.unwrap().class));
-            ControlFlow::Continue(())
-        })
-        .unwrap();
+    let findings = Repeats::find(
+        &source,
+        &context,
+        Room::TwoPermits {
+            dated: jiff::civil::Date::ZERO,
+        },
+    )
+    .unwrap()
+    .read(source, &context, |row| {
+        taken.push(format!("{} {}", row.line, row.values.unwrap().class));
+        ControlFlow::Continue(())
+    })
+    .unwrap();
     assert_eq!(taken, ["4 large", "5 small", "6 small"]);
     assert_eq!((findings.repeats, findings.conflicts), (2, 1));
     let notes = findings.notes();
     assert!(
         notes.len() == 1 && notes[0].ends_with(": 2 and 4"),
         "{notes:?}"
+    );
+}
+
+#[test]
+fn only_the_column_own_site_names_sites_and_only_for_a_cluster_that_has_room() {
+    let context = RegisterContext {
+        program: &sample::program(&["9{6}"], true),
+        scheme: sample::SCHEME,
+        now_ms: 0,
+    };
+    let sites = |header: &str, room| {
+        let rows = "123456,small,1,0102\n123457,small,1,\n123458,small,1,Main Street\n";
+        let (text, mut sites) = (format!("id,class,members,{header}\n{rows}"), Vec::new());
+        let source = Source::from(text.as_bytes());
+        let repeats = Repeats::find(&source, &context, room).unwrap();
+        let findings = repeats.read(source, &context, |row| {
+            sites.extend(row.additions.and_then(|it| it.own_site));
+            ControlFlow::Continue(())
+        });
+        let findings = findings.unwrap();
+        (sites, findings.bad_count, findings.notes().concat())
+    };
+    let dated = jiff::civil::Date::ZERO;
+    let (read, bad, _) = sites("Own site", Room::TwoPermits { dated });
+    assert_eq!((read, bad), (vec!["0102".to_owned(), String::new()], 1));
+    let (read, bad, notes) = sites("site", Room::TwoPermits { dated });
+    assert_eq!(
+        (read.len(), bad, &*notes),
+        (0, 0, "the column `site` is not read")
+    );
+    let (read, _, notes) = sites("own_site", Room::OnePermit);
+    assert!(
+        read.is_empty() && notes.contains("cluster version 8"),
+        "{notes}"
     );
 }
 

@@ -36,7 +36,7 @@ pub(crate) async fn set(
     entitlement: Entitlement,
     admitted: &Admitted,
 ) -> Result<SetRegisterRowResponse, Status> {
-    count_row(shared, person, &Statement::of(entitlement), admitted).await?;
+    count_row(shared, person, &Statement::of_plain(entitlement), admitted).await?;
     let command = |citizen| {
         GatewayCommand::SetRegisterRow(SetRegisterRow {
             citizen,

@@ -20,7 +20,10 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::sender::{self, Row};
+use super::{
+    own_sites,
+    sender::{self, Row},
+};
 use crate::limits;
 
 /// A row as it has arrived. Its ID is overwritten however the call ends.
@@ -82,6 +85,15 @@ pub(super) async fn check<Values>(
             }),
         }
     }
+    let named = rows.iter().flat_map(|it: &Row| it.row.statement.sites());
+    let unknown = own_sites::unknown(shared, named.collect()).await?;
+    let names_unknown = |it: &mut Row| it.row.statement.sites().any(|it| unknown.contains(&it));
+    refused.extend(rows.extract_if(.., names_unknown).map(|it| RefusedRow {
+        line: it.row.line,
+        field: "own_site".to_owned(),
+        message: own_sites::UNKNOWN.to_owned(),
+    }));
+    refused.sort_by_key(|it| it.line);
     Ok(Checked { map, rows, refused })
 }
 

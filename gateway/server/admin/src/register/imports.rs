@@ -4,6 +4,7 @@ use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_gateway_view::directory::Target;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     actor,
     admin::{
@@ -78,6 +79,7 @@ pub(crate) async fn list(
     Ok(ListImportsResponse {
         imports: imports.collect(),
         guards: Some(guards_to_message(guards)),
+        accepts_additions: Feature::RowAdditions.is_on(&map),
     })
 }
 

@@ -5,14 +5,18 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream::try_unfold};
+use futures_util::{
+    StreamExt as _, TryStreamExt as _,
+    stream::{BoxStream, try_unfold},
+};
 use jiff::civil::Date;
 use quorate_gateway_access::methods::actions;
 use quorate_gateway_access::{admission, errors};
 use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{
-        EffectExample, EffectKind, ImportEffect, ImportRowsRequest, ImportRowsResponse, RowValues,
+        EffectExample, EffectKind, ImportEffect, ImportHolderRowsRequest, ImportRowsResponse,
+        RowAdditions, RowValues,
     },
     ids::{ClassId, ProgramId},
     program::contract::FieldError,
@@ -23,7 +27,7 @@ use quorate_proto::{
     },
     time::parse_date,
 };
-use tonic::{Status, Streaming};
+use tonic::Status;
 
 use super::{
     Responses,
@@ -35,7 +39,7 @@ use crate::limits;
 use crate::{Admitted, Unrecorded, holder_in};
 
 /// The rows of a request, and which batch they are.
-type Batch = (u32, Vec<Sent<Option<RowValues>>>);
+type Batch = (u32, Vec<Sent<(Option<RowValues>, Option<RowAdditions>)>>);
 
 /// A stream whose first request was valid.
 struct Stream {
@@ -56,10 +60,10 @@ enum Purpose {
 /// Returns a response for each request. A plan enters the audit log here, and an import did when it began.
 pub(crate) async fn import(
     shared: Arc<Shared>,
-    mut requests: Streaming<ImportRowsRequest>,
+    mut requests: BoxStream<'static, Result<ImportHolderRowsRequest, Status>>,
     call: Unrecorded,
 ) -> Result<Responses<ImportRowsResponse>, Status> {
-    let first = requests.message().await.map_err(admission::with_reason)?;
+    let first = requests.try_next().await.map_err(admission::with_reason)?;
     let mut first = first.unwrap_or_default();
     let batch = take_rows(&mut first);
     let map = shared.shard_map(call.admitted.deadline).await?;
@@ -91,7 +95,7 @@ pub(crate) async fn import(
     let responses = try_unfold(start, |(mut stream, mut requests, first)| async move {
         let batch = match first {
             Some(batch) => batch,
-            None => match requests.message().await.map_err(admission::with_reason)? {
+            None => match requests.try_next().await.map_err(admission::with_reason)? {
                 Some(mut request) => take_rows(&mut request),
                 None => return Ok(None),
             },
@@ -106,9 +110,9 @@ pub(crate) async fn import(
     Ok(super::with_heartbeats(responses.boxed(), heartbeat, env))
 }
 
-fn take_rows(request: &mut ImportRowsRequest) -> Batch {
+fn take_rows(request: &mut ImportHolderRowsRequest) -> Batch {
     let rows = std::mem::take(&mut request.rows).into_iter();
-    let rows = rows.map(|it| Sent::new(it.line, it.citizen, it.values));
+    let rows = rows.map(|it| Sent::new(it.line, it.citizen, (it.values, it.additions)));
     (request.batch, rows.collect())
 }
 
@@ -123,18 +127,18 @@ impl Stream {
             matches!(self.purpose, Purpose::Write(..)),
         );
         let checked = batch::check(shared, program, sent, |sent, program| {
+            let (values, additions) = (sent.values.0.as_ref(), sent.values.1.as_ref());
             if is_write {
                 let id = sent.id.as_ref().map(|id| (&*id.scheme, id.number.as_str()));
-                digest.add(sent.line, id.unwrap_or_default(), sent.values.as_ref());
+                digest.add_with(sent.line, id.unwrap_or_default(), values, additions);
             }
             if sent.line == 0 {
                 let (field, why) = (String::new(), "lines count from 1".to_owned());
                 return Err(FieldError { field, why });
             }
-            Statement::read(
-                sent.values.as_ref().unwrap_or(&RowValues::default()),
-                program,
-            )
+            let none = RowValues::default();
+            Statement::read_with(values.unwrap_or(&none), additions, program)
+                .map(Statement::in_file)
         });
         let Checked {
             map,
@@ -283,10 +287,13 @@ impl Effects {
         effect.endable += u64::from(row.was_endable);
         effect.made_permanent += u64::from(row.becomes_permanent());
         if kind != EffectKind::Unchanged && effect.examples.len() < limits::REGISTER_EXAMPLES_MAX {
+            let in_file = row.stated.unwrap_or(row.before);
             effect.examples.push(EffectExample {
                 line,
                 stored: (kind != EffectKind::Added).then(|| (&row.before).into()),
-                in_file: Some((&row.stated.unwrap_or(row.before)).into()),
+                in_file: Some((&in_file).into()),
+                stored_additions: row.before.additions(),
+                additions_in_file: in_file.additions(),
             });
         }
     }

@@ -1,5 +1,6 @@
 //! What one command does to the row in a record. Plans and writes both use it, so they cannot differ.
 
+use jiff::{Timestamp, tz::TimeZone};
 use quorate_proto::register::{Entitlement, Hold, RegisterRow, RowChange, statement::Statement};
 
 use crate::ledger::holder::{earlier, record::CitizenRecord};
@@ -20,28 +21,40 @@ pub(super) fn row_of(record: &CitizenRecord) -> RegisterRow {
     record.row.as_deref().copied().unwrap_or_default()
 }
 
+/// The values after a statement of this date, Unix milliseconds.
+pub(super) fn stated(
+    statement: &Statement,
+    stored: &Entitlement,
+    dated_ms: i64,
+    zone: &TimeZone,
+) -> Entitlement {
+    let dated = Timestamp::from_millisecond(dated_ms).unwrap_or(Timestamp::MAX);
+    statement.applied_to(stored, zone.to_datetime(dated).date())
+}
+
 impl Edit {
     /// Applies the edit to the record's row. `keeps_history`: whether the record also notes the row that is replaced.
     pub(super) fn apply(
         self,
         record: &mut CitizenRecord,
         now_ms: i64,
+        zone: &TimeZone,
         keeps_history: bool,
     ) -> RowChange {
         let before = row_of(record);
         let mut row = before;
         let (change, is_cut) = match self {
             Self::File(statement, dated_ms) => {
-                let values = statement.applied_to(&before.entitlement);
+                let values = stated(&statement, &before.entitlement, dated_ms, zone);
                 // The two files may arrive in either order.
                 let longest = values.last_day().max(before.entitlement.last_day());
                 let change = replace(&mut row, values, dated_ms);
                 (change, row.entitlement.last_day() < longest)
             }
             Self::Correction(statement, decided_ms) => {
-                let values = statement.applied_to(&before.entitlement);
                 let after_ms = row.dated_ms.map_or(i64::MIN, |it| it.saturating_add(1));
                 let dated_ms = decided_ms.unwrap_or(now_ms.max(after_ms));
+                let values = stated(&statement, &before.entitlement, dated_ms, zone);
                 if dated_ms < after_ms {
                     return kept(values == before.entitlement);
                 }

@@ -15,7 +15,7 @@ use quorate_proto::{
 
 use super::{
     Register,
-    edit::{Edit, kept, row_of},
+    edit::{Edit, kept, row_of, stated},
     mark,
 };
 use crate::{
@@ -99,7 +99,12 @@ impl Register<'_> {
     /// Applies one row to a record. Also returns whether the record has changed.
     fn import(&self, record: &mut CitizenRecord, stamp: Stamp, row: &Row) -> (RowEffect, bool) {
         let (stored, prior) = (row_of(record), mark::prior(record, stamp));
-        let stated = row.statement.applied_to(&stored.entitlement);
+        let stated = stated(
+            &row.statement,
+            &stored.entitlement,
+            stamp.dated_ms,
+            &self.zone,
+        );
         let is_same = stated == stored.entitlement;
         let mut effect = RowEffect {
             change: kept(is_same),
@@ -131,13 +136,13 @@ impl Register<'_> {
             None if stored.dated_ms > Some(stamp.dated_ms) => {
                 // The row stays, but may turn out to have cut this one short.
                 let before = (record.was_cut, record.scheme);
-                edit.apply(record, self.now_ms, true);
+                edit.apply(record, self.now_ms, &self.zone, true);
                 return (effect, (record.was_cut, record.scheme) != before);
             }
             None if mark::is_up_to_date(record, stamp) => return (effect, false),
             None => {}
         }
-        effect.change = edit.apply(record, self.now_ms, true);
+        effect.change = edit.apply(record, self.now_ms, &self.zone, true);
         mark::set(
             record,
             stamp,

@@ -3,7 +3,7 @@
 //! Rows under the previous pepper are changed too, because their holders bring them along when they return.
 
 use quorate_proto::{
-    ids::RingPosition,
+    ids::{ClassId, RingPosition},
     limits::UNDO_SLIPS_LISTED_MAX,
     outcome::Outcome,
     register::{
@@ -152,7 +152,7 @@ impl Register<'_> {
                     Statement::MEMBERS
                 };
                 let none = Statement::new(Entitlement::default(), omitted);
-                Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, true);
+                Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, &self.zone, true);
                 mark::set(
                     record,
                     stamp,
@@ -164,6 +164,15 @@ impl Register<'_> {
             }
             _ => Found::Nothing,
         }
+    }
+
+    /// Whether the holder waits for a first permit, or is between two.
+    fn is_still_to_begin(&self, row: &Entitlement) -> bool {
+        let awaits_next = row.next.is_some_and(|next| {
+            let other = ClassId::other();
+            next.from > self.today && next.class != other && row.class_on(self.today) == other
+        });
+        row.from > Some(self.today) || awaits_next
     }
 
     fn tally(&self, scanned: &mut Scanned, key: &[u8], record: &CitizenRecord, found: &Found) {
@@ -185,9 +194,9 @@ impl Register<'_> {
                 class: before.class_on(self.today),
                 becomes: row.entitlement.class_on(self.today),
                 holders: 1,
-                members: before.members.into(),
+                members: before.members_on(self.today).into(),
                 held: row.is_held().into(),
-                not_begun: (before.from > Some(self.today)).into(),
+                not_begun: self.is_still_to_begin(before).into(),
                 scheme: record.scheme,
             });
         }

@@ -184,11 +184,8 @@ fn relief(
 
 /// When a permit of the holder next begins or ends, if that is after this instant and inside the calendar.
 fn change_of_class(known: &KnownProgram, holder: &Holder<'_>, at_ms: i64) -> Option<i64> {
-    let row = &holder.row.entitlement;
-    let next = row.next.map(|it| [(Some(it.from), 0), (it.until, 1)]);
-    let days = [(row.from, 0), (row.until, 1)].into_iter();
-    let days = days.chain(next.into_iter().flatten());
-    days.filter_map(|(day, after)| known.calendar.days_after(day?, after, at_ms).ok())
+    let days = holder.row.entitlement.changes();
+    days.filter_map(|day| known.calendar.days_after(day, 0, at_ms).ok())
         .filter(|change_ms| *change_ms > at_ms)
         .min()
 }

@@ -1,5 +1,6 @@
 //! What an import would do, or has done: as text and as JSON.
 
+use quorate_common::ui::case_file::next_permit;
 use quorate_common::{
     exit::Failure,
     ui::{
@@ -7,7 +8,7 @@ use quorate_common::{
         output::{Painter, Style, counted, counted_as, enum_word, facts, table, thousands},
     },
 };
-use quorate_proto::admin::{EffectKind, ImportEffect, RowValues};
+use quorate_proto::admin::{EffectKind, ImportEffect, RowAdditions, RowValues};
 use quorate_setup::{
     register_file::RegisterFile,
     register_import::{Pass, REFUSED_ROWS_KEPT},
@@ -306,7 +307,8 @@ impl Report {
         examples.truncate(EXAMPLES_LISTED);
         examples.sort_by_key(|(rank, index, _)| (*index, *rank));
         let rows = examples.iter().map(|(_, index, it)| {
-            let (stored, in_file) = (describe(it.stored.as_ref()), describe(it.in_file.as_ref()));
+            let stored = describe(it.stored.as_ref(), it.stored_additions.as_ref());
+            let in_file = describe(it.in_file.as_ref(), it.additions_in_file.as_ref());
             [
                 self.sheets.short(it.line),
                 kind(&self.effects[*index]),
@@ -341,7 +343,7 @@ fn kind(effect: &ImportEffect) -> String {
 }
 
 /// Such as "large, 4 members, until 2026-05-31, then small".
-fn describe(values: Option<&RowValues>) -> String {
+fn describe(values: Option<&RowValues>, additions: Option<&RowAdditions>) -> String {
     let Some(values) = values else {
         return "no row".to_owned();
     };
@@ -358,6 +360,13 @@ fn describe(values: Option<&RowValues>) -> String {
             .feed_reference
             .as_ref()
             .map(|it| format!("reference {it:.8}")),
+        additions.and_then(|it| Some(format!("own site {}", it.own_site.as_ref()?))),
+        additions.and_then(|it| {
+            Some(format!(
+                "next permit: {}",
+                next_permit(it.next_permit.as_ref()?)
+            ))
+        }),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }

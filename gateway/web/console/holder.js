@@ -25,7 +25,8 @@ import { words } from "./words.js";
 
 /**
  * A `quorate.v1.HolderBalance`.
- * @typedef {Decided & { is_held: boolean, products: (Decided & { product: string, remaining: string })[],
+ * @typedef {Decided & { is_held: boolean, own_site_code?: string, own_site_name?: string,
+ *   products: (Decided & { product: string, remaining: string })[],
  *   grants: { date: string, lines: Line[], case_number: string }[] }} Balance
  */
 

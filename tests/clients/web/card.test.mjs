@@ -115,6 +115,18 @@ test("a typed ID, a changed card and a blocked card learn nothing", async () => 
   assert.deepEqual([limits, sales, own], [[], [], ""]);
 });
 
+test("a holder who belongs to a shop is told so", async () => {
+  await page.route("**/balance", async (route) => {
+    const balance = await (await route.fetch()).json();
+    assert.equal(balance.hasOwnSite, false);
+    await route.fulfill({ json: { ...balance, hasOwnSite: true } });
+  });
+  await page.goto(address);
+  await type(tomorrow.card);
+  await says("Buy at the shop where you are registered.");
+  await page.unrouteAll();
+});
+
 test("no other listener answers about a card", async () => {
   for (const other of [pages.public, pages.till]) {
     assert.ok(!(await post(new URL(other).origin, tomorrow.card)).ok, other);

@@ -73,6 +73,10 @@ pub const FLAGS_FOLLOWED_MAX: usize = 16;
 /// one a day during the retention time.
 pub const EARLIER_ROWS_KEPT_MAX: usize = 64;
 
+/// Imports in a row that state the same new values, and that an undo can take out of a holder's history: the nights of a week.
+/// Each adds about 20 bytes to the record, for the program's period after a change.
+pub const UNDONE_IN_A_ROW_MAX: usize = 7;
+
 /// Stored rows in one page of a scan of a register: they cost a shard about as much as a full command of an import.
 pub const SCANNED_ROWS_MAX: usize = 1000;
 

@@ -38,7 +38,7 @@ use self::edit::Edit;
 use super::{
     errors::{Undecided, unknown_program},
     facts::ShardFacts,
-    holder::{account::Account, history, record::CitizenRecord},
+    holder::{account::Account, earlier::Noted, history, record::CitizenRecord},
     legacy,
     rows::{self, KnownProgram},
     rules::ration::Ration,
@@ -283,12 +283,8 @@ fn change(
     let mut record = rows::load_record(&*step.overlay, &key)?;
     let (before, was_cut) = (edit::row_of(&record), record.was_cut);
     check_time(&edit, &before, step.now_ms)?;
-    let change = edit.apply(
-        &mut record,
-        step.now_ms,
-        known.program.zone(),
-        step.facts.keeps_row_history(),
-    );
+    let noted = Noted::of(&step.facts, None);
+    let change = edit.apply(&mut record, step.now_ms, known.program.zone(), noted);
     let row = edit::row_of(&record);
     if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms) {
         mark::all_mut(&mut record).for_each(mark::ImportMark::supersede);

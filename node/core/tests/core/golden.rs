@@ -301,6 +301,7 @@ fn values_of_the_eighth_version_are_unchanged() {
     let commands = samples::eighth_system_commands().into_iter();
     let mut vectors = vec![("view-with-goal", codec::encode(&view))];
     vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    vectors.push(crate::imports::history::encoded());
     vectors.extend(crate::merge_samples::encoded());
     vectors.extend(crate::portal::encoded());
     check("values-eighth.hex", &vectors);

@@ -1,5 +1,6 @@
 //! Numbered imports, ordered corrections and holds. The simulation of years mixes them with everything else.
 
+pub(crate) mod history;
 mod sequences;
 
 use jiff::civil::date;

@@ -26,7 +26,7 @@ use std::{
 
 pub use excuse::Comparisons;
 pub use failure::{Check, Failure};
-pub use script::{ACCIDENTS, Intent, Script, Step};
+pub use script::{ACCIDENTS, EIGHTH_VERSION, Intent, Script, Step};
 use world::World;
 
 /// How a script is run.

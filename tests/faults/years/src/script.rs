@@ -34,6 +34,8 @@ pub enum Intent {
     Import,
     /// The last numbered import is undone, or some of its rows arrive once more.
     UndoImport,
+    /// A nightly job imports files that hardly differ. Some are undone, and slips of those days arrive.
+    Nights,
     /// An operator corrects a row, blocks a card, or puts a holder on hold or releases them.
     Correct,
     /// An operator gives a holder more or repeats that, and the holder asks for their balance.
@@ -104,6 +106,10 @@ const PER_YEAR: [(Intent, u32); 25] = [
 /// These occur up to three times a year. They are inserted last, so a script without them has the same other steps.
 pub const ACCIDENTS: [Intent; 2] = [Intent::RestoreOlder, Intent::WrongClock];
 
+/// These need cluster version 8, and occur up to eight times a year. A script without them draws nothing of that version, and has the
+/// same other steps.
+pub const EIGHTH_VERSION: [Intent; 1] = [Intent::Nights];
+
 /// One step of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Step {
@@ -173,7 +179,20 @@ impl Script {
                 steps.insert(random.random_range(0..steps.len()), Step { intent, seed });
             }
         }
+        for intent in EIGHTH_VERSION {
+            for _ in 0..random.random_range(0..=8) * years {
+                let seed = random.random();
+                steps.insert(random.random_range(0..steps.len()), Step { intent, seed });
+            }
+        }
         Self { seed, steps }
+    }
+
+    /// The script without the steps of these intents.
+    #[must_use]
+    pub fn without(mut self, intents: &[Intent]) -> Self {
+        self.steps.retain(|step| !intents.contains(&step.intent));
+        self
     }
 
     /// Leaves out as many steps as it can while the script still `fails`, in at most `attempts_max` attempts.
@@ -202,6 +221,7 @@ impl Script {
             .map(|(intent, _)| intent)
             .into_iter()
             .chain([Intent::Merge])
+            .chain(EIGHTH_VERSION)
         {
             try_without(&mut self, &|_, step| step.intent == intent);
         }

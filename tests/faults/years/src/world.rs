@@ -12,6 +12,7 @@ mod feed;
 mod grants;
 mod housekeeping;
 mod imports;
+mod nights;
 mod policy;
 mod register;
 mod repair;
@@ -145,6 +146,7 @@ impl World {
             Intent::Review => self.review_any(),
             Intent::Import => self.import(),
             Intent::UndoImport => self.undo_import(),
+            Intent::Nights => self.run_nightly_job(),
             Intent::Correct => self.correct(),
             Intent::Grant => self.grant(),
             Intent::ChangeProgram => self.change_program(),

@@ -25,6 +25,18 @@ fn pass(seeds: impl IntoIterator<Item = u64>, years: u32) -> Counts {
     counts
 }
 
+/// Runs seeds that were chosen for a rare event, without the intents that were added since. Returns the days that have passed.
+#[cfg(not(debug_assertions))]
+fn pass_chosen(seeds: &[u64], years: u32, left_out: &[Intent]) -> u64 {
+    let days = seeds.iter().map(|&seed| {
+        let script = Script::new(seed, years).without(&quorate_years::EIGHTH_VERSION);
+        let run = run(&script.without(left_out), Options::default());
+        assert!(run.failure.is_none(), "seed {seed}: {:?}", run.failure);
+        run.counts.days
+    });
+    days.sum()
+}
+
 #[test]
 fn the_ledger_agrees_with_the_model_for_years() {
     let counts = pass(2..8, 1);
@@ -46,6 +58,7 @@ fn the_ledger_agrees_with_the_model_for_years() {
         "restores that lose sales",
         "clocks set back",
         "months paid",
+        "rows undone below later ones",
     ] {
         assert!(counts.events.contains_key(event), "no {event}");
     }
@@ -65,16 +78,7 @@ fn a_hundred_further_years_pass() {
 #[cfg(not(debug_assertions))]
 fn seeds_with_rare_events_pass() {
     for seed in [80, 388, 525, 915] {
-        let mut script = Script::new(seed, 2);
-        script
-            .steps
-            .retain(|it| !quorate_years::ACCIDENTS.contains(&it.intent));
-        let run = run(&script, Options::default());
-        assert!(
-            run.failure.is_none() && run.counts.days > 365,
-            "seed {seed}: {:?}",
-            run.failure
-        );
+        assert!(pass_chosen(&[seed], 2, &quorate_years::ACCIDENTS) > 365);
     }
 }
 
@@ -83,21 +87,21 @@ fn seeds_with_rare_events_pass() {
 #[test]
 #[cfg(not(debug_assertions))]
 fn seeds_with_rare_accidents_pass() {
-    assert!(pass([27, 83], 2).days + pass([49, 66, 84], 1).days > 7 * 365);
+    assert!(pass_chosen(&[27, 83], 2, &[]) + pass_chosen(&[49, 66, 84], 1, &[]) > 7 * 365);
 }
 
 /// A large slip is confirmed in place of a lost settlement; and the time zone takes the date back soon after the clock was set back.
 #[test]
 #[cfg(not(debug_assertions))]
 fn seeds_in_which_two_corrections_meet_pass() {
-    assert!(pass([474, 509], 2).days > 4 * 365);
+    assert!(pass_chosen(&[474, 509], 2, &[]) > 4 * 365);
 }
 
 /// A void arrives before its sale while the clocks are ahead, and leaves its record before they are set back.
 #[test]
 #[cfg(not(debug_assertions))]
 fn a_seed_with_a_misdated_void_passes() {
-    assert!(pass([22], 2).days > 2 * 365);
+    assert!(pass_chosen(&[22], 2, &[]) > 2 * 365);
 }
 
 #[test]

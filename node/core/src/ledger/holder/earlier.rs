@@ -3,6 +3,8 @@
 //! A version of a program holds until the shard has the next one, a card until it is blocked, and a hold until it is lifted. A row holds from its date on,
 //! also if its file is imported later. Both histories begin with cluster version 6, and are kept for the program's period.
 
+pub(crate) mod sources;
+
 use std::rc::Rc;
 
 use minicbor::{Decode, Encode};
@@ -13,12 +15,14 @@ use quorate_proto::{
     register::{Entitlement, Hold, RegisterRow},
 };
 
+use self::sources::Source;
 use super::record::CitizenRecord;
 use crate::{
     codec,
     error::CoreError,
     keys,
     ledger::{
+        facts::ShardFacts,
         rows::{self, KnownProgram},
         rules::calendar::Calendar,
         step::Step,
@@ -27,7 +31,8 @@ use crate::{
     state::StateReader,
 };
 
-/// What a holder's row was before its last changes. Each value has the instant until which it held, Unix milliseconds, ascending.
+/// What a holder's row was before its last changes. Each value has the instant as of which it was replaced, Unix milliseconds, in the
+/// order of the changes. A change overrides all before it from its instant on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct EarlierRows {
     /// `None`: the default.
@@ -38,6 +43,31 @@ pub struct EarlierRows {
     /// Whether the holder was on hold.
     #[cbor(n(2), with = "added_list", has_nil)]
     holds: Vec<(i64, bool)>,
+    /// One for each of the last `entitlements`: the numbered import that replaced it, if any. From cluster version 8 on.
+    #[cbor(n(3), with = "added_list", has_nil)]
+    sources: Vec<Option<Source>>,
+}
+
+/// What a record notes when its row is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Noted {
+    Nothing,
+    /// The values that are replaced.
+    Changes,
+    /// Also who has stated the new ones: the start of a numbered import, Unix milliseconds, or `None` for anything else.
+    Source(Option<i64>),
+}
+
+impl Noted {
+    pub(crate) fn of(facts: &ShardFacts, import: Option<i64>) -> Self {
+        if facts.strikes_undone_imports() {
+            Self::Source(import)
+        } else if facts.keeps_row_history() {
+            Self::Changes
+        } else {
+            Self::Nothing
+        }
+    }
 }
 
 /// What held when a sale was made.
@@ -90,15 +120,19 @@ pub(crate) fn note_row(
     before: &RegisterRow,
     row: &RegisterRow,
     now_ms: i64,
+    noted: Noted,
 ) {
+    let (from_ms, held) = (holds_from_ms(row, now_ms), stored(before.entitlement));
     if row.entitlement != before.entitlement {
-        let from_ms = row.dated_ms.map_or(now_ms, |dated_ms| dated_ms.min(now_ms));
-        let held = Some(before.entitlement).filter(|it| *it != Entitlement::default());
-        push(
-            &mut record.earlier.get_or_insert_default().entitlements,
-            from_ms,
-            held,
-        );
+        let earlier = record.earlier.get_or_insert_default();
+        match noted {
+            Noted::Source(import) => earlier.note_change(from_ms, held, import),
+            Noted::Nothing | Noted::Changes => push(&mut earlier.entitlements, from_ms, held),
+        }
+    } else if let (Noted::Source(import), Some(earlier)) = (noted, &mut record.earlier)
+        && (import.is_some() || row.dated_ms != before.dated_ms)
+    {
+        earlier.note_repeat(from_ms, import);
     }
     if row.card_serial != before.card_serial {
         let serials = &mut record.earlier.get_or_insert_default().card_serials;
@@ -110,7 +144,7 @@ pub(crate) fn note_row(
     }
 }
 
-/// Notes that a row has its earlier values again. Those in between count as never having held.
+/// Before cluster version 8: notes that a row has its earlier values again. Those in between count as never having held.
 pub(crate) fn note_undo(record: &mut CitizenRecord, restored: &Entitlement) {
     if let Some(earlier) = &mut record.earlier {
         let ended = |(_, held): &mut (i64, Option<_>)| held.unwrap_or_default() == *restored;
@@ -126,9 +160,9 @@ pub(crate) fn erase_rows(record: &mut CitizenRecord, erased_ms: i64) -> bool {
     };
     let count = |it: &EarlierRows| it.entitlements.len() + it.card_serials.len() + it.holds.len();
     let before = count(earlier);
-    earlier
-        .entitlements
-        .retain(|(until_ms, _)| *until_ms > erased_ms);
+    // A file with an old date may have been imported only yesterday, and can be undone.
+    let settled = &earlier.entitlements[..earlier.changes_through(erased_ms)];
+    earlier.forget(changes_by(settled, erased_ms));
     earlier
         .card_serials
         .retain(|(until_ms, _)| *until_ms > erased_ms);
@@ -187,8 +221,22 @@ pub(crate) fn erase_programs(
 }
 
 fn held_at<T: Copy>(history: &[(i64, T)], at_ms: i64) -> Option<T> {
-    let held = history.iter().find(|(until_ms, _)| at_ms < *until_ms);
+    let held = history.get(changes_by(history, at_ms));
     held.map(|(_, value)| *value)
+}
+
+/// How many changes there are up to the last one that has taken effect by this instant.
+fn changes_by<T>(history: &[(i64, T)], at_ms: i64) -> usize {
+    let last = history.iter().rposition(|(until_ms, _)| *until_ms <= at_ms);
+    last.map_or(0, |index| index + 1)
+}
+
+fn holds_from_ms(row: &RegisterRow, now_ms: i64) -> i64 {
+    row.dated_ms.map_or(now_ms, |dated_ms| dated_ms.min(now_ms))
+}
+
+fn stored(values: Entitlement) -> Option<Entitlement> {
+    Some(values).filter(|it| *it != Entitlement::default())
 }
 
 fn push<T>(history: &mut Vec<(i64, T)>, until_ms: i64, value: T) {

@@ -113,6 +113,12 @@ impl ShardFacts {
         self.version >= ClusterVersion::SEVENTH
     }
 
+    /// Whether an undo takes an import's values out of a row's history wherever they stand. Versions before 8 take out only those
+    /// that the row still has, so the others go on judging slips.
+    pub(crate) fn strikes_undone_imports(&self) -> bool {
+        self.version >= ClusterVersion::EIGHTH
+    }
+
     /// Whether the mark of an undone import is kept while rows of that import can arrive. Versions before 7 erase it with its
     /// row.
     pub(crate) fn keeps_marks_of_undone_imports(&self) -> bool {

@@ -3,7 +3,10 @@
 use jiff::{Timestamp, tz::TimeZone};
 use quorate_proto::register::{Entitlement, Hold, RegisterRow, RowChange, statement::Statement};
 
-use crate::ledger::holder::{earlier, record::CitizenRecord};
+use crate::ledger::holder::{
+    earlier::{self, Noted},
+    record::CitizenRecord,
+};
 
 #[derive(Clone, Copy)]
 pub(super) enum Edit {
@@ -33,13 +36,13 @@ pub(super) fn stated(
 }
 
 impl Edit {
-    /// Applies the edit to the record's row. `keeps_history`: whether the record also notes the row that is replaced.
+    /// Applies the edit to the record's row.
     pub(super) fn apply(
         self,
         record: &mut CitizenRecord,
         now_ms: i64,
         zone: &TimeZone,
-        keeps_history: bool,
+        noted: Noted,
     ) -> RowChange {
         let before = row_of(record);
         let mut row = before;
@@ -75,8 +78,8 @@ impl Edit {
                 (RowChange::Replaced, false)
             }
         };
-        if keeps_history {
-            earlier::note_row(record, &before, &row, now_ms);
+        if noted != Noted::Nothing {
+            earlier::note_row(record, &before, &row, now_ms, noted);
             if is_cut || change == RowChange::Added {
                 record.was_cut = Some(is_cut);
             }

@@ -9,7 +9,10 @@ use quorate_proto::{
 };
 
 use super::edit::row_of;
-use crate::ledger::holder::{earlier, record::CitizenRecord};
+use crate::ledger::{
+    facts::ShardFacts,
+    holder::{earlier, pepper, record::CitizenRecord},
+};
 
 /// The line of a holder whom a complete file lacks.
 pub(super) const LACKING: u64 = 0;
@@ -182,14 +185,14 @@ pub(super) fn set(
 
 /// Gives the row what it had before this import, unless a later one has written it. Blocks and holds stay. So does the mark, for
 /// late attempts.
-pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) {
+pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardFacts) {
     let Some(own) = own_mut(record, stamp) else {
         return;
     };
     own.fate = Some(Fate::Covered);
     let (written, mut taken_back) = (row_of(record).entitlement, 0);
     while let Some(prior) = take_uncovered(record) {
-        restore(record, prior, has_two_peppers);
+        restore(record, prior, facts);
         taken_back += 1;
     }
     // A repeated page counts the row by this mark, so the mark must show all that was taken back.
@@ -208,18 +211,18 @@ fn take_uncovered(record: &mut CitizenRecord) -> Option<Prior> {
     Some(mark.prior(now))
 }
 
-fn restore(record: &mut CitizenRecord, prior: Prior, has_two_peppers: bool) {
+fn restore(record: &mut CitizenRecord, prior: Prior, facts: &ShardFacts) {
     let written = row_of(record);
     let row = RegisterRow {
         entitlement: prior.values,
         dated_ms: prior.dated_ms,
         ..written
     };
-    if row.entitlement != written.entitlement {
+    if row.entitlement != written.entitlement && !facts.strikes_undone_imports() {
         earlier::note_undo(record, &row.entitlement);
     }
     // The rows under both peppers are counted to show that all were copied, so an empty one must stay meanwhile.
-    let is_needed = row != RegisterRow::default() || has_two_peppers;
+    let is_needed = row != RegisterRow::default() || pepper::frozen_epoch(facts).is_some();
     record.row = is_needed.then(|| Box::new(row));
     record.was_cut = prior.was_cut;
     record.scheme.take_if(|_| row.dated_ms.is_none());

@@ -24,7 +24,7 @@ use crate::{
     keys,
     ledger::{
         errors::{Undecided, unknown_program},
-        holder::{pepper, record::CitizenRecord},
+        holder::{earlier::Noted, pepper, record::CitizenRecord},
         rows,
         step::Step,
     },
@@ -136,13 +136,14 @@ impl Register<'_> {
             None if stored.dated_ms > Some(stamp.dated_ms) => {
                 // The row stays, but may turn out to have cut this one short.
                 let before = (record.was_cut, record.scheme);
-                edit.apply(record, self.now_ms, &self.zone, true);
+                edit.apply(record, self.now_ms, &self.zone, Noted::of(self.facts, None));
                 return (effect, (record.was_cut, record.scheme) != before);
             }
             None if mark::is_up_to_date(record, stamp) => return (effect, false),
             None => {}
         }
-        effect.change = edit.apply(record, self.now_ms, &self.zone, true);
+        let noted = Noted::of(self.facts, Some(stamp.begun_ms));
+        effect.change = edit.apply(record, self.now_ms, &self.zone, noted);
         mark::set(
             record,
             stamp,

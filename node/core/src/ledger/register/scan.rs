@@ -27,7 +27,15 @@ use crate::{
     keys::{self, StateKind},
     ledger::{
         errors::{Undecided, check_owner, unknown_program},
-        holder::{outside, pepper, record::CitizenRecord},
+        facts::ShardFacts,
+        holder::{
+            earlier::{
+                Noted,
+                sources::{self, Stated},
+            },
+            outside, pepper,
+            record::CitizenRecord,
+        },
         rows::{self, Row},
         step::Step,
     },
@@ -42,11 +50,13 @@ enum Found {
     Row(Entitlement),
     /// The same, for a row that an earlier attempt has changed.
     DoneBefore(Entitlement),
-    /// The job has changed only the date or the mark.
+    /// The job has changed only the date or the mark, or has taken a repeat out of the history.
     Date,
+    /// The row has no mark that it could be restored by, but the import's values have left its history.
+    Past,
     /// A correction keeps the row from being restored.
     Superseded,
-    /// A later import does, and the mark notes that.
+    /// A later import does, and the mark notes that. Or a correction does, and the history has changed.
     Covered,
 }
 
@@ -61,7 +71,12 @@ pub(crate) fn change(step: &mut Step<'_, '_>, scan: &Scan) -> Result<Outcome, Un
         let mut record = record.map_err(|fault| rows::damaged(&key, fault))?;
         let found = register.visit(&mut record, scan.job);
         register.tally(&mut scanned, &key, &record, &found);
-        if scan.job != Job::Count && matches!(found, Found::Row(_) | Found::Date | Found::Covered) {
+        if scan.job != Job::Count
+            && matches!(
+                found,
+                Found::Row(_) | Found::Date | Found::Past | Found::Covered
+            )
+        {
             rows::store(step.overlay, key, &record);
         }
     }
@@ -81,7 +96,7 @@ pub(crate) fn count(
         let found = register.visit(&mut record, scan.job);
         if let (
             Job::Undo(stamp),
-            Found::Row(_) | Found::DoneBefore(_) | Found::Superseded | Found::Covered,
+            Found::Row(_) | Found::DoneBefore(_) | Found::Past | Found::Superseded | Found::Covered,
         ) = (scan.job, &found)
             && scanned.slips.len() < UNDO_SLIPS_LISTED_MAX
         {
@@ -134,7 +149,20 @@ impl Register<'_> {
             Job::Count if row.dated_ms.is_some() || row.is_held() => Found::Row(row.entitlement),
             Job::Count => Found::Nothing,
             Job::EndLacking(stamp) => self.end(record, stamp),
-            Job::Undo(stamp) => undo(record, stamp, pepper::frozen_epoch(self.facts).is_some()),
+            Job::Undo(stamp) => self.undo(record, stamp),
+        }
+    }
+
+    fn undo(&self, record: &mut CitizenRecord, stamp: Stamp) -> Found {
+        let by_mark = |record: &mut CitizenRecord| undo_by_mark(record, stamp, self.facts);
+        if !self.facts.strikes_undone_imports() {
+            return by_mark(record);
+        }
+        match sources::strike(record, stamp.begun_ms, self.now_ms, by_mark) {
+            (Stated::Change, Found::Nothing | Found::Date) => Found::Past,
+            (Stated::Repeat, Found::Nothing) => Found::Date,
+            (Stated::Change | Stated::Repeat, Found::Superseded) => Found::Covered,
+            (_, found) => found,
         }
     }
 
@@ -152,7 +180,8 @@ impl Register<'_> {
                     Statement::MEMBERS
                 };
                 let none = Statement::new(Entitlement::default(), omitted);
-                Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, &self.zone, true);
+                let noted = Noted::of(self.facts, Some(stamp.begun_ms));
+                Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, &self.zone, noted);
                 mark::set(
                     record,
                     stamp,
@@ -203,11 +232,11 @@ impl Register<'_> {
     }
 }
 
-fn undo(record: &mut CitizenRecord, stamp: Stamp, has_two_peppers: bool) -> Found {
+fn undo_by_mark(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardFacts) -> Found {
     let written = row_of(record).entitlement;
     let is_due = mark::own(record, stamp).is_some_and(|it| it.fate.is_none());
     if is_due {
-        mark::undo(record, stamp, has_two_peppers);
+        mark::undo(record, stamp, facts);
     }
     let changed = mark::own(record, stamp).filter(|it| it.has_changed());
     match (changed.and_then(|it| it.fate), is_due) {

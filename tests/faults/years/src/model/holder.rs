@@ -19,8 +19,8 @@ pub(crate) struct Holder {
     pub(crate) awaited: Vec<Slip>,
     /// Those that were decided, each with the time of that.
     pub(crate) decided: Vec<(RequestNumber, i64)>,
-    /// Those that have taken effect, in order.
-    pub(crate) rows: Vec<RowChange>,
+    /// Those that have taken effect and are not undone, in order. From cluster version 8 on, each has the start of its numbered import.
+    pub(crate) rows: Vec<(RowChange, Option<i64>)>,
     /// All that the cluster was sent since it last had no row, also outdated ones.
     pub(crate) rows_sent: Vec<RowChange>,
     /// The date of the row: the latest of all that have stated it.
@@ -116,7 +116,7 @@ pub(crate) struct Slip {
 pub(crate) struct RowHistory {
     begun_ms: i64,
     is_undone: bool,
-    rows: Vec<RowChange>,
+    rows: Vec<(RowChange, Option<i64>)>,
     rows_sent: Vec<RowChange>,
     row_dated_ms: i64,
 }
@@ -156,8 +156,8 @@ impl Holder {
 
     /// The row that held at an instant.
     pub(crate) fn entitlement_at(&self, at_ms: i64) -> Entitlement {
-        let held = self.rows.iter().rfind(|row| row.dated_ms <= at_ms);
-        held.map_or(Entitlement::NONE, |row| row.entitlement)
+        let held = self.rows.iter().rfind(|(row, _)| row.dated_ms <= at_ms);
+        held.map_or(Entitlement::NONE, |(row, _)| row.entitlement)
     }
 
     pub(crate) fn status_at(&self, at_ms: i64) -> Status {
@@ -185,6 +185,24 @@ impl Holder {
             rows_sent: self.rows_sent.clone(),
             row_dated_ms: self.row_dated_ms,
         });
+    }
+
+    /// An undo from cluster version 8 on: the import has never stated anything, except that a row which cannot be restored
+    /// holds from its date. Returns whether the row is restored.
+    pub(crate) fn strike_import(&mut self, begun_ms: i64) -> bool {
+        let mut standing = self.rows.clone();
+        standing.retain(|(_, import)| *import != Some(begun_ms));
+        let is_restored = self.undo_import(begun_ms);
+        let present = RowChange {
+            dated_ms: self.row_dated_ms,
+            entitlement: self.entitlement_at(i64::MAX),
+        };
+        standing.retain(|(row, _)| !is_restored || row.dated_ms <= present.dated_ms);
+        self.rows = standing;
+        if self.entitlement_at(i64::MAX) != present.entitlement {
+            self.rows.push((present, None));
+        }
+        is_restored
     }
 
     /// Returns whether the row is restored: no import that still stands has written it since.

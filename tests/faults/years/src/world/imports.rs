@@ -43,7 +43,7 @@ pub(super) struct Numbered {
 }
 
 impl World {
-    pub(super) fn import_numbered(&mut self, program: usize, file: File) -> Checked {
+    pub(super) fn import_numbered(&mut self, program: usize, file: File) -> Checked<Numbered> {
         // The model loses writes holder by holder, and a scan names no holder.
         let is_complete = self.loss.is_none() && self.chance(0.25);
         let described = import::File {
@@ -89,8 +89,8 @@ impl World {
         imports.retain(|it| {
             !it.may_be_lost && stamp.begun_ms - it.stamp.begun_ms <= IMPORT_UNDO_DAYS * DAY_MS
         });
-        imports.push(import);
-        Ok(())
+        imports.push(import.clone());
+        Ok(import)
     }
 
     /// A row does what its plan has said.
@@ -147,7 +147,7 @@ impl World {
         Ok(())
     }
 
-    fn undo(&mut self, program: usize, last: &Numbered, is_in_time: bool) -> Checked {
+    pub(super) fn undo(&mut self, program: usize, last: &Numbered, is_in_time: bool) -> Checked {
         let begun = self.try_advance(program, last.number, Step::Undo)?;
         let Ok(import) = Box::<Import>::try_from(begun) else {
             let what = ("an undo is refused, in program", program);
@@ -161,9 +161,21 @@ impl World {
             );
         };
         self.scan(program, *import, Job::Undo(last.stamp))?;
+        self.note(|| format!("undo {:?}", last.stamp));
+        let (begun_ms, is_eighth) = (last.stamp.begun_ms, self.is_eighth());
         for holder in 0..HOLDERS {
-            if self.model.programs[program].holders[holder].undo_import(last.stamp.begun_ms) {
+            let holder = &mut self.model.programs[program].holders[holder];
+            let judged = holder.entitlement_at(last.stamp.dated_ms);
+            let is_restored = if is_eighth {
+                holder.strike_import(begun_ms)
+            } else {
+                holder.undo_import(begun_ms)
+            };
+            let has_other_past = holder.entitlement_at(last.stamp.dated_ms) != judged;
+            if is_restored {
                 self.happen("rows undone");
+            } else if has_other_past {
+                self.happen("rows undone below later ones");
             }
         }
         Ok(())
@@ -177,6 +189,7 @@ impl World {
             self.counts_members_of_others(program),
             self.imports_remembered(),
         );
+        let import = self.is_eighth().then_some(stamp.begun_ms);
         for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
             if index == FOREIGNER && stamp.scheme.is_some() {
                 self.happen("complete files of one scheme");
@@ -188,13 +201,14 @@ impl World {
             if gives_more && holder.row_dated_ms <= stamp.dated_ms {
                 holder.note_import(stamp.begun_ms, remembered);
                 holder.row_dated_ms = stamp.dated_ms;
-                holder.rows.push(RowChange {
+                let ended = RowChange {
                     dated_ms: stamp.dated_ms,
                     entitlement: Entitlement {
                         members: if members_count { 1 } else { row.members },
                         ..Entitlement::NONE
                     },
-                });
+                };
+                holder.rows.push((ended, import));
                 self.happen("holders that a complete file lacks");
                 self.note(|| format!("holder {index} of program {program}"));
             }
@@ -273,6 +287,10 @@ impl World {
 
     pub(super) fn is_seventh(&self) -> bool {
         self.cluster.view.cluster_version >= ClusterVersion::SEVENTH
+    }
+
+    pub(super) fn is_eighth(&self) -> bool {
+        self.cluster.view.cluster_version >= ClusterVersion::EIGHTH
     }
 
     pub(super) fn imports_remembered(&self) -> usize {

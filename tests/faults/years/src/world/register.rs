@@ -60,7 +60,7 @@ impl World {
             return Ok(());
         };
         if self.cluster.is_sixth() && self.chance(0.6) {
-            return self.import_numbered(program, file);
+            return self.import_numbered(program, file).map(drop);
         }
         let (mut rows, source) = (file.rows.into_iter(), Source::File(file.dated_ms));
         rows.try_for_each(|(holder, row)| self.set_row((program, holder), row, source))
@@ -245,7 +245,14 @@ impl World {
         let (is_early, remembered) = (self.is_early(), self.imports_remembered());
         let names_scheme = self.is_seventh()
             && matches!(source, Source::Numbered(_) | Source::OrderedCorrection(_));
+        let import = match source {
+            Source::Numbered(stamp) if self.is_eighth() => Some(stamp.begun_ms),
+            _ => None,
+        };
         let holder = self.holder_mut(who);
+        // A file without a number that repeats the row and its date adds nothing, so an undo still takes that row back.
+        let is_echo =
+            matches!(source, Source::File(at_ms) if !is_taken && at_ms == holder.row_dated_ms);
         holder.has_early_row |= is_early;
         if change == register::RowChange::Added {
             holder.rows_sent.clear();
@@ -254,7 +261,7 @@ impl World {
             holder.has_known_scheme = names_scheme;
             match source {
                 Source::Numbered(stamp) => holder.note_import(stamp.begun_ms, remembered),
-                Source::File(dated_ms) if !is_taken && dated_ms == holder.row_dated_ms => {}
+                _ if is_echo => {}
                 _ => holder.imports.clear(),
             }
         }
@@ -262,8 +269,8 @@ impl World {
             holder.row_dated_ms = sent.dated_ms;
         }
         holder.rows_sent.push(sent);
-        if is_taken || !is_outdated {
-            holder.rows.push(sent);
+        if is_taken || !(is_outdated || is_echo) {
+            holder.rows.push((sent, import));
             holder.row_dated_ms = holder.row_dated_ms.max(sent.dated_ms);
         }
         Ok(())
@@ -282,7 +289,7 @@ impl World {
         }
     }
 
-    fn any_entitlement(&mut self, program: usize) -> Entitlement {
+    pub(super) fn any_entitlement(&mut self, program: usize) -> Entitlement {
         let (classes, today) = (
             self.scheme(program).classes,
             self.model.zone.day(self.now_ms()),

@@ -8,6 +8,7 @@ mod flags;
 mod grant;
 mod holder;
 mod purchases;
+mod row;
 mod scheme;
 mod verdict;
 mod zone;
@@ -15,9 +16,10 @@ mod zone;
 use std::collections::BTreeMap;
 
 pub(crate) use grant::Grant;
-pub(crate) use holder::{Denied, Entitlement, Flag, Holder, Line, RowChange, Sale, Slip};
-pub(crate) use scheme::{Class, Kind, Limit, OTHER, Per, Product, Rule, Scheme};
-pub(crate) use verdict::{Denial, Request, Verdict};
+pub(crate) use holder::{Denied, Flag, Holder, Line, RowChange, Sale, Slip};
+pub(crate) use row::{Entitlement, Given, Permit};
+pub(crate) use scheme::{Class, Kind, Limit, OTHER, OwnSite, Per, Product, Rule, Scheme};
+pub(crate) use verdict::{ANY_SITE, Denial, Request, Verdict};
 pub(crate) use zone::{DAY_MS, HOUR_MS, Zone, date_of};
 
 /// For how long a request id is remembered, and a slip is in time.

@@ -36,6 +36,10 @@ pub enum Intent {
     UndoImport,
     /// A nightly job imports files that hardly differ. Some are undone, and slips of those days arrive.
     Nights,
+    /// People register at a portal, and fetch or replace their cards.
+    Portal,
+    /// A program gets a register, cards, and a rule that requires the holder's own site.
+    TieToSites,
     /// An operator corrects a row, blocks a card, or puts a holder on hold or releases them.
     Correct,
     /// An operator gives a holder more or repeats that, and the holder asks for their balance.
@@ -106,9 +110,9 @@ const PER_YEAR: [(Intent, u32); 25] = [
 /// These occur up to three times a year. They are inserted last, so a script without them has the same other steps.
 pub const ACCIDENTS: [Intent; 2] = [Intent::RestoreOlder, Intent::WrongClock];
 
-/// These need cluster version 8, and occur up to eight times a year. A script without them draws nothing of that version, and has the
+/// These need cluster version 8, and occur up to six times a year. A script without them draws nothing of that version, and has the
 /// same other steps.
-pub const EIGHTH_VERSION: [Intent; 1] = [Intent::Nights];
+pub const EIGHTH_VERSION: [Intent; 3] = [Intent::Nights, Intent::Portal, Intent::TieToSites];
 
 /// One step of a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,7 +184,7 @@ impl Script {
             }
         }
         for intent in EIGHTH_VERSION {
-            for _ in 0..random.random_range(0..=8) * years {
+            for _ in 0..random.random_range(0..=6_u32) * years {
                 let seed = random.random();
                 steps.insert(random.random_range(0..steps.len()), Step { intent, seed });
             }

@@ -8,11 +8,11 @@ use quorate_proto::{
         CitizenKey, ClassId, GroundId, ProductId, ProgramId, RequestId, SiteCode, SiteKey, SiteType,
     },
     program::{
-        Allowance, CardUse, Exception, Limit, Period, Product, Program, ProgramDraft, Rule,
-        RuleState, WindowKind, ZoneRules, sample,
+        Allowance, CardUse, Exception, Limit, OwnSite, Period, Product, Program, ProgramDraft,
+        Rule, RuleState, WindowKind, ZoneRules, sample,
     },
     quantity::{Amount, Decimals},
-    register::Entitlement,
+    register::{Entitlement, NextPermit},
     sale::{Claims, Correction, DenialDetail, DenialReason, Goods, SaleRequest, SaleSite, Terms},
     site::{Region, SiteProfile},
 };
@@ -145,8 +145,17 @@ pub(crate) fn entitlement(row: model::Entitlement) -> Entitlement {
             .map(class),
         from: row.first_day.map(date_of),
         reference: None,
-        site: None,
-        next: None,
+        site: row.site.map(site_code),
+        next: row.next.map(|permit| {
+            let model::Given {
+                class: of,
+                members,
+                site,
+            } = permit.given;
+            let mut next = NextPermit::new(date_of(permit.first_day), class(of), members);
+            (next.until, next.site) = (permit.last_day.map(date_of), site.map(site_code));
+            next
+        }),
     }
 }
 
@@ -154,6 +163,7 @@ pub(crate) fn entitlement(row: model::Entitlement) -> Entitlement {
 pub(crate) fn denial(reason: DenialReason, detail: Option<DenialDetail>) -> Option<Denial> {
     Some(match (reason, detail) {
         (_, Some(DenialDetail::CardNotValid)) => Denial::CardNotValid,
+        (_, Some(DenialDetail::NotOwnSite)) => Denial::NotOwnSite,
         (_, Some(DenialDetail::NotEntitled)) => Denial::NotEntitled,
         (DenialReason::ProgramClosed, _) => Denial::Closed,
         (DenialReason::QuantityTooLarge, _) => Denial::TooLarge,
@@ -196,6 +206,13 @@ fn rule(scheme: &Scheme, rule: &model::Rule) -> Rule {
             RuleState::Active
         },
         closed: rule.is_closed,
+        own_site: rule.own_site.as_ref().map(|own| {
+            OwnSite::new(
+                own.classes.iter().copied().map(class).collect(),
+                Vec::from_iter(own.exempts_pharmacies.then_some(SiteType::PHARMACY)),
+                Vec::from_iter(own.exempts_exceptions.then(ground)),
+            )
+        }),
         ..sample::rule(&format!("rule-{}", rule.number), rule.from_ms, 0)
     };
     if rule.is_plain {
@@ -237,7 +254,7 @@ fn limit(scheme: &Scheme, limit: &model::Limit) -> Limit {
     }
 }
 
-fn class(class: Class) -> ClassId {
+pub(crate) fn class(class: Class) -> ClassId {
     match class {
         OTHER => ClassId::other(),
         _ => ClassId::parse(&format!("class-{class}")).expect("a valid id"),

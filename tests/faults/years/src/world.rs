@@ -14,6 +14,7 @@ mod housekeeping;
 mod imports;
 mod nights;
 mod policy;
+mod portal;
 mod register;
 mod repair;
 mod restore;
@@ -74,6 +75,8 @@ pub(crate) struct World {
     statements: statements::Known,
     accountant: accountant::Accountant,
     columns: columns::Columns,
+    /// Whether rows and rules may have what came with cluster version 8; see [`crate::EIGHTH_VERSION`].
+    draws_eighth: bool,
     started_ms: i64,
     counts: Counts,
     trace: Vec<String>,
@@ -114,6 +117,7 @@ impl World {
             statements: statements::Known::default(),
             accountant: accountant::Accountant::default(),
             columns: columns::Columns::default(),
+            draws_eighth: false,
             started_ms: now_ms,
             counts: Counts::default(),
             trace: Vec::new(),
@@ -147,6 +151,8 @@ impl World {
             Intent::Import => self.import(),
             Intent::UndoImport => self.undo_import(),
             Intent::Nights => self.run_nightly_job(),
+            Intent::Portal => self.open_portal(),
+            Intent::TieToSites => self.tie_to_sites(),
             Intent::Correct => self.correct(),
             Intent::Grant => self.grant(),
             Intent::ChangeProgram => self.change_program(),
@@ -193,6 +199,12 @@ impl World {
     /// Whether the model expects what came with cluster version 7.
     fn expects_seventh(&self) -> bool {
         self.cluster.view.cluster_version >= ClusterVersion::SEVENTH || self.options.sixth
+    }
+
+    /// Whether the cluster has version 8. If so, all later steps draw what came with it.
+    fn begin_eighth(&mut self) -> bool {
+        self.draws_eighth = self.is_eighth();
+        self.draws_eighth
     }
 
     /// Two requests have the same time, as in one batch, or are at least a second apart.

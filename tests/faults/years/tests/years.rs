@@ -59,6 +59,10 @@ fn the_ledger_agrees_with_the_model_for_years() {
         "clocks set back",
         "months paid",
         "rows undone below later ones",
+        "registrations at a portal",
+        "cards replaced at a portal",
+        "denials at other sites",
+        "slips from other sites",
     ] {
         assert!(counts.events.contains_key(event), "no {event}");
     }

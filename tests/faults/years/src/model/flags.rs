@@ -176,7 +176,9 @@ impl Scales<'_> {
         for limit in limits.clone() {
             let first = *limit.per.around(day).start();
             if first <= sale.day {
-                let left = self.others.left(limit, status.row.members, first..=day);
+                let left = self
+                    .others
+                    .left(limit, status.row.on(class_day).members, first..=day);
                 let beyond = match limit.kind {
                     Kind::Visits => self.beyond(0, lines, |_| left == 0),
                     _ => self.beyond(left, lines, |line| limit.covers(line.product)),

@@ -2,7 +2,8 @@
 
 use super::{
     Grant, RequestNumber,
-    scheme::{Class, Limit, OTHER},
+    row::Entitlement,
+    scheme::Limit,
     verdict::{Denial, Request},
     zone::Day,
 };
@@ -25,6 +26,8 @@ pub(crate) struct Holder {
     pub(crate) rows_sent: Vec<RowChange>,
     /// The date of the row: the latest of all that have stated it.
     pub(crate) row_dated_ms: i64,
+    /// Whether a statement has taken away days that the row still gave. The cluster must then remember the holder for good.
+    pub(crate) was_cut: bool,
     /// Whether the row has changed under an earlier cluster version, which keeps no history.
     pub(crate) has_early_row: bool,
     /// When cards were blocked. The serial of the valid card is their number.
@@ -119,21 +122,13 @@ pub(crate) struct RowHistory {
     rows: Vec<(RowChange, Option<i64>)>,
     rows_sent: Vec<RowChange>,
     row_dated_ms: i64,
+    was_cut: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RowChange {
     pub(crate) dated_ms: i64,
     pub(crate) entitlement: Entitlement,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Entitlement {
-    pub(crate) class: Class,
-    pub(crate) members: u16,
-    /// The last day of the class, and the class after it.
-    pub(crate) until: Option<(Day, Class)>,
-    pub(crate) first_day: Option<Day>,
 }
 
 /// What decides which limits a holder has.
@@ -184,6 +179,7 @@ impl Holder {
             rows: self.rows.clone(),
             rows_sent: self.rows_sent.clone(),
             row_dated_ms: self.row_dated_ms,
+            was_cut: self.was_cut,
         });
     }
 
@@ -228,6 +224,7 @@ impl Holder {
         self.imports[first..].fill(before.clone());
         (self.rows, self.rows_sent) = (before.rows, before.rows_sent);
         (self.row_dated_ms, self.has_known_scheme) = (before.row_dated_ms, false);
+        self.was_cut = before.was_cut;
         true
     }
 
@@ -257,9 +254,10 @@ impl Holder {
         self.blocks_ms.iter().filter(|it| **it <= at_ms).count() as u32
     }
 
-    /// Whether the row has given no class since before this instant, whose local day is also given.
+    /// Whether the row has given no class and no site since before this instant, whose local day is also given.
     pub(crate) fn has_lapsed(&self, (at_ms, day): (i64, Day)) -> bool {
-        self.row_dated_ms <= at_ms && self.entitlement_at(i64::MAX).last_day() < day
+        let row = self.entitlement_at(i64::MAX);
+        self.row_dated_ms <= at_ms && row.last_day() < day && !row.has_site_from(day)
     }
 
     /// The last sales that the holder's record has, newest first, with their places.
@@ -332,33 +330,6 @@ impl Sale {
 
 impl Status {
     pub(crate) fn has(self, limit: &Limit, day: Day) -> bool {
-        !self.is_held && limit.is_for(self.row.class_on(day))
-    }
-}
-
-impl Entitlement {
-    pub(crate) const NONE: Self = Self {
-        class: OTHER,
-        members: 1,
-        until: None,
-        first_day: None,
-    };
-
-    pub(crate) fn class_on(self, day: Day) -> Class {
-        if self.first_day > Some(day) {
-            return OTHER;
-        }
-        self.until
-            .filter(|(last, _)| *last < day)
-            .map_or(self.class, |(_, then)| then)
-    }
-
-    /// The last day on which it gives a class.
-    pub(crate) fn last_day(self) -> Day {
-        match self.until {
-            _ if self.class_on(Day::MAX) != OTHER => Day::MAX,
-            Some((last, _)) if self.class != OTHER => last,
-            _ => Day::MIN,
-        }
+        !self.is_held && limit.is_for(self.row.on(day).class)
     }
 }

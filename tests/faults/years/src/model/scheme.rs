@@ -45,9 +45,19 @@ pub(crate) struct Rule {
     /// It is written with `limit` and `window`: one amount, and perhaps one visit.
     pub(crate) is_plain: bool,
     pub(crate) only_pharmacies: bool,
+    pub(crate) own_site: Option<OwnSite>,
     /// In units.
     pub(crate) largest_sale: u32,
     pub(crate) limits: Vec<Limit>,
+}
+
+/// Holders whose rows name a site must buy there.
+#[derive(Clone, Debug)]
+pub(crate) struct OwnSite {
+    /// Empty: all.
+    pub(crate) classes: Vec<Class>,
+    pub(crate) exempts_pharmacies: bool,
+    pub(crate) exempts_exceptions: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -8,6 +8,9 @@ use super::{
     zone::Zone,
 };
 
+/// Stands for whichever site may sell to the holder. It is even, like a pharmacy.
+pub(crate) const ANY_SITE: usize = 100;
+
 /// What a terminal asks for, or has sold on paper.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
@@ -28,6 +31,7 @@ pub(crate) enum Denial {
     TooLarge,
     SiteSuspended,
     SiteType,
+    NotOwnSite,
     NotEntitled,
     AlreadyVisited,
     OverLimit,
@@ -109,10 +113,18 @@ impl Judge<'_> {
         }
 
         let (day, status) = (self.zone.day(at_ms), self.holder.status_at(at_ms));
+        let given = status.row.on(day);
+        let is_elsewhere =
+            request.site != ANY_SITE && given.site.is_some_and(|it| it != request.site);
+        let is_tied = rule.own_site.as_ref().is_some_and(|own| {
+            let is_exempt = (own.exempts_pharmacies && request.site.is_multiple_of(2))
+                || (own.exempts_exceptions && request.has_exception);
+            !is_exempt && (own.classes.is_empty() || own.classes.contains(&given.class))
+        });
         let limits = rule.limits.iter().filter(|it| status.has(it, day));
         let left = |limit: &Limit| {
             self.purchases
-                .left(limit, status.row.members, limit.per.around(day))
+                .left(limit, given.members, limit.per.around(day))
         };
         let limits: Vec<(&Limit, u64)> = limits.map(|limit| (limit, left(limit))).collect();
         let least_left = |product| {
@@ -149,6 +161,7 @@ impl Judge<'_> {
                 Denial::SiteType,
                 rule.only_pharmacies && request.site % 2 == 1,
             ),
+            (Denial::NotOwnSite, is_tied && is_elsewhere),
             (
                 Denial::NotEntitled,
                 lines.iter().any(|it| {

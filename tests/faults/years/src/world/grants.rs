@@ -14,7 +14,7 @@ use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, Denial, Grant, Line, RETENTION_MS, Request, RequestNumber},
+    model::{ANY_SITE, DAY_MS, Denial, Grant, Line, RETENTION_MS, Request, RequestNumber},
     translate,
 };
 
@@ -180,10 +180,10 @@ impl World {
     }
 }
 
-/// At a pharmacy, which may always sell.
+/// At a site that may sell to the holder.
 const fn in_person(lines: Vec<Line>) -> Request {
     Request {
-        site: 0,
+        site: ANY_SITE,
         lines,
         or_less: false,
         has_exception: false,

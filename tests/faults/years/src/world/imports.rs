@@ -26,7 +26,7 @@ use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, Entitlement, RowChange},
+    model::{DAY_MS, Entitlement, Given, RowChange},
     translate::{self, program_id},
 };
 
@@ -189,6 +189,7 @@ impl World {
             self.counts_members_of_others(program),
             self.imports_remembered(),
         );
+        let file_day = self.model.zone.day(stamp.dated_ms);
         let import = self.is_eighth().then_some(stamp.begun_ms);
         for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
             if index == FOREIGNER && stamp.scheme.is_some() {
@@ -197,14 +198,22 @@ impl World {
             }
             let holder = &mut self.model.programs[program].holders[index];
             let row = holder.entitlement_at(i64::MAX);
-            let gives_more = row.last_day() >= today || (row.members > 1 && members_count);
+            let matters = |it: Given| it.site.is_some() || (it.members > 1 && members_count);
+            // No drawn row changes any more after a year.
+            let gives_more =
+                row.last_day() >= today || (today..today + 365).map(|day| row.on(day)).any(matters);
             if gives_more && holder.row_dated_ms <= stamp.dated_ms {
                 holder.note_import(stamp.begun_ms, remembered);
                 holder.row_dated_ms = stamp.dated_ms;
+                holder.was_cut |= row.last_day() >= today;
                 let ended = RowChange {
                     dated_ms: stamp.dated_ms,
                     entitlement: Entitlement {
-                        members: if members_count { 1 } else { row.members },
+                        members: if members_count {
+                            1
+                        } else {
+                            row.seen_from(file_day).members
+                        },
                         ..Entitlement::NONE
                     },
                 };
@@ -320,7 +329,7 @@ impl World {
     }
 }
 
-fn scheme_of(holder: usize) -> SchemeTag {
+pub(super) fn scheme_of(holder: usize) -> SchemeTag {
     SchemeTag::of(if holder == FOREIGNER {
         "PASSPORT"
     } else {

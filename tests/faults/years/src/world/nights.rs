@@ -17,7 +17,7 @@ const NIGHTS_MAX: usize = 6;
 impl World {
     pub(super) fn run_nightly_job(&mut self) -> Checked {
         let program = self.any_program();
-        if !self.is_eighth() || self.loss.is_some() || self.scheme(program).classes == 0 {
+        if !self.begin_eighth() || self.loss.is_some() || self.scheme(program).classes == 0 {
             return Ok(());
         }
         self.happen("nightly jobs");
@@ -62,6 +62,10 @@ impl World {
         for import in &imports {
             self.undo(program, import, true)?;
             self.upload_list(program, since_ms)?;
+        }
+        // Nothing that an undo leaves behind may keep a record or a lapsed row from being erased.
+        if self.now_ms() > self.on_time_from_ms {
+            return self.audit();
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use rand::{
 use super::{HOLDERS, World};
 use crate::{
     failure::Checked,
-    model::{DAY_MS, HOUR_MS, Kind, Limit, Per, Product, Program, Rule, Scheme},
+    model::{DAY_MS, HOUR_MS, Kind, Limit, OwnSite, Per, Product, Program, Rule, Scheme},
     translate::{self, program_id},
 };
 
@@ -96,6 +96,27 @@ impl World {
             }
         }
         self.change_to(program, scheme, is_immediate)
+    }
+
+    /// Gives a program that lists its limits a register, cards, and a rule that requires the holder's own site.
+    pub(super) fn tie_to_sites(&mut self) -> Checked {
+        if !self.begin_eighth() {
+            return Ok(());
+        }
+        let program = self.any_program();
+        let mut scheme = self.scheme(program).clone();
+        // The limits stay, because a longer window would reach erased sums, and leave little that can be compared.
+        let Some(mut rule) = scheme.open_rule(i64::MAX).cloned() else {
+            return Ok(());
+        };
+        if rule.is_plain {
+            return Ok(());
+        }
+        (scheme.classes, scheme.has_cards) = (scheme.classes.max(2), true);
+        (rule.number, rule.from_ms) = (self.new_request(), self.any_start_ms(&scheme));
+        rule.own_site = Some(self.any_own_site(&scheme));
+        scheme.rules.push(rule);
+        self.change_to(program, scheme, false)
     }
 
     /// Begins a program, ends the oldest one, or removes it.
@@ -265,7 +286,18 @@ impl World {
             is_plain,
             only_pharmacies: self.chance(0.08),
             largest_sale: self.random.random_range(8..30),
+            own_site: (self.draws_eighth && !is_plain && self.chance(0.5))
+                .then(|| self.any_own_site(scheme)),
             limits,
+        }
+    }
+
+    fn any_own_site(&mut self, scheme: &Scheme) -> OwnSite {
+        let count = if self.chance(0.3) { scheme.classes } else { 0 };
+        OwnSite {
+            classes: (0..=scheme.classes).sample(&mut self.random, count),
+            exempts_pharmacies: self.chance(0.25),
+            exempts_exceptions: scheme.has_exception && self.chance(0.5),
         }
     }
 

@@ -10,12 +10,12 @@ use quorate_proto::{
 };
 use rand::{RngExt as _, seq::IteratorRandom as _};
 
-use super::{HOLDERS, World};
+use super::{HOLDERS, SITES, World};
 use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, Entitlement, Kind, OTHER, RowChange},
+    model::{DAY_MS, Entitlement, Given, Kind, OTHER, Permit, RowChange},
     translate::{self, program_id},
 };
 
@@ -139,16 +139,27 @@ impl World {
             program: program_id(who.0),
         };
         self.note(|| format!("block the card of {who:?}"));
-        let home = self.cluster.home(who.1);
-        if let Some(loss) = self.loss.as_mut().filter(|it| it.shards.contains(&home)) {
-            loss.blocks.push((who, command));
-        }
+        self.note_block(who, CommandBody::BlockCards(command));
         let outcome = self
             .cluster
             .write_about(who, CommandBody::BlockCards(command))?;
         RowOutcome::try_from(outcome)
             .map(drop)
             .map_err(Failure::unexpected)
+    }
+
+    /// Keeps the command that has blocked the holder's last card, if a repair is going to lose it.
+    pub(super) fn note_block(&mut self, who: Who, command: CommandBody) {
+        let (home, citizen) = (self.cluster.home(who.1), self.cluster.key(who.1));
+        let below_serial = self.holder(who).card_serial_at(i64::MAX);
+        if let Some(loss) = self.loss.as_mut().filter(|it| it.shards.contains(&home)) {
+            let block = BlockCards {
+                citizen,
+                program: program_id(who.0),
+                below_serial,
+            };
+            loss.blocks.push((who, block, command));
+        }
     }
 
     /// Returns what the ledger says of the row.
@@ -190,27 +201,30 @@ impl World {
         source: Source,
     ) -> Checked {
         let stored = self.holder_mut(who).entitlement_at(i64::MAX);
+        let is_older_call = matches!(source, Source::File(_) | Source::Correction);
+        if is_older_call {
+            // It would keep the site of a lapsed row, unless that is erased.
+            if self.may_be_erased(who) && stored.seen_from(self.today()).site.is_some() {
+                return Ok(());
+            }
+            (entitlement.site, entitlement.next) = (None, None);
+        }
         let change = self.send_row(who, entitlement, source)?;
         self.note(|| format!("row of {who:?} {entitlement:?}, {source:?}: {change:?}"));
 
-        // The calls of earlier releases cannot remove a first day.
-        if matches!(source, Source::File(_) | Source::Correction)
-            && entitlement.class == stored.class
-        {
-            entitlement.first_day = entitlement.first_day.or(stored.first_day);
+        let dated_ms = match source {
+            Source::File(at_ms) | Source::OrderedCorrection(at_ms) => at_ms,
+            Source::Numbered(stamp) => stamp.dated_ms,
+            Source::Correction => self.now_ms(),
+        };
+        if is_older_call {
+            entitlement = entitlement.stated_over(stored, self.model.zone.day(dated_ms));
         }
         let sent = RowChange {
-            dated_ms: match source {
-                Source::File(at_ms) | Source::OrderedCorrection(at_ms) => at_ms,
-                Source::Numbered(stamp) => stamp.dated_ms,
-                Source::Correction => self.now_ms(),
-            },
+            dated_ms,
             entitlement,
         };
-        let (holder, erasable_ms) = (
-            self.holder(who),
-            self.model.programs[who.0].erasable_before_ms,
-        );
+        let holder = self.holder(who);
         let is_outdated = match source {
             Source::OrderedCorrection(_) => sent.dated_ms <= holder.row_dated_ms,
             _ => sent.dated_ms < holder.row_dated_ms,
@@ -219,8 +233,7 @@ impl World {
         let is_known_cut = holder.rows_sent.contains(&sent)
             && entitlement.last_day() > stored.last_day()
             && !holder.has_early_row;
-        let may_be_erased =
-            holder.has_lapsed((erasable_ms, self.model.zone.day(erasable_ms) + 1)) && !is_known_cut;
+        let may_be_erased = self.may_be_erased(who) && !is_known_cut;
         let is_taken = matches!(
             change,
             register::RowChange::Added | register::RowChange::Replaced
@@ -249,6 +262,9 @@ impl World {
             Source::Numbered(stamp) if self.is_eighth() => Some(stamp.begun_ms),
             _ => None,
         };
+        let cuts = !is_early
+            && stored.last_day() >= self.today()
+            && entitlement.last_day() < stored.last_day();
         let holder = self.holder_mut(who);
         // A file without a number that repeats the row and its date adds nothing, so an undo still takes that row back.
         let is_echo =
@@ -271,9 +287,17 @@ impl World {
         holder.rows_sent.push(sent);
         if is_taken || !(is_outdated || is_echo) {
             holder.rows.push((sent, import));
+            holder.was_cut |= cuts;
             holder.row_dated_ms = holder.row_dated_ms.max(sent.dated_ms);
         }
         Ok(())
+    }
+
+    /// Whether the holder's row has lapsed so long ago that its values may be erased.
+    pub(super) fn may_be_erased(&self, who: Who) -> bool {
+        let erasable_ms = self.model.programs[who.0].erasable_before_ms;
+        self.holder(who)
+            .has_lapsed((erasable_ms, self.model.zone.day(erasable_ms) + 1))
     }
 
     fn new_file(&mut self, program: usize) -> File {
@@ -310,15 +334,51 @@ impl World {
         let first_day = (self.cluster.is_sixth() && self.chance(0.2))
             .then(|| today + self.random.random_range(-10..20))
             .filter(|first| until.is_none_or(|(last, _)| *first <= last));
-        Entitlement {
+        let mut row = Entitlement {
             class,
-            members: if self.chance(0.5) {
-                1
-            } else {
-                self.random.random_range(2..=5)
-            },
+            members: self.any_members(),
             until,
             first_day,
+            ..Entitlement::NONE
+        };
+        if self.draws_eighth {
+            row.site = self.any_own_site_of_row();
+            row.next = self
+                .chance(0.35)
+                .then(|| self.any_next_permit(classes, row));
         }
+        row
+    }
+
+    /// It follows the row's permit at once or after a gap, or begins inside it.
+    fn any_next_permit(&mut self, classes: usize, row: Entitlement) -> Permit {
+        let first_day = match row.until {
+            Some((last, _)) if self.chance(0.5) => last + 1,
+            _ => self.today() + self.random.random_range(-10..60),
+        };
+        let first_day = first_day.max(row.first_day.map_or(first_day, |it| it + 1));
+        Permit {
+            first_day,
+            last_day: self
+                .chance(0.6)
+                .then(|| first_day + self.random.random_range(0..60)),
+            given: Given {
+                class: self.random.random_range(0..=classes),
+                members: self.any_members(),
+                site: self.any_own_site_of_row(),
+            },
+        }
+    }
+
+    fn any_members(&mut self) -> u16 {
+        if self.chance(0.5) {
+            1
+        } else {
+            self.random.random_range(2..=5)
+        }
+    }
+
+    fn any_own_site_of_row(&mut self) -> Option<usize> {
+        self.chance(0.6).then(|| self.random.random_range(0..SITES))
     }
 }

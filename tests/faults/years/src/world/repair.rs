@@ -40,8 +40,8 @@ pub(super) struct Loss {
     /// The holders who will lose something, as they were before.
     pub(super) holders: BTreeMap<Who, Holder>,
     pub(super) changed_programs: Vec<usize>,
-    /// The blocks of cards among the lost writes.
-    pub(super) blocks: Vec<(Who, BlockCards)>,
+    /// The blocks of cards among the lost writes, each with the command of an operator or a portal that made it.
+    pub(super) blocks: Vec<(Who, BlockCards, CommandBody)>,
     /// Records that have left the shard with sales that the shard will forget: the program, and the holder before and after those.
     entangled: Vec<(usize, [Holder; 2])>,
     /// A slip under the previous pepper was kept or decided, and is in two shards. The model cannot lose half of that.
@@ -205,15 +205,15 @@ impl World {
     /// Applies a program's lost blocks to the older copy, at its time. Only a pepper or a program that the copy lacks may
     /// prevent one.
     fn block_again(&mut self, loss: &mut Loss, program: usize) -> Checked {
-        let blocks = loss.blocks.iter().filter(|(who, _)| who.0 == program);
+        let blocks = loss.blocks.iter().filter(|(who, ..)| who.0 == program);
         let (mut distrust, mut done) = (Distrust::default(), Reapplied::default());
-        for (_, block) in blocks.clone() {
-            distrust.note_command(&CommandBody::BlockCards(*block), self.now_ms());
+        for (.., command) in blocks.clone() {
+            distrust.note_command(command, self.now_ms());
         }
         let facts = ledger::facts(&loss.copy, loss.shards[0]).map_err(failed)?;
         let writes = distrust.apply(&loss.copy, loss.shards[0], &mut done);
         write(&mut loss.copy, writes.map_err(failed)?);
-        for (who, block) in blocks {
+        for (who, block, _) in blocks {
             let is_refused = done.blocks_refused.contains(&pseudonym(&block.citizen));
             let may_be_refused =
                 self.cluster.previous_key(who.1).is_some() || who.0 >= loss.program_count;

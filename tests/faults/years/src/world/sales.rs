@@ -64,8 +64,14 @@ impl World {
         });
         let lines: Vec<Line> = lines.collect();
         let valid_serial = self.holder(who).card_serial_at(i64::MAX);
+        let own_site = self
+            .holder(who)
+            .entitlement_at(i64::MAX)
+            .on(self.today())
+            .site;
+        let own_site = own_site.filter(|_| self.chance(0.7));
         Request {
-            site: self.random.random_range(0..SITES),
+            site: own_site.unwrap_or_else(|| self.random.random_range(0..SITES)),
             or_less: takes_lines && lines.len() == 1 && self.chance(0.35),
             has_exception: scheme.has_exception && self.chance(0.06),
             card_serial: (scheme.has_cards && self.chance(0.5))
@@ -108,6 +114,9 @@ impl World {
         });
         self.compare(who, &request, Some(&verdict), true)?;
         let at_ms = verdict.decided_at_ms;
+        if denied == Some(Denial::NotOwnSite) {
+            self.happen("denials at other sites");
+        }
         if let Some(reason) = denied {
             self.holder_mut(who).denials.push(Denied {
                 number,

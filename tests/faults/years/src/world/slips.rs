@@ -14,7 +14,7 @@ use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, HOUR_MS, Line, RETENTION_MS, Request, Slip},
+    model::{DAY_MS, Denial, HOUR_MS, Line, RETENTION_MS, Request, Slip},
     translate::{self, request_id},
 };
 
@@ -247,6 +247,9 @@ impl World {
             .model
             .judge(who, self.now_ms())
             .irregularity(&slip.request, slip.sold_ms);
+        if sale.flag.irregularity == Some(Denial::NotOwnSite) {
+            self.happen("slips from other sites");
+        }
         self.holder_mut(who)
             .denials
             .retain(|it| it.number != slip.number);

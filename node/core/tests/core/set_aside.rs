@@ -59,6 +59,28 @@ fn seventh() -> RecordName {
 }
 
 #[test]
+fn a_rebuild_keeps_the_order_of_sales_of_one_instant() {
+    for (version, is_kept) in [
+        (ClusterVersion::SEVENTH, false),
+        (ClusterVersion::EIGHTH, true),
+    ] {
+        use_version(version);
+        let mut shard = Shard::extended();
+        shard.apply(crate::extended::register(7, "small", 1));
+        for id in (1..=200).rev() {
+            shard.apply(rice(7, 1).sale(id));
+        }
+        shard.damage(7);
+        shard.apply(rice(7, 1).sale(903));
+        shard.rebuild();
+        let verdict = shard.decide(rice(7, 1).sale(904));
+        let is_listed = |id| verdict.sales.iter().any(|it| it.request_id == request(id));
+        // With that sale and the two of `damage`, these are the last 128.
+        assert_eq!((1..=125).all(is_listed), is_kept);
+    }
+}
+
+#[test]
 fn the_other_sales_of_the_same_entry_are_recorded_once() {
     let mut shard = Shard::extended();
     shard.apply(crate::extended::register(8, "small", 1));

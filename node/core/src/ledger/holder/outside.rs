@@ -343,6 +343,11 @@ impl Outside {
         }
     }
 
+    /// The indexed sales, in the order in which they were recorded.
+    pub(super) fn last_sales(&self) -> Vec<RequestId> {
+        self.sales.iter().map(|it| it.request_id).collect()
+    }
+
     fn write_sales(
         &mut self,
         overlay: &mut Overlay<'_>,

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_proto::ids::RequestId;
+
 use super::{
     account::{self, Account},
     outside::{self, Outside},
@@ -12,6 +14,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
+        facts::ShardFacts,
         legacy,
         rows::{self, KnownProgram},
         rules::usage::Usage,
@@ -27,7 +30,7 @@ pub(super) fn convert(
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
     if account.record.older.take().is_some() {
-        take_all_sales(state, account)?;
+        take_all_sales(state, account, &[])?;
     }
     account.record.usage = Some(count(account, known)?);
     Ok(())
@@ -36,15 +39,20 @@ pub(super) fn convert(
 /// Restores the invariants of any record. No sum falls, because it may contain erased sales: a rebuild never gives a second ration.
 pub(crate) fn rebuild(
     state: &dyn StateReader,
+    facts: &ShardFacts,
     account: &mut Account,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
-    take_all(state, account)?;
+    take_all(state, facts, account)?;
     raise_sums(account, known)
 }
 
 /// Takes all entries that have rows of their own back into the record. None may have been taken before.
-pub(super) fn take_all(state: &dyn StateReader, account: &mut Account) -> Result<(), CoreError> {
+pub(super) fn take_all(
+    state: &dyn StateReader,
+    facts: &ShardFacts,
+    account: &mut Account,
+) -> Result<(), CoreError> {
     let range = keys::unsold_requests(&account.key);
     let requests = rows::read(state, &range, usize::MAX, |key, _| {
         Ok(keys::request_of_own_row(key))
@@ -52,13 +60,15 @@ pub(super) fn take_all(state: &dyn StateReader, account: &mut Account) -> Result
     let record = &mut account.record;
     record.denials.sort_by_key(|denial| denial.decided_at_ms);
     record.older = None;
+    let indexed = record.outside.take().filter(|_| facts.rebuilds_in_order());
+    let order = indexed.map(|it| it.last_sales()).unwrap_or_default();
     let mut outside = Box::<Outside>::default();
     outside.request_rows = requests.len() as u64;
     record.outside = Some(outside);
     for id in requests.into_iter().flatten() {
         outside::take_request(state, account, id)?;
     }
-    take_all_sales(state, account)
+    take_all_sales(state, account, &order)
 }
 
 /// Makes the sums of a record at least those of its sales.
@@ -72,11 +82,18 @@ pub(super) fn raise_sums(account: &mut Account, known: &KnownProgram) -> Result<
     Ok(())
 }
 
-fn take_all_sales(state: &dyn StateReader, account: &mut Account) -> Result<(), CoreError> {
+/// `order`: the last of those with rows of their own, as they were recorded.
+fn take_all_sales(
+    state: &dyn StateReader,
+    account: &mut Account,
+    order: &[RequestId],
+) -> Result<(), CoreError> {
     let mut sales = rows::older_sales(state, &account.key)?;
     account.record.outside.get_or_insert_default().sale_rows = sales.len() as u64;
     let stamps = sales.iter().map(|it| (it.request_id, it.recorded_at_ms));
     account.taken.sales.extend(stamps);
+    // The rows are sorted by request id, and sales of one batch share their stamp.
+    sales.sort_by_cached_key(|sale| order.iter().position(|it| *it == sale.request_id));
     sales.append(&mut account.record.sales);
     sales.sort_by_key(|sale| sale.recorded_at_ms);
     account.record.sales = sales;

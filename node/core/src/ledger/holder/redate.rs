@@ -45,7 +45,7 @@ pub(super) fn redate(
         return Ok(());
     }
 
-    rebuild::take_all(state, account)?;
+    rebuild::take_all(state, facts, account)?;
     let (record, now_ms) = (&mut account.record, account.now_ms);
     let all: BTreeSet<i64> = stamps(record).map(|it| *it).collect();
     let (right, wrong): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| *it <= now_ms);

@@ -56,7 +56,7 @@ pub(crate) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outc
     if record.set_aside_ms.take().is_some() {
         step.overlay.delete(keys::set_aside(&key));
         let mut account = step.account_of(key, record, &known);
-        rebuild::rebuild(&*step.overlay, &mut account, &known)?;
+        rebuild::rebuild(&*step.overlay, &step.facts, &mut account, &known)?;
         step.store_account(account, &known)?;
     }
     Ok(Outcome::Done)

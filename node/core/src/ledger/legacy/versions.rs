@@ -34,6 +34,12 @@ impl ShardFacts {
         self.version >= ClusterVersion::EIGHTH
     }
 
+    /// Whether sales of one instant keep their order when a record is rebuilt or dated back. Versions before 8 sort those that
+    /// have rows of their own by request id.
+    pub(crate) fn rebuilds_in_order(&self) -> bool {
+        self.version >= ClusterVersion::EIGHTH
+    }
+
     /// Whether a program may lack rules that it had before, and that stored sales still name. Versions before 2 ignore such a
     /// program, and refuse a copied row that names an unknown rule, at which their builds would stop.
     pub(crate) fn allows_dropped_rules(&self) -> bool {

@@ -9,9 +9,11 @@ use quorate_gateway_access::{
     errors,
 };
 use quorate_gateway_api::{
-    cards::{copy, ensure_issuable},
     parse,
-    service::Shared,
+    service::{
+        Shared,
+        cards::{copy, ensure_issuable},
+    },
 };
 use quorate_link::ClearId;
 use quorate_proto::{

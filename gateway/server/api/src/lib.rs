@@ -7,7 +7,6 @@
 
 pub mod answers;
 pub mod card_serial;
-pub mod cards;
 pub mod limits;
 pub mod parse;
 mod rule_periods;

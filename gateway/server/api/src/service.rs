@@ -1,5 +1,6 @@
 //! What terminals and connected systems call, and the state that the operators' API shares with them.
 
+pub mod cards;
 pub mod enrollment;
 mod feed;
 pub mod holders;

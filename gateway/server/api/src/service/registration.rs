@@ -24,10 +24,9 @@ use quorate_proto::{
 };
 use tonic::{Request, Response, Status};
 
-use super::{Services, Shared};
+use super::{Services, Shared, cards};
 use crate::{
     card_serial::{KnownCards, may_have_lost_blocks},
-    cards,
     parse::{self, dates},
 };
 

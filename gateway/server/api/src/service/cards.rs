@@ -5,7 +5,7 @@ use quorate_link::ClearId;
 use quorate_proto::{program::Program, status::ErrorReason};
 use tonic::Status;
 
-use crate::service::Shared;
+use super::Shared;
 
 /// Fails unless this gateway can issue cards of this program.
 pub fn ensure_issuable(shared: &Shared, program: &Program) -> Result<(), Status> {

@@ -148,7 +148,7 @@ test-terminals: deps ## play hundreds of random scenarios at the three terminals
 	@QUORATE_TERMINALS=full RUST_TEST_THREADS=1 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster scenarios::
 
 .PHONY: test-locales
-test-locales: $(if $(PROGRAM),,build) ## read tables that LibreOffice, which must be installed, saves in ten locales; LOCALES_FLAGS=--help
+test-locales: $(if $(PROGRAM),,build) ## exchange tables and statements with LibreOffice, which must be installed, in ten locales; LOCALES_FLAGS=--help
 	@python3 -B tests/deploy/tables/locales.py $(or $(PROGRAM),$(QUORATE)) $(LOCALES_FLAGS)
 
 .PHONY: test-browsers

@@ -50,6 +50,7 @@ mod register;
 mod repair;
 mod replacement;
 mod replay;
+mod reports;
 mod resend;
 mod rotation;
 mod rules;

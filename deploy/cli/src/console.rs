@@ -17,6 +17,7 @@ mod sites;
 mod staff;
 mod statements;
 mod unsettled;
+mod workbook;
 
 use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 
@@ -35,12 +36,18 @@ use quorate_common::{
 };
 use quorate_console::page::{Calls, Console};
 use quorate_link::{Env, Role, Staff, TlsMaterial, certs::Certificate};
+use quorate_proto::time::parse_date;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use audit_log::AuditLog;
 use overview::Recent;
+
+use crate::{
+    erased::{self, Erased, Source},
+    rows::RowFormat,
+};
 
 #[derive(Args, Debug)]
 pub(crate) struct ConsoleArgs {
@@ -195,10 +202,13 @@ impl Desk {
             "ListQuietTills" => return self.call(request, AdminClient::list_quiet_tills).await,
             "holder" => return self.holder(request).await,
             "awaiting" => return self.awaiting().await,
-            "report" => return self.report(request).await,
+            "report" => return self.report(request, RowFormat::Csv).await,
+            "report-workbook" => return self.report(request, RowFormat::Xlsx).await,
             "statements" => return self.statements(request).await,
             "site-statement" => return self.site_statement(request).await,
-            "help-desk-report" => return self.help_desk_report(request).await,
+            "statements-workbook" => return self.statements_workbook(request).await,
+            "help-desk-report" => return self.help_desk_report(request, RowFormat::Csv).await,
+            "help-desk-workbook" => return self.help_desk_report(request, RowFormat::Xlsx).await,
             "programs" => return self.programs().await,
             "program-text" => return self.program_text(&request).await,
             "decode-program" => return programs::decode(request),
@@ -251,6 +261,17 @@ impl Desk {
             }
             _ => Err(Failure::usage(format!("there is no method {method:?}"))),
         }
+    }
+
+    /// What is erased of a report from this date on. An empty one stands for the beginning.
+    async fn erased(&self, source: Source, first_date: &str) -> Result<Option<Erased>, Failure> {
+        erased::find(
+            source,
+            parse_date(first_date),
+            &self.operator,
+            &self.context,
+        )
+        .await
     }
 
     /// Calls a method of the contract that changes nothing.

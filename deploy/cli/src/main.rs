@@ -11,6 +11,7 @@ mod cli;
 mod console;
 mod counter;
 mod doctor;
+mod erased;
 mod help;
 mod language;
 mod manual;

@@ -1,10 +1,13 @@
-//! Prints long results row by row: as a table, as CSV, or as one JSON array.
+//! Prints long results row by row: as a table, a workbook, CSV, or one JSON array.
 //!
-//! Invariant: an incomplete report is recognisable. Its JSON array is not closed, and the exit code is not 0.
+//! Invariant: an incomplete report is recognisable. Its JSON array is not closed, its workbook cannot be opened, and the exit code is not 0.
 
-use std::io::{self, Write};
+use std::{
+    collections::BTreeSet,
+    io::{self, Write},
+};
 
-use jiff::tz::TimeZone;
+use jiff::{civil::Date, tz::TimeZone};
 use prost::Name;
 use quorate_common::{
     exit::Failure,
@@ -12,16 +15,23 @@ use quorate_common::{
         json,
         output::{Output, Painter, Style},
         spreadsheet,
+        workbook::{self, Workbook},
     },
 };
 use unicode_width::UnicodeWidthStr as _;
+
+use crate::erased::Erased;
+
+pub(crate) use quorate_common::ui::workbook::Kind;
 
 /// How rows are printed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum RowFormat {
     /// For people
     Table,
-    /// For spreadsheets; a file begins with a byte order mark, a pipe does not
+    /// For spreadsheets: a workbook, to be saved with `> FILE.xlsx`
+    Xlsx,
+    /// For programs, with a decimal point; a file begins with a byte order mark, a pipe does not
     Csv,
     /// For programs: one JSON array
     Json,
@@ -46,6 +56,9 @@ pub(crate) trait Row: Name {
     /// The header of the CSV, separated by commas. Scripts depend on the names.
     fn csv_header() -> String;
 
+    /// What a column of the CSV is in a workbook. Codes are text, even if they consist of digits.
+    fn kind(column: &str) -> Kind;
+
     /// One value for each of [`Self::COLUMNS`].
     fn cells(&self, zone: &TimeZone) -> Vec<String>;
 
@@ -60,6 +73,11 @@ pub(crate) trait Row: Name {
     /// A line below the row of a [detailed](Rows::detailed) table; empty: none.
     fn note(&self) -> String {
         String::new()
+    }
+
+    /// What the reader must know before using the row. Each text is shown once, after all rows.
+    fn warnings(&self) -> Vec<String> {
+        Vec::new()
     }
 }
 
@@ -90,6 +108,9 @@ pub(crate) struct Rows<W: Write> {
     subject: Option<(&'static str, String)>,
     /// The names of further columns of the CSV.
     details: Vec<String>,
+    /// The first complete day, if the report begins earlier.
+    complete_from: Option<Date>,
+    warnings: Warnings,
     printed: usize,
     /// The reader has closed the pipe.
     closed: bool,
@@ -97,51 +118,85 @@ pub(crate) struct Rows<W: Write> {
 
 enum Layout<W: Write> {
     Table(W),
+    Workbook(Box<Workbook<W>>),
     Csv(Box<csv::Writer<W>>),
     Json(W),
 }
 
+/// What has no place in the rows. A workbook has it on a sheet of its own.
+#[derive(Default)]
+struct Warnings {
+    texts: BTreeSet<String>,
+    are_logged: bool,
+}
+
+impl Drop for Warnings {
+    /// They also apply to the rows of a report that was cut short.
+    fn drop(&mut self) {
+        if self.are_logged {
+            self.texts.iter().for_each(|it| tracing::warn!("{it}"));
+        }
+    }
+}
+
 impl Rows<io::Stdout> {
-    /// Without `format`, the common option `--output` decides.
-    pub(crate) fn to_stdout(output: Output, format: Option<RowFormat>, zone: &TimeZone) -> Self {
+    /// Without `format`, the common option `--output` decides. Warnings go to the log.
+    pub(crate) fn to_stdout(
+        output: Output,
+        format: Option<RowFormat>,
+        zone: &TimeZone,
+    ) -> Result<Self, Failure> {
         let format = format.unwrap_or(match output.is_json() {
             true => RowFormat::Json,
             false => RowFormat::Table,
         });
-        if format == RowFormat::Csv {
+        match format {
+            RowFormat::Xlsx => workbook::refuse_screen()?,
             // An error returns with the first row.
-            let _failed = io::stdout().write_all(spreadsheet::mark().as_bytes());
+            RowFormat::Csv => drop(io::stdout().write_all(spreadsheet::mark().as_bytes())),
+            RowFormat::Table | RowFormat::Json => {}
         }
-        Rows::new(io::stdout(), format, output.painter(), zone)
+        let mut rows = Rows::new(io::stdout(), format, output.painter(), zone);
+        rows.warnings.are_logged = true;
+        Ok(rows)
     }
 }
 
 impl Rows<Vec<u8>> {
-    /// For a CSV file that a person will open.
-    pub(crate) fn csv_file(output: Output, zone: &TimeZone) -> Self {
-        let start = spreadsheet::BYTE_ORDER_MARK.into();
-        Rows::new(start, RowFormat::Csv, output.painter(), zone)
+    /// For a file that a person will open.
+    pub(crate) fn to_file(output: Output, format: RowFormat, zone: &TimeZone) -> Self {
+        let mut start = Vec::new();
+        if format == RowFormat::Csv {
+            start.extend(spreadsheet::BYTE_ORDER_MARK.bytes());
+        }
+        Rows::new(start, format, output.painter(), zone)
     }
 
-    /// The whole output for these rows.
-    pub(crate) fn text<R: Row>(mut self, rows: &[R]) -> Result<String, Failure> {
+    /// The whole file for these rows.
+    pub(crate) fn bytes<R: Row>(mut self, rows: &[R]) -> Result<Vec<u8>, Failure> {
         for row in rows {
             self.print(row)?;
         }
         self.end::<R>("")?;
-        let bytes = match &self.layout {
+        Ok(match self.layout {
             Layout::Table(bytes) | Layout::Json(bytes) => bytes,
-            Layout::Csv(writer) => writer.get_ref(),
-        };
-        Ok(String::from_utf8_lossy(bytes).into_owned())
+            Layout::Workbook(book) => book.into_inner(),
+            Layout::Csv(writer) => writer.get_ref().clone(),
+        })
+    }
+
+    /// The same for a format that is text.
+    pub(crate) fn text<R: Row>(self, rows: &[R]) -> Result<String, Failure> {
+        Ok(String::from_utf8_lossy(&self.bytes(rows)?).into_owned())
     }
 }
 
-impl<W: Write> Rows<W> {
+impl<W: Write + Send + 'static> Rows<W> {
     fn new(writer: W, format: RowFormat, painter: Painter, zone: &TimeZone) -> Self {
         Self {
             layout: match format {
                 RowFormat::Table => Layout::Table(writer),
+                RowFormat::Xlsx => Layout::Workbook(Box::new(Workbook::new(writer))),
                 RowFormat::Csv => Layout::Csv(Box::new(csv::Writer::from_writer(writer))),
                 RowFormat::Json => Layout::Json(writer),
             },
@@ -149,6 +204,8 @@ impl<W: Write> Rows<W> {
             painter,
             subject: None,
             details: Vec::new(),
+            complete_from: None,
+            warnings: Warnings::default(),
             printed: 0,
             closed: false,
         }
@@ -165,11 +222,32 @@ impl<W: Write> Rows<W> {
         Self { details, ..self }
     }
 
+    /// Says that the report covers erased days: in a warning, in a field of each JSON object, and in place of an empty table.
+    pub(crate) fn lacking(mut self, erased: Option<&Erased>) -> Self {
+        self.complete_from = erased.map(|it| it.complete_from);
+        self.warnings.texts.extend(erased.map(Erased::to_string));
+        self
+    }
+
     /// Prints a row, and the header before the first one. False: the reader has closed the pipe.
     pub(crate) fn print<R: Row>(&mut self, row: &R) -> Result<bool, Failure> {
+        if self.printed == 0 {
+            self.begin::<R>()?;
+        }
+        if self.closed {
+            return Ok(false);
+        }
         let first = self.printed == 0;
         self.printed += 1;
+        self.warnings.texts.extend(row.warnings());
         let subject = self.subject.as_ref();
+        let fields = || {
+            let mut fields = row.csv(&self.zone);
+            fields.extend(subject.map(|(_, value)| value.clone()));
+            fields.extend(self.details.iter().map(|column| row.detail(column)));
+            fields.extend(R::APPENDED.iter().map(|column| row.detail(column)));
+            fields
+        };
         let written = match &mut self.layout {
             Layout::Table(writer) => {
                 let title =
@@ -183,13 +261,19 @@ impl<W: Write> Rows<W> {
                 let note = note.map_or_else(String::new, |note| format!("\n  {note}"));
                 writeln!(writer, "{head}{}{note}", line(R::COLUMNS, &cells))
             }
+            Layout::Workbook(book) => book.row(&fields()),
             Layout::Csv(writer) => {
-                write_csv(writer, row, first, subject, &self.details, &self.zone)
+                let fields = fields().into_iter();
+                let fields = fields.map(|text| spreadsheet::field(&text).into_owned());
+                writer.write_record(fields).map_err(cause)
             }
             Layout::Json(writer) => {
                 let before = if first { "[" } else { ",\n" };
                 let mut object = json::text(row);
-                if let Some((name, value)) = subject {
+                let complete = self
+                    .complete_from
+                    .map(|it| ("complete_from", it.to_string()));
+                for (name, value) in subject.into_iter().chain(&complete) {
                     let field = format!(",\"{name}\":{}", serde_json::json!(value));
                     object.insert_str(object.len() - "}".len(), &field);
                 }
@@ -204,6 +288,8 @@ impl<W: Write> Rows<W> {
     pub(crate) fn flush(&mut self) -> Result<(), Failure> {
         let flushed = match &mut self.layout {
             Layout::Table(writer) | Layout::Json(writer) => writer.flush(),
+            // A part of it is of no use.
+            Layout::Workbook(_) => Ok(()),
             Layout::Csv(writer) => writer.flush(),
         };
         self.judge(flushed)
@@ -212,17 +298,43 @@ impl<W: Write> Rows<W> {
     /// Ends the output. `nothing` replaces a table without rows.
     pub(crate) fn end<R: Row>(&mut self, nothing: &str) -> Result<(), Failure> {
         let empty = self.printed == 0;
+        if empty && !self.closed {
+            self.begin::<R>()?;
+        }
+        if self.closed {
+            return Ok(());
+        }
         let written = match &mut self.layout {
-            Layout::Table(writer) if empty => writeln!(writer, "{nothing}"),
-            Layout::Table(_) => Ok(()),
-            Layout::Csv(writer) if empty => {
-                write_csv_header::<R, W>(writer, self.subject.as_ref(), &self.details)
-            }
-            Layout::Csv(_) => Ok(()),
+            Layout::Table(writer) if empty => match self.complete_from {
+                None => writeln!(writer, "{nothing}"),
+                Some(day) => writeln!(
+                    writer,
+                    "there are no rows, but those before {day} may have been erased"
+                ),
+            },
+            Layout::Table(_) | Layout::Csv(_) => Ok(()),
+            Layout::Workbook(book) => book.finish(self.warnings.texts.iter().cloned()),
             Layout::Json(writer) => writeln!(writer, "{}", if empty { "[]" } else { "]" }),
         };
         self.judge(written)?;
         self.flush()
+    }
+
+    /// Writes the header of the formats that have one even without rows.
+    fn begin<R: Row>(&mut self) -> Result<(), Failure> {
+        let header = R::csv_header();
+        let subject = self.subject.as_ref().map(|(name, _)| *name);
+        let names = header.split(',').chain(subject);
+        let names = names.chain(self.details.iter().map(String::as_str));
+        let names = names.chain(R::APPENDED.iter().copied());
+        let written = match &mut self.layout {
+            Layout::Table(_) | Layout::Json(_) => Ok(()),
+            Layout::Workbook(book) => {
+                book.header(names.map(|it| (it.to_owned(), R::kind(it))).collect())
+            }
+            Layout::Csv(writer) => writer.write_record(names).map_err(cause),
+        };
+        self.judge(written)
     }
 
     fn judge(&mut self, written: io::Result<()>) -> Result<(), Failure> {
@@ -235,39 +347,6 @@ impl<W: Write> Rows<W> {
             Err(error) => Err(Failure::unexpected(format!("cannot print: {error}"))),
         }
     }
-}
-
-fn write_csv<R: Row, W: Write>(
-    writer: &mut csv::Writer<W>,
-    row: &R,
-    first: bool,
-    subject: Option<&(&str, String)>,
-    details: &[String],
-    zone: &TimeZone,
-) -> io::Result<()> {
-    if first {
-        write_csv_header::<R, W>(writer, subject, details)?;
-    }
-    let mut fields = row.csv(zone);
-    fields.extend(subject.map(|(_, value)| value.clone()));
-    fields.extend(details.iter().map(|column| row.detail(column)));
-    fields.extend(R::APPENDED.iter().map(|column| row.detail(column)));
-    let fields = fields
-        .iter()
-        .map(|text| spreadsheet::field(text).into_owned());
-    writer.write_record(fields).map_err(cause)
-}
-
-fn write_csv_header<R: Row, W: Write>(
-    writer: &mut csv::Writer<W>,
-    subject: Option<&(&str, String)>,
-    details: &[String],
-) -> io::Result<()> {
-    let header = R::csv_header();
-    let names = header.split(',').chain(subject.map(|(name, _)| *name));
-    let names = names.chain(details.iter().map(String::as_str));
-    let names = names.chain(R::APPENDED.iter().copied());
-    writer.write_record(names).map_err(cause)
 }
 
 /// The error itself: the library's conversion hides which kind it is.
@@ -300,6 +379,7 @@ fn line(columns: &[Column], cells: &[String]) -> String {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+    use clap::ValueEnum as _;
     use quorate_common::ui::output::Format;
     use quorate_proto::admin::DenialCount;
 
@@ -310,6 +390,10 @@ mod tests {
 
         fn csv_header() -> String {
             "reason,count".to_owned()
+        }
+
+        fn kind(_: &str) -> Kind {
+            Kind::Text
         }
 
         fn cells(&self, _: &TimeZone) -> Vec<String> {
@@ -330,8 +414,8 @@ mod tests {
 
     fn printed(format: RowFormat, rows: &[DenialCount], ended: bool) -> String {
         let painter = Output::new(Format::Table, true).painter();
-        let mut bytes = Vec::new();
-        let mut out = Rows::new(&mut bytes, format, painter, &TimeZone::UTC);
+        let (mut reader, writer) = io::pipe().unwrap();
+        let mut out = Rows::new(writer, format, painter, &TimeZone::UTC);
         for row in rows {
             assert!(out.print(row).unwrap());
         }
@@ -340,7 +424,7 @@ mod tests {
             false => out.flush().unwrap(),
         }
         drop(out);
-        String::from_utf8(bytes).unwrap()
+        io::read_to_string(&mut reader).unwrap()
     }
 
     #[test]
@@ -395,12 +479,13 @@ mod tests {
 
     #[test]
     fn a_closed_pipe_is_no_failure() {
-        for format in [RowFormat::Table, RowFormat::Csv, RowFormat::Json] {
+        for &format in RowFormat::value_variants() {
             let painter = Output::new(Format::Table, true).painter();
             let mut out = Rows::new(Gone, format, painter, &TimeZone::UTC);
             // The writer of CSV has a buffer.
             let more = (0..10_000).all(|_| out.print(&two()[0]).unwrap());
             assert!(!more, "{format:?}");
+            out.end::<DenialCount>("").unwrap();
         }
     }
 }

@@ -1,16 +1,14 @@
 //! Statements, as `quorate admin report sites` and `quorate stock statement` ask for them and print them.
 
-use std::collections::BTreeSet;
-
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
-use quorate_common::{context::CliContext, ui::time::parse_date};
+use quorate_common::{context::CliContext, exit::Failure, ui::time::parse_date};
 use quorate_proto::{
     ids::ProgramId,
     v1::{GetStatementRequest, StatementLine},
 };
 
-use crate::rows::{Column, Row, RowFormat, Rows, number, text};
+use crate::rows::{Column, Kind, Row, RowFormat, Rows, number, text};
 
 /// The days and the products of a statement.
 #[derive(Args, Debug)]
@@ -60,36 +58,8 @@ impl StatementArgs {
         }
     }
 
-    pub(crate) fn output(&self, context: &CliContext) -> Rows<std::io::Stdout> {
+    pub(crate) fn output(&self, context: &CliContext) -> Result<Rows<std::io::Stdout>, Failure> {
         Rows::to_stdout(context.output, self.format, &context.time_zone)
-    }
-}
-
-/// What a reader must know before paying by a statement. The table has no columns for it, and a script may ignore them.
-#[derive(Default)]
-pub(crate) struct Warnings(BTreeSet<String>);
-
-impl Warnings {
-    pub(crate) fn note(&mut self, line: &StatementLine) {
-        let has = |figure: &str| !matches!(figure, "" | "0");
-        let StatementLine {
-            product,
-            unit,
-            recheck_from,
-            ..
-        } = line;
-        let warnings = [
-            (!recheck_from.is_empty()).then(|| format!("after a restore, a repair or a corrected clock, the statements from {recheck_from} on may have changed or lack sales: read them again, and compare them with what was paid")),
-            (has(&line.corrected) || has(&line.lost)).then(|| format!("a restore or a repair has left differences in {product}: see the columns corrected and lost of --format csv")),
-            has(&line.unattributed).then(|| format!("the books do not know the program of some sales of {product}, so each program with that product reports them: see the column unattributed of --format csv")),
-            has(&line.other_programs).then(|| format!("other programs sell {product} from the same stock: closing includes their sales, which are in the column other_programs of --format csv")),
-            (line.program.is_empty() && has(&line.sold) && unit.contains(" or ")).then(|| format!("programs sell {product} in {unit}, and these figures add them up: use --program")),
-        ];
-        self.0.extend(warnings.into_iter().flatten());
-    }
-
-    pub(crate) fn print(&self) {
-        self.0.iter().for_each(|it| tracing::warn!("{it}"));
     }
 }
 
@@ -127,6 +97,17 @@ impl Row for StatementLine {
             .to_owned()
     }
 
+    fn kind(column: &str) -> Kind {
+        match column {
+            "site_code" | "site_name" | "site_type" | "region" | "product" | "program" | "unit" => {
+                Kind::Text
+            }
+            "first_date" | "last_date" | "recheck_from" => Kind::Date,
+            "is_closed" | "is_partial" => Kind::Flag,
+            _ => Kind::Number,
+        }
+    }
+
     fn cells(&self, _: &TimeZone) -> Vec<String> {
         let state = if self.is_closed { "closed" } else { "open" };
         let partial = if self.is_partial { ", partial" } else { "" };
@@ -150,6 +131,25 @@ impl Row for StatementLine {
             &self.program,
         ];
         cells.map(String::clone).into()
+    }
+
+    /// The table has no columns for these, and a script may ignore them.
+    fn warnings(&self) -> Vec<String> {
+        let has = |figure: &str| !matches!(figure, "" | "0");
+        let Self {
+            product,
+            unit,
+            recheck_from,
+            ..
+        } = self;
+        let warnings = [
+            (!recheck_from.is_empty()).then(|| format!("after a restore, a repair or a corrected clock, the statements from {recheck_from} on may have changed or lack sales: read them again, and compare them with what was paid")),
+            (has(&self.corrected) || has(&self.lost)).then(|| format!("a restore or a repair has left differences in {product}: see the columns corrected and lost of the workbook or the CSV")),
+            has(&self.unattributed).then(|| format!("the books do not know the program of some sales of {product}, so each program with that product reports them: see the column unattributed of the workbook or the CSV")),
+            has(&self.other_programs).then(|| format!("other programs sell {product} from the same stock: closing includes their sales, which are in the column other_programs of the workbook or the CSV")),
+            (self.program.is_empty() && has(&self.sold) && unit.contains(" or ")).then(|| format!("programs sell {product} in {unit}, and these figures add them up: ask for one program, as with `quorate admin report sites --program ID`")),
+        ];
+        warnings.into_iter().flatten().collect()
     }
 
     fn csv(&self, _: &TimeZone) -> Vec<String> {

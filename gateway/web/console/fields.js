@@ -1,6 +1,8 @@
 // Fields of forms, and what is said when a call fails.
 
+import { call } from "./calls.js";
 import { html } from "./format.js";
+import { signal } from "./libraries.js";
 import { words } from "./words.js";
 
 /**
@@ -67,14 +69,49 @@ export function newestOnly(show) {
 }
 
 /**
- * Lets the browser save a text as a file.
+ * Lets the browser save a file.
  * @param {string} name
  * @param {string} type
- * @param {string} text
+ * @param {BlobPart} content
  */
-export function download(name, type, text) {
-  const href = URL.createObjectURL(new Blob([text], { type }));
+export function download(name, type, content) {
+  const href = URL.createObjectURL(new Blob([content], { type }));
   Object.assign(document.createElement("a"), { href, download: name }).click();
   // The browser may ask where to save it first.
   setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+/**
+ * A report that can be saved. `name` has no extension, and `workbook` is the call that makes the workbook.
+ * @typedef {{ name: string, csv: string, workbook: [method: string, request: object] }} ReportFile
+ */
+
+const XLSX = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+
+/** @type {Signal<{ name: string, problem: string } | null>} The workbook that is being made, or that has failed. */
+const saving = signal(null);
+
+/** @param {ReportFile} file */
+async function saveWorkbook({ name, workbook }) {
+  saving.value = { name, problem: "" };
+  try {
+    const bytes = Uint8Array.from(atob((await call(...workbook)).xlsx), (it) => it.charCodeAt(0));
+    download(`${name}.xlsx`, XLSX, bytes);
+    saving.value = null;
+  } catch (error) {
+    saving.value = { name, problem: problemOf(error) };
+  }
+}
+
+/**
+ * The buttons that save a report. The workbook is first, because spreadsheets misread CSV in many countries.
+ * @param {{ file: ReportFile | null, labels?: { xlsx: string, csv: string } }} props
+ */
+export function SaveButtons({ file, labels = words.report }) {
+  const own = saving.value?.name === file?.name ? saving.value : null;
+  const isBusy = own?.problem === "";
+  return html`<button type="button" disabled=${!file} aria-busy=${isBusy} onClick=${() => file && !isBusy && saveWorkbook(file)}>
+      ${isBusy ? words.loading : labels.xlsx}</button>
+    <button type="button" disabled=${!file} onClick=${() => file && download(`${file.name}.csv`, "text/csv", file.csv)}>${labels.csv}</button>
+    ${own?.problem && html`<p role="alert" dir="auto">${own.problem}</p>`}`;
 }

@@ -1,12 +1,12 @@
 // For auditors: what each operator of the help desk has done on each day, and the guards in force.
 
 import { call, overview } from "./calls.js";
-import { download, Field, newestOnly, submitted } from "./fields.js";
+import { Field, newestOnly, SaveButtons, submitted } from "./fields.js";
 import { html, number, Wide } from "./format.js";
 import { signal } from "./libraries.js";
 import { allPrograms, day, linesText, loadPrograms, localNow, productsOf } from "./programs.js";
 import { quantity } from "./quantity.js";
-import { later } from "./reports.js";
+import { Erased, later } from "./reports.js";
 import { Section } from "./tables.js";
 import { words } from "./words.js";
 
@@ -23,7 +23,7 @@ const texts = words.oversight;
 
 /** @typedef {Partial<Record<Budget, number>> & { registrars_only: boolean }} Guards */
 /** @typedef {{ first_date: string, last_date: string }} Period */
-/** @typedef {Period & { days: Day[], csv: string, guards: Guards }} Report */
+/** @typedef {{ days: Day[], file: import("./fields.js").ReportFile, guards: Guards, complete_from: string | null }} Report */
 
 /** Days that are shown at first. */
 const USUAL_DAYS = 7;
@@ -43,7 +43,8 @@ const show = newestOnly((/** @type {Report | null} */ report, problem) => {
 function load() {
   const asked = period.value;
   state.value = { report: null, problem: "", isLoading: true };
-  show(call("help-desk-report", asked).then((answer) => ({ ...answer, ...asked })));
+  const file = { name: `help-desk_${asked.first_date}_${asked.last_date}`, workbook: ["help-desk-workbook", asked] };
+  show(call("help-desk-report", asked).then((answer) => ({ ...answer, file: { ...file, csv: answer.csv } })));
 }
 
 export async function enterOversight() {
@@ -98,14 +99,14 @@ export function Oversight() {
     };
     return html`<${Field} label=${label} input=${input} value=${period.value[name]} set=${set} />`;
   };
-  const save = () => report && download(`help-desk_${report.first_date}_${report.last_date}.csv`, "text/csv", report.csv);
   const isEmpty = report?.days.length === 0;
   return html`<${Section} id="oversight" title=${texts.title} hint=${texts.hint} isWide>
       <form onSubmit=${submitted(load)}>${field("first_date", words.report.first)}${field("last_date", words.report.last)}
         <button class="make">${words.report.show}</button>
-        <button type="button" disabled=${!report} onClick=${save}>${words.report.csv}</button></form>
+        <${SaveButtons} file=${report?.file} /></form>
       <p role="alert" dir="auto">${problem}</p>
-      <p role="status">${isLoading && words.loading}${isEmpty && texts.empty}</p>
+      <p role="status">${isLoading && words.loading}${isEmpty && !report.complete_from && texts.empty}</p>
+      <${Erased} before=${report?.complete_from} />
       ${report && !isEmpty && html`<${Days} days=${report.days} />`}<//>
     ${report && html`<${GuardsInForce} guards=${report.guards} />`}`;
 }

@@ -2,10 +2,10 @@
 
 import { Bars, sum } from "./bars.js";
 import { call } from "./calls.js";
-import { download, Field, newestOnly, submitted } from "./fields.js";
+import { Field, newestOnly, SaveButtons, submitted } from "./fields.js";
 import { html, textOf, Wide } from "./format.js";
 import { signal } from "./libraries.js";
-import { loadPrograms, localNow, nameOf, ProgramField, ProgramProblem, productsOf, programOf } from "./programs.js";
+import { day, loadPrograms, localNow, nameOf, ProgramField, ProgramProblem, productsOf, programOf } from "./programs.js";
 import { decimal, millionths, quantity } from "./quantity.js";
 import { locale, words } from "./words.js";
 
@@ -24,7 +24,7 @@ import { locale, words } from "./words.js";
  * @typedef {{ label: string, of: (row: Row) => bigint, unit?: string }} Measure
  */
 
-/** @typedef {{ program: Program, dates: string[], days: Row[], csv: string }} Report */
+/** @typedef {{ program: Program, dates: string[], days: Row[], file: import("./fields.js").ReportFile, complete_from: string | null }} Report */
 
 export const DAY_MS = 86_400_000;
 /** Days that are shown at first. */
@@ -52,8 +52,11 @@ async function read(program) {
   const { first, last } = filter.value;
   const count = (Date.parse(last) - Date.parse(first)) / DAY_MS + 1;
   if (!(count >= 1 && count <= DAYS_MAX)) throw new Error(words.report.wrongRange(DAYS_MAX));
-  const { days, csv } = await call("report", { program: program.id, first_date: first, last_date: last });
-  return { program, dates: Array.from({ length: count }, (_, at) => later(first, at)), days, csv };
+  const request = { program: program.id, first_date: first, last_date: last };
+  const { days, csv, complete_from } = await call("report", request);
+  /** @type {Report["file"]} */
+  const file = { name: `${program.id}_${first}_${last}`, csv, workbook: ["report-workbook", request] };
+  return { program, dates: Array.from({ length: count }, (_, at) => later(first, at)), days, file, complete_from };
 }
 
 function load() {
@@ -187,8 +190,11 @@ function Results({ report }) {
   return html`<dl class="figures">${figures}</dl><${Days} report=${report} rows=${rows} /><${Regions} report=${report} />`;
 }
 
-/** @param {Report} report */
-const save = ({ program, dates, csv }) => download(`${program.id}_${dates[0]}_${dates.at(-1)}.csv`, "text/csv", csv);
+/**
+ * Says that a report covers erased days, if it does.
+ * @param {{ before?: string | null }} props
+ */
+export const Erased = ({ before }) => before && html`<p class="notice">${words.report.erased(day(before))}</p>`;
 
 export function Reports() {
   const { report, problem, isLoading } = state.value;
@@ -211,9 +217,10 @@ export function Reports() {
         ${field("first", { label: words.report.first, input })}${field("last", { label: words.report.last, input })}
         ${field("region", { label: words.report.region, options })}
         <button class="make">${words.report.show}</button>
-        <button type="button" disabled=${!report} onClick=${() => report && save(report)}>${words.report.csv}</button></form>
+        <${SaveButtons} file=${report?.file} /></form>
       <p role="alert" dir="auto">${problem}</p>
-      <p role="status">${isLoading && words.loading}${isEmpty && words.report.empty}</p>
+      <p role="status">${isLoading && words.loading}${isEmpty && !report.complete_from && words.report.empty}</p>
+      <${Erased} before=${report?.complete_from} />
     </section>
     ${report && !isEmpty && html`<${Results} report=${report} />`}`;
 }

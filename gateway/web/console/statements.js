@@ -1,7 +1,7 @@
 // The statements of shops: their sums, the days of supply by region, the shops that stand out, and one shop by day.
 
 import { call } from "./calls.js";
-import { download, Field, newestOnly, submitted } from "./fields.js";
+import { Field, newestOnly, SaveButtons, submitted } from "./fields.js";
 import { FigureTable, Notices } from "./figures.js";
 import { html, number } from "./format.js";
 import { signal } from "./libraries.js";
@@ -17,7 +17,7 @@ import {
   programOrRemoved,
 } from "./programs.js";
 import { quantity } from "./quantity.js";
-import { DAY_MS, later, regionName } from "./reports.js";
+import { DAY_MS, Erased, later, regionName } from "./reports.js";
 import { Section, Table } from "./tables.js";
 import { locale, words } from "./words.js";
 
@@ -43,7 +43,10 @@ import { locale, words } from "./words.js";
  *   products: Record<string, Summary>, csv: string | null }} Statements
  */
 
-/** @typedef {{ sales: Record<"product" | "quantity" | "sold_at" | "request_id", string>[], total: number }} Unsettled */
+/**
+ * @typedef {{ sales: Record<"product" | "quantity" | "sold_at" | "request_id", string>[], total: number,
+ *   complete_from: string | null }} Unsettled
+ */
 
 /**
  * `unsettled` is null before cluster version 7.
@@ -94,12 +97,13 @@ function load() {
   show(read(program));
 }
 
+/** @type {(statements: Statements, code: string) => { period: Statements["period"] & { by_day: true }, site_code: string }} */
+const byDay = ({ period }, code) => ({ period: { ...period, by_day: true }, site_code: code });
+
 /** @type {(statements: Statements, code: string) => void} */
-function loadShop({ period }, code) {
+function loadShop(statements, code) {
   filter.value = { ...filter.value, code };
-  showShop(
-    call("site-statement", { period: { ...period, by_day: true }, site_code: code }).then((answer) => ({ ...answer, code })),
-  );
+  showShop(call("site-statement", byDay(statements, code)).then((answer) => ({ ...answer, code })));
   document.getElementById("shop-code")?.focus();
 }
 
@@ -122,8 +126,12 @@ function field(name, look) {
   return html`<${Field} value=${filter.value[name]} ...${look} set=${set} />`;
 }
 
-/** @type {(statements: Statements, name: string, csv: string) => void} */
-const save = ({ period }, name, csv) => download(`${name}_${period.first_date}_${period.last_date}.csv`, "text/csv", csv);
+/** @type {(name: string, csv: string, request: { period: Statements["period"] }) => import("./fields.js").ReportFile} */
+const fileOf = (name, csv, request) => ({
+  name: `${name}_${request.period.first_date}_${request.period.last_date}`,
+  csv,
+  workbook: ["statements-workbook", request],
+});
 
 /** @param {{ summary: Summary, days: number, unit: string }} props */
 function Supply({ summary, days, unit }) {
@@ -165,11 +173,12 @@ function OneShop({ statements, product, unit }) {
   const { shop, problem } = oneShop.value;
   const lines = (shop?.lines ?? []).filter((line) => line.product === product);
   const rows = lines.map((line) => [line.is_closed ? day(line.first_date) : `${day(line.first_date)} (${texts.notFinal})`, line]);
+  const file = shop && fileOf(shop.code, shop.csv, byDay(statements, shop.code));
   return html`<${Section} id="one-shop" title=${texts.oneShop} isWide>
     <form onSubmit=${submitted(() => loadShop(statements, filter.value.code.trim()))}>
       ${field("code", { label: texts.code, input: { id: "shop-code", required: true } })}
       <button class="make">${texts.showShop}</button>
-      <button type="button" disabled=${!shop} onClick=${() => shop && save(statements, shop.code, shop.csv)}>${texts.saveShop}</button></form>
+      <${SaveButtons} file=${file} labels=${texts.saveShop} /></form>
     <p role="alert" dir="auto">${problem}</p>
     <p role="status" dir="auto">${shop && (rows.length > 0 ? html`<b>${shop.lines[0].site_name}</b> ${shop.code}` : texts.noDays)}</p>
     <${Notices} lines=${lines} />
@@ -178,10 +187,10 @@ function OneShop({ statements, product, unit }) {
 }
 
 /** @param {Unsettled & { program: Program }} props */
-function UnsettledSales({ program, sales, total }) {
+function UnsettledSales({ program, sales, total, complete_from }) {
   const rows = sales.map((sale) => [moment(program, sale.sold_at), linesText(program, [sale]), sale.request_id]);
   return html`<${Section} id="unsettled" title=${texts.unsettled} hint=${texts.unsettledHint} isWide>
-    <p>${total > 0 ? words.desk.listed(sales.length, total) : texts.allSettled}</p>
+    <p>${total > 0 ? words.desk.listed(sales.length, total) : texts.allSettled}</p><${Erased} before=${complete_from} />
     ${total > 0 && html`<${Table} of="unsettled" heads=${[words.time, texts.authorised, texts.request]} rows=${rows} />`}<//>`;
 }
 
@@ -206,7 +215,7 @@ export function Statements() {
   const product = products.find(({ id }) => id === filter.value.product) ?? products[0];
   const summary = statements && Object.hasOwn(statements.products, product.id) ? statements.products[product.id] : null;
   const input = { type: "date", required: true, max: "9999-12-31" };
-  const saveAll = () => statements?.csv && save(statements, `statements_${statements.program.id}`, statements.csv);
+  const file = statements?.csv && fileOf(`statements_${statements.program.id}`, statements.csv, { period: statements.period });
   return html`<section class="wide" aria-labelledby="statements" aria-busy=${isLoading}>
       <div class="title"><h2 id="statements">${texts.title}</h2><p class="soft">${texts.hint}</p></div>
       <${ProgramProblem} withRemoved />
@@ -214,7 +223,7 @@ export function Statements() {
         ${field("product", { label: texts.product, options: products.map(({ id, name }) => [id, name]), value: product?.id })}
         ${field("first", { label: words.report.first, input })}${field("last", { label: words.report.last, input })}
         <button class="make">${words.report.show}</button>
-        <button type="button" disabled=${!statements?.csv} onClick=${saveAll}>${words.report.csv}</button></form>
+        <${SaveButtons} file=${file || null} /></form>
       <p role="alert" dir="auto">${problem}</p>
       <p role="status">${isLoading && words.loading}${statements && !summary && texts.empty}</p>
       ${statements?.csv === null && html`<p class="notice">${texts.tooLong}</p>`}

@@ -1,4 +1,6 @@
-// Shows the console a cluster other than the demo's.
+// Shows the console a cluster other than the demo's, and reads the workbooks that it saves.
+
+import { inflateRawSync } from "node:zlib";
 
 /** Changes every answer about the whole cluster before the page gets it. */
 export const editOverview = (page, edit) => editAnswers(page, "overview", edit);
@@ -31,4 +33,10 @@ export async function showLargeCluster(page) {
   });
   await page.waitForFunction(() => document.querySelectorAll(".shards td.leads").length === 64);
   return () => updates;
+}
+
+/** The XML of a workbook's first sheet, which is the first file of its archive. */
+export function tableOf(workbook) {
+  const [header, nameLength, extraLength] = [30, workbook.readUInt16LE(26), workbook.readUInt16LE(28)];
+  return inflateRawSync(workbook.subarray(header + nameLength + extraLength)).toString();
 }

@@ -7,6 +7,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { barriers, launch, quorate, startConsole, until } from "./browser.mjs";
+import { editAnswers, tableOf } from "./console.mjs";
 import { startDemo } from "./demo.mjs";
 
 /** All are invented. */
@@ -236,7 +237,10 @@ test("an auditor sees the work of the help desk and its guards, and saves the co
   assert.match(await section("guards").textContent(), /Grants1 a day.*Look-upsunlimited.*by registrars and support/);
   assert.deepEqual(await barriers(page), []);
   const [file] = await Promise.all([page.waitForEvent("download"), press("Save as CSV")]);
-  assert.equal(readFileSync(await file.path(), "utf8"), `\ufeff${run("admin", "report", "help-desk", "--format=csv").text}`);
+  const csv = run("admin", "report", "help-desk", "--from=2026-03-14", "--format=csv").text;
+  assert.equal(readFileSync(await file.path(), "utf8"), `\ufeff${csv}`);
+  const [workbook] = await Promise.all([page.waitForEvent("download"), press("Save as a workbook")]);
+  assert.match(tableOf(readFileSync(await workbook.path())), /<t>diesel=7\.5<\/t>/);
   quorate("admin", "help-desk", "guards", "--grants=unlimited");
 });
 
@@ -267,8 +271,16 @@ test("grain: the limit that denied a basket is named, and commands lower and und
   await page.setViewportSize({ width: 1280, height: 1000 });
 });
 
+test("a report of erased days names the first complete day, and does not say that nothing happened", async () => {
+  await editAnswers(page, "help-desk-report", (answer) => Object.assign(answer, { days: [], complete_from: "2026-04-03" }));
+  await show("Oversight");
+  await says("oversight", "The first day that is still complete is Apr 3, 2026.");
+  assert.equal(await section("oversight").locator("[role=status]").textContent(), "");
+  await page.unrouteAll({ behavior: "wait" });
+});
+
 test("the report has exact quantities in its charts, and the CSV file of the command", async () => {
-  const command = ["admin", "report", "daily", ...GRAIN];
+  const command = ["admin", "report", "daily", "--from=2026-03-14", ...GRAIN];
   await until(() => /wheat 2\.5 \(2\.5 returned\)/.test(run(...command).text), "the report lacks the correction");
   await show("Reports");
   await says("by-day-amounts-0", "Rice: 19.5 kg");
@@ -285,6 +297,8 @@ test("the report has exact quantities in its charts, and the CSV file of the com
     columns.map((name) => values[names.indexOf(name)]),
     ["20", "0.5", "1", "1"],
   );
+  const [workbook] = await Promise.all([page.waitForEvent("download"), press("Save as a workbook")]);
+  assert.match(tableOf(readFileSync(await workbook.path())), /<t>sold_rice<\/t>.*<v>0\.5<\/v>/);
 
   await choose("mask");
   await says("by-day-sales", "Online: 1");

@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { barriers, launch, quorate, startConsole, until } from "./browser.mjs";
-import { editAnswers } from "./console.mjs";
+import { editAnswers, tableOf } from "./console.mjs";
 import { startDemo } from "./demo.mjs";
 import { cardsOf, FUEL_MORNING, PHONE, STATION } from "./forecourt.mjs";
 import { enrol, scan, submit } from "./till.mjs";
@@ -99,6 +99,14 @@ test("the console sums up the statements of the command, and saves the same file
     readFileSync(await file.path(), "utf8"),
     `\ufeff${execFileSync(process.env.QUORATE, command, { encoding: "utf8" })}`,
   );
+});
+
+test("the console offers the workbook of the command first", async () => {
+  const first = section("statements").getByRole("button", { name: /^Save/ }).first();
+  const [file] = await Promise.all([office.waitForEvent("download"), first.click()]);
+  assert.match(file.suggestedFilename(), /^statements_.*_2026-04-01_2026-04-07\.xlsx$/);
+  const command = ["admin", "report", "sites", "--from=2026-04-01", "--to=2026-04-07", "--format=xlsx"];
+  assert.equal(tableOf(readFileSync(await file.path())), tableOf(execFileSync(process.env.QUORATE, command)));
 });
 
 test("shops are ranked by irregular sales and by variance, and each opens by day", async () => {

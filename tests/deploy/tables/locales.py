@@ -2,8 +2,10 @@
 
 The program is in Peru and has no other language, so that it says nothing about most of the files. A refusal must name an
 option, which is then answered as the author of the file would. All holders and shops are invented.
+In the other direction, LibreOffice opens a statement in each locale, and must find its sum, codes, names and days.
 
 Usage: python3 tests/deploy/tables/locales.py PROGRAM [--port-base PORT] [--locales de-DE,th-TH] [--forms CSV,xlsx]
+       [--only statements]
 """
 
 import argparse
@@ -24,6 +26,7 @@ from pathlib import Path
 from time import sleep
 from typing import Any
 
+import statements
 from spreadsheet import COLUMNS, FORMS, LOCALES, Form, Locale, Table, save
 
 PROGRAM = """id: fuel
@@ -37,6 +40,7 @@ products: [{id: petrol, name: Petrol}, {id: diesel, name: Diesel}]
 rules:
 - {id: first, from: 2026-02-01T00:00, largest_sale: 100, allow: [{for: [car, van], amount: 40, per: week}]}
 """
+SITES = "code,name,addr,type\n0102,'=1+1,Calle 1,01\n"
 POLLS, POLL_SECONDS = 1200, 0.1
 QUESTIONS_MAX = 10
 # Lost in saving: the code page lacks the locale's digits or mark, and the refusal says so. Other Hijri day: LibreOffice computes
@@ -217,30 +221,86 @@ def try_locale(demo: Demo, locale: Locale, forms: list[Form]) -> Counter[str]:
     return outcomes
 
 
+@contextlib.contextmanager
+def demo_in(work: Path, program: Path, port: int) -> Iterator[Demo]:
+    (work / "fuel.yaml").write_text(PROGRAM)
+    log = work / "demo.log"
+    flags = ["--shards", "1", "--port-base", str(port), "--clock", "2026-03-04T10:00-05:00"]
+    with started([program, "demo", "--dir", work / "demo", "--program", work / "fuel.yaml", *flags], log) as cluster:
+        while "\nReady" not in log.read_text():
+            if cluster.poll() is not None:
+                sys.exit(log.read_text())
+            sleep(POLL_SECONDS)
+        yield Demo(program, work, port)
+
+
+def try_tables(program: Path, port: int, locales: list[Locale], forms: list[Form]) -> bool:
+    with tempfile.TemporaryDirectory() as folder, demo_in(Path(folder), program, port) as demo:
+        results = {it.tag: try_locale(demo, it, forms) for it in locales}
+    total = results["all"] = sum(results.values(), Counter[str]())
+    print(f"\n| locale | {' | '.join(OUTCOMES)} |\n|---|{'--:|' * len(OUTCOMES)}")
+    for tag, outcomes in results.items():
+        print(f"| {tag} | {' | '.join(str(outcomes[it]) for it in OUTCOMES)} |")
+    return total["refused"] + total["misread"] == 0 and total["read"] > 0
+
+
+def saved_statement(demo: Demo) -> list[Path]:
+    """The workbook and the CSV. A decimal comma turns one of their quantities into thousands, and the other into text."""
+    sites, register, context = demo.work / "sites.csv", demo.work / "holders.csv", demo.work / "demo/context.toml"
+    sites.write_text(SITES)
+    demo.run("admin", "sites", "import", sites)
+    demo.run("admin", "device", "enroll", "--site", "0102", "--device", "till-1", "--key", demo.work / "demo/terminal/device.key")
+    context.write_text(re.sub(r'site = ".*"', 'site = "0102"', context.read_text()))
+    register.write_text("id,class\n100001,car\n100002,van\n")
+    demo.run("admin", "register", "import", register)
+    demo.run("sell", "100001", "--line", "petrol=17.285")
+    demo.run("sell", "100002", "--line", "diesel=30.03")
+    for _ in range(POLLS):
+        if {"17.285", "30.03"} <= {it["sold"] for it in demo.run("admin", "report", "sites")}:
+            break
+        sleep(POLL_SECONDS)
+    paths = [demo.work / "statement.xlsx", demo.work / "statement.csv"]
+    command: list[str | Path] = [demo.program, "--context", context, "admin", "report", "sites"]
+    for path in paths:
+        path.write_bytes(subprocess.check_output([*command, "--format", path.suffix[1:]]))
+    return paths
+
+
+def try_statements(program: Path, port: int, locales: list[Locale]) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        work = Path(folder)
+        with demo_in(work, program, port) as demo:
+            workbook, plain = saved_statement(demo)
+        right = statements.expected(plain)
+        assert right.sold == Decimal("47.315"), right
+        assert ("0102", "=1+1", "2026-03-04") in right.rows, right
+        print("\n| locale | workbook: sum | code | CSV: sum | code |\n|---|--:|---|--:|---|")
+        wrong = 0
+        for locale in locales:
+            # The CSV is not judged. It shows that the locale has taken effect.
+            readings = [statements.opened(path, locale, work) for path in [workbook, plain]]
+            cells = [f"{it.sold} | {next((row[0] for row in it.rows if row[0].endswith('102')), '')}" for it in readings]
+            print(f"| {locale.tag} | {' | '.join(cells)} |", flush=True)
+            if readings[0] != right:
+                wrong += 1
+                print(f"{locale.tag}: misread: {readings[0]} in place of {right}")
+    return bool(locales) and wrong == 0
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path)
     parser.add_argument("--port-base", type=int, default=7800)
     parser.add_argument("--locales", default=",".join(it.tag for it in LOCALES))
     parser.add_argument("--forms", default=",".join(it.name for it in FORMS))
+    parser.add_argument("--only", choices=["tables", "statements"])
     args = parser.parse_args()
     forms = [it for it in FORMS if it.name in args.forms.split(",")]
-    with tempfile.TemporaryDirectory() as folder:
-        work = Path(folder)
-        (work / "fuel.yaml").write_text(PROGRAM)
-        demo, log = Demo(args.program.resolve(), work, args.port_base), work / "demo.log"
-        flags = ["--shards", "1", "--port-base", str(args.port_base), "--clock", "2026-03-04T10:00-05:00"]
-        with started([demo.program, "demo", "--dir", work / "demo", "--program", work / "fuel.yaml", *flags], log) as cluster:
-            while "\nReady" not in log.read_text():
-                if cluster.poll() is not None:
-                    sys.exit(log.read_text())
-                sleep(POLL_SECONDS)
-            results = {it.tag: try_locale(demo, it, forms) for it in LOCALES if it.tag in args.locales.split(",")}
-    total = results["all"] = sum(results.values(), Counter[str]())
-    print(f"\n| locale | {' | '.join(OUTCOMES)} |\n|---|{'--:|' * len(OUTCOMES)}")
-    for tag, outcomes in results.items():
-        print(f"| {tag} | {' | '.join(str(outcomes[it]) for it in OUTCOMES)} |")
-    return int(total["refused"] + total["misread"] > 0 or not total["read"])
+    locales = [it for it in LOCALES if it.tag in args.locales.split(",")]
+    program = args.program.resolve()
+    tables_pass = args.only == "statements" or try_tables(program, args.port_base, locales, forms)
+    statements_pass = args.only == "tables" or try_statements(program, args.port_base, locales)
+    return int(not (tables_pass and statements_pass))
 
 
 if __name__ == "__main__":

@@ -101,20 +101,25 @@ def save(tables: dict[str, Table], locale: Locale, form: Form, work: Path) -> di
     folder.mkdir(parents=True)
     for name, table in tables.items():
         (folder / f"{name}.fods").write_text(document(table, locale, form), encoding="utf-8")
+    target = form.extension
+    if target == "csv":
+        target += (
+            f":Text - txt - csv (StarCalc):{ord(locale.separator)},34,{CHARSETS[locale.encoding if form.is_plain else 'utf-8']}"
+        )
+    convert([f"{name}.fods" for name in tables], target, locale, folder, work)
+    return {name: folder / f"{name}.{form.extension}" for name in tables}
+
+
+def convert(files: list[str], target: str, locale: Locale, folder: Path, work: Path) -> None:
+    """Opens the files with the locale's settings, and saves them in `folder` in the format `target`."""
     settings = work / "profile" / "user" / "registrymodifications.xcu"
     settings.parent.mkdir(parents=True, exist_ok=True)
     settings.write_text(
         '<oor:items xmlns:oor="http://openoffice.org/2001/registry"><item oor:path="/org.openoffice.Setup/L10N">'
         f'<prop oor:name="ooSetupSystemLocale" oor:op="fuse"><value>{locale.tag}</value></prop></item></oor:items>'
     )
-    target = form.extension
-    if target == "csv":
-        target += (
-            f":Text - txt - csv (StarCalc):{ord(locale.separator)},34,{CHARSETS[locale.encoding if form.is_plain else 'utf-8']}"
-        )
     command = ["soffice", f"-env:UserInstallation={(work / 'profile').as_uri()}", "--headless", "--convert-to", target]
-    subprocess.run([*command, *(f"{name}.fods" for name in tables)], cwd=folder, check=True, capture_output=True, timeout=300)
-    return {name: folder / f"{name}.{form.extension}" for name in tables}
+    subprocess.run([*command, *files], cwd=folder, check=True, capture_output=True, timeout=300)
 
 
 def document(table: Table, locale: Locale, form: Form) -> str:

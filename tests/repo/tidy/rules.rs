@@ -205,7 +205,15 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "calamine",
-        places: &["deploy/cli/tables/src/table/"],
+        places: &[
+            "deploy/cli/tables/src/table/",
+            "deploy/cli/common/src/ui/workbook.rs",
+            "tests/",
+        ],
+    },
+    ForeignCrate {
+        name: "rust_xlsxwriter",
+        places: &["deploy/cli/common/src/ui/workbook.rs"],
     },
     ForeignCrate {
         name: "cfb",

@@ -116,6 +116,14 @@ impl CliContext {
         Ok(context)
     }
 
+    /// The time of the cluster, which may have a clock of its own; Unix milliseconds.
+    pub fn now_ms(&self) -> i64 {
+        match self.file.value.clock {
+            Some(clock) => self.env.on_set_clock(clock.into()).unix_ms(),
+            None => self.env.unix_ms(),
+        }
+    }
+
     /// With a context file that the command line does not name. `time_limit` is for one call.
     pub fn from_file(
         path: &Path,

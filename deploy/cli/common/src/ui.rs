@@ -12,3 +12,4 @@ pub mod question;
 pub mod show;
 pub mod spreadsheet;
 pub mod time;
+pub mod workbook;

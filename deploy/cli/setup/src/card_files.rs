@@ -4,7 +4,7 @@ mod sheet;
 
 use std::path::Path;
 
-use quorate_common::exit::Failure;
+use quorate_common::{exit::Failure, ui::workbook::Kind};
 use quorate_proto::{admin::IssuedCard, program::Program};
 
 use crate::print_files::{PAGE_END, PrintFiles};
@@ -37,8 +37,13 @@ impl<'p> CardFiles<'p> {
         table: Option<&Path>,
         sheet: Option<&Path>,
     ) -> Result<Self, Failure> {
-        let mut files = PrintFiles::create(table, sheet)?;
-        files.record(&["id", "class", "members", "card"])?;
+        let columns = [
+            ("id", Kind::Text),
+            ("class", Kind::Text),
+            ("members", Kind::Number),
+            ("card", Kind::Text),
+        ];
+        let mut files = PrintFiles::create(table, &columns, sheet)?;
         files.markup(|| Ok(sheet::start(program)))?;
         Ok(Self { program, files })
     }

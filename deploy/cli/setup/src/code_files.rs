@@ -7,7 +7,11 @@ use std::{fmt, path::Path, str::FromStr};
 
 use askama::Template;
 use jiff::{Timestamp, tz::TimeZone};
-use quorate_common::{config_file::read_text, exit::Failure, ui::time};
+use quorate_common::{
+    config_file::read_text,
+    exit::Failure,
+    ui::{time, workbook::Kind},
+};
 use quorate_gateway::{Language, Languages};
 use quorate_proto::{
     admin::{IssueEnrollmentCodeResponse, SiteEnrollmentCodes},
@@ -98,16 +102,16 @@ impl CodeFiles {
         zone: TimeZone,
     ) -> Result<Self, Failure> {
         PrintFiles::refuse_existing(table, letters)?;
-        let mut files = PrintFiles::create(table, letters)?;
-        files.record(&[
-            "site_code",
-            "site_name",
-            "address",
-            "till",
-            "enrolment_code",
-            "expires_at",
-            "link",
-        ])?;
+        let columns = [
+            ("site_code", Kind::Text),
+            ("site_name", Kind::Text),
+            ("address", Kind::Text),
+            ("till", Kind::Text),
+            ("enrolment_code", Kind::Text),
+            ("expires_at", Kind::Time),
+            ("link", Kind::Text),
+        ];
+        let mut files = PrintFiles::create(table, &columns, letters)?;
         files.markup(|| {
             Ok(Start {
                 language: &language,

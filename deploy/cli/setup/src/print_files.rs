@@ -4,11 +4,18 @@
 
 use std::{
     io::{self, BufWriter, Write as _},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 use qrcode::{Color, EcLevel, QrCode};
-use quorate_common::{exit::Failure, files, ui::spreadsheet};
+use quorate_common::{
+    exit::Failure,
+    files,
+    ui::{
+        spreadsheet,
+        workbook::{Kind, Workbook},
+    },
+};
 use quorate_link::durable::Draft;
 
 /// What follows the last card or letter of a page.
@@ -19,8 +26,13 @@ const QUIET_ZONE: usize = 4;
 
 /// Unless they are finished, none is left.
 pub(crate) struct PrintFiles {
-    table: Option<csv::Writer<BufWriter<Draft>>>,
+    table: Option<(PathBuf, Table)>,
     sheet: Option<BufWriter<Draft>>,
+}
+
+enum Table {
+    Workbook(Box<Workbook<BufWriter<Draft>>>),
+    Csv(Box<csv::Writer<BufWriter<Draft>>>),
 }
 
 impl PrintFiles {
@@ -39,23 +51,26 @@ impl PrintFiles {
         Ok(())
     }
 
-    pub(crate) fn create(table: Option<&Path>, sheet: Option<&Path>) -> Result<Self, Failure> {
-        let table = table.map(create).transpose()?;
+    /// `columns` are those of the table.
+    pub(crate) fn create(
+        table: Option<&Path>,
+        columns: &[(&str, Kind)],
+        sheet: Option<&Path>,
+    ) -> Result<Self, Failure> {
+        let begin = |path: &Path| Table::create(path, columns).map(|it| (path.to_owned(), it));
         Ok(Self {
-            table: table.map(csv::Writer::from_writer),
+            table: table.map(begin).transpose()?,
             sheet: sheet.map(create).transpose()?,
         })
     }
 
     /// Adds a row to the table, if there is one.
     pub(crate) fn record(&mut self, cells: &[&str]) -> Result<(), Failure> {
-        let Some(table) = &mut self.table else {
+        let Some((path, table)) = &mut self.table else {
             return Ok(());
         };
-        let written =
-            table.write_record(cells.iter().map(|it| spreadsheet::field(it).into_owned()));
-        written
-            .map_err(|error| files::cannot_write(table.get_ref().get_ref().target(), &error.into()))
+        let written = table.record(cells);
+        written.map_err(|error| files::cannot_write(path, &error))
     }
 
     /// Adds to the page, if there is one.
@@ -73,12 +88,52 @@ impl PrintFiles {
     /// Ends the page, and gives the files their names.
     pub(crate) fn finish(mut self) -> Result<(), Failure> {
         self.markup(|| Ok(PAGE_END.to_owned()))?;
-        if let Some(table) = self.table {
-            let path = table.get_ref().get_ref().target().to_owned();
-            let table = table.into_inner();
-            commit(table.map_err(|error| files::cannot_write(&path, error.error()))?)?;
+        if let Some((path, table)) = self.table {
+            commit(
+                table
+                    .finish()
+                    .map_err(|error| files::cannot_write(&path, &error))?,
+            )?;
         }
         self.sheet.map_or(Ok(()), commit)
+    }
+}
+
+impl Table {
+    /// A workbook if the path ends with `.xlsx`, and CSV otherwise.
+    fn create(path: &Path, columns: &[(&str, Kind)]) -> Result<Self, Failure> {
+        let file = create(path)?;
+        let begun = if path
+            .extension()
+            .is_some_and(|it| it.eq_ignore_ascii_case("xlsx"))
+        {
+            let mut book = Box::new(Workbook::new(file));
+            let columns = columns.iter().map(|&(name, kind)| (name.to_owned(), kind));
+            book.header(columns.collect())
+                .map(|()| Self::Workbook(book))
+        } else {
+            let mut table = Self::Csv(Box::new(csv::Writer::from_writer(file)));
+            let names: Vec<_> = columns.iter().map(|(name, _)| *name).collect();
+            table.record(&names).map(|()| table)
+        };
+        begun.map_err(|error| files::cannot_write(path, &error))
+    }
+
+    fn record(&mut self, cells: &[&str]) -> io::Result<()> {
+        match self {
+            Self::Workbook(book) => book.row(cells),
+            Self::Csv(writer) => {
+                let fields = cells.iter().map(|it| spreadsheet::field(it).into_owned());
+                Ok(writer.write_record(fields)?)
+            }
+        }
+    }
+
+    fn finish(self) -> io::Result<BufWriter<Draft>> {
+        match self {
+            Self::Workbook(mut book) => book.finish([]).map(|()| book.into_inner()),
+            Self::Csv(writer) => writer.into_inner().map_err(csv::IntoInnerError::into_error),
+        }
     }
 }
 

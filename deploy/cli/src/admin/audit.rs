@@ -18,7 +18,7 @@ use serde_json::json;
 use crate::{
     audit_chain::{Chain, Known},
     counter::args::CitizenArg,
-    rows::{Column, Row, RowFormat, Rows, number, text},
+    rows::{Column, Kind, Row, RowFormat, Rows, number, text},
 };
 
 #[derive(Debug, Subcommand)]
@@ -83,7 +83,7 @@ async fn list(
     let (method, time_limit) = (AdminClient::list_audit, context.full_read_time_limit());
     let operator = context.operator()?;
     let mut pages = operator.pages(request, method, time_limit).await?;
-    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
     let (mut unnamed, mut retired, mut erased) = (0, 0, 0);
     while let Some(mut page) = pages.next().await? {
         if with_unnamed {
@@ -163,6 +163,14 @@ impl Row for AuditEntry {
 
     fn csv_header() -> String {
         "number,at,at_ms,operator,action,subject,hash".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "at" => Kind::Time,
+            "number" | "at_ms" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

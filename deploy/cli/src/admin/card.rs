@@ -81,7 +81,7 @@ pub(crate) struct BlockArgs {
 
 #[derive(Args, Debug)]
 struct FileArgs {
-    /// Write a new file with the columns id, class, members and card, the text of the QR code
+    /// Write a new file with the columns id, class, members and card, the text of the QR code; a workbook if its name ends with .xlsx
     #[arg(long, value_name = "FILE")]
     csv: Option<PathBuf>,
 

@@ -214,18 +214,10 @@ fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-/// The time of the cluster, which may have a clock of its own; Unix milliseconds.
-fn now_ms(context: &CliContext) -> i64 {
-    match context.file.value.clock {
-        Some(clock) => context.env.on_set_clock(clock.into()).unix_ms(),
-        None => context.env.unix_ms(),
-    }
-}
-
 /// A file as the cluster's next version of its program, and the cluster's programs.
 async fn successor(path: &Path, context: &CliContext) -> Result<(ProgramInFile, Stored), Failure> {
     let file = ProgramInFile::load(path)?;
-    let (stored, now_ms) = (Stored::read(context).await?, now_ms(context));
+    let (stored, now_ms) = (Stored::read(context).await?, context.now_ms());
     let mut file = file.among(&stored.programs, now_ms);
     if let Some(current) = stored.find(file.program().id()) {
         file.question_as_successor(current, now_ms);
@@ -252,7 +244,7 @@ async fn apply_file(
 
 async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let file = ProgramInFile::load(path)?;
-    let (stored, now_ms) = (Stored::read(context).await?, now_ms(context));
+    let (stored, now_ms) = (Stored::read(context).await?, context.now_ms());
     let mut file = file.among(&stored.programs, now_ms);
     let current = stored.get(file.program().id())?;
     file.question_abandoned_sales(current, stored.sales_abandoned_before_ms, now_ms);
@@ -313,7 +305,7 @@ async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure>
     let (stored, operator) = (Stored::read(context).await?, context.operator()?);
     let current = stored.get(args.program)?;
     let earlier = stored::earlier(current, args.to, &operator, context.time_limit).await?;
-    let (changed, warning) = change::reverted(current, &earlier, now_ms(context))?;
+    let (changed, warning) = change::reverted(current, &earlier, context.now_ms())?;
     let (from, to) = (current.version(), earlier.version());
     let heading = format!("from version {from} back to the rules of version {to}");
     context.output.print_progress(&heading);

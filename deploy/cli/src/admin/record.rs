@@ -16,7 +16,7 @@ use quorate_proto::admin::{ListSetAsideRequest, RebuildRecordsRequest, SetAsideR
 use super::report;
 use crate::{
     counter::args::PersonArgs,
-    rows::{Column, Row, RowFormat, Rows, number, text},
+    rows::{Column, Kind, Row, RowFormat, Rows, number, text},
 };
 
 #[derive(Debug, Subcommand)]
@@ -62,7 +62,7 @@ async fn list(format: Option<RowFormat>, context: &CliContext) -> Result<Exit, F
         context.full_read_time_limit(),
     );
     let pages = pages.await?;
-    let out = Rows::to_stdout(context.output, format, &context.time_zone);
+    let out = Rows::to_stdout(context.output, format, &context.time_zone)?;
     report::print(pages, |page| page.records, out, "no record is set aside").await
 }
 
@@ -109,6 +109,14 @@ impl Row for SetAsideRecord {
 
     fn csv_header() -> String {
         "name,program,shard,since,detail".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "since" => Kind::Time,
+            "shard" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

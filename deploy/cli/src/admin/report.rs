@@ -13,14 +13,17 @@ use std::io::Stdout;
 
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
-use quorate_client::{AdminError, Pages};
+use quorate_client::{AdminError, Operator, Pages};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
     ui::time::parse_date,
 };
 
-use crate::rows::{Row, RowFormat, Rows};
+use crate::{
+    erased::{self, Source},
+    rows::{Row, RowFormat, Rows},
+};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReportCommand {
@@ -58,9 +61,20 @@ pub(crate) struct ReportArgs {
     #[arg(long, value_name = "DATE", value_parser = parse_date)]
     to: Option<Date>,
 
+    #[command(flatten)]
+    output: OutputArgs,
+}
+
+/// The options of reports whose rows are erased in time.
+#[derive(Args, Debug)]
+pub(crate) struct OutputArgs {
     /// How rows are printed [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
+
+    /// Fail instead of warning if rows of the report may have been erased
+    #[arg(long)]
+    strict: bool,
 }
 
 /// The options of reports whose columns depend on the program.
@@ -74,9 +88,33 @@ pub(crate) struct DetailedArgs {
     details: bool,
 }
 
+impl OutputArgs {
+    /// The output of a report that begins on the day `first`, or with the oldest rows.
+    async fn open(
+        &self,
+        source: Source,
+        first: Option<Date>,
+        operator: &Operator,
+        context: &CliContext,
+    ) -> Result<Rows<Stdout>, Failure> {
+        let erased = erased::find(source, first, operator, context).await?;
+        if let Some(erased) = erased.as_ref().filter(|_| self.strict) {
+            let advice = "begin the report on that day";
+            return Err(Failure::usage(erased.to_string()).next(advice));
+        }
+        let out = Rows::to_stdout(context.output, self.format, &context.time_zone)?;
+        Ok(out.lacking(erased.as_ref()))
+    }
+}
+
 impl ReportArgs {
-    fn output(&self, context: &CliContext) -> Rows<Stdout> {
-        Rows::to_stdout(context.output, self.format, &context.time_zone)
+    async fn output(
+        &self,
+        source: Source,
+        operator: &Operator,
+        context: &CliContext,
+    ) -> Result<Rows<Stdout>, Failure> {
+        self.output.open(source, self.from, operator, context).await
     }
 
     fn check(&self) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use quorate_proto::{
     limits,
 };
 
-use crate::rows::{Column, Row, RowFormat, Rows, text};
+use crate::rows::{Column, Kind, Row, RowFormat, Rows, text};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VoucherCommand {
@@ -35,6 +35,10 @@ impl Row for Voucher {
         "number".to_owned()
     }
 
+    fn kind(_: &str) -> Kind {
+        Kind::Text
+    }
+
     fn cells(&self, _: &TimeZone) -> Vec<String> {
         vec![self.number.clone()]
     }
@@ -47,7 +51,7 @@ impl Row for Voucher {
 pub(crate) async fn run(command: VoucherCommand, context: &CliContext) -> Result<Exit, Failure> {
     let VoucherCommand::Issue { count, format } = command;
     let operator = context.operator()?;
-    let mut out = Rows::to_stdout(context.output, format, &context.time_zone);
+    let mut out = Rows::to_stdout(context.output, format, &context.time_zone)?;
     let mut missing = count;
     while missing > 0 {
         let request = IssueVouchersRequest {

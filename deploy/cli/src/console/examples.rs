@@ -71,7 +71,7 @@ impl Desk {
             return Err(Failure::usage("there are too many examples or purchases"));
         }
         let stored = self.stored().await?;
-        let edited = programs::read(&trial.text, &stored, self.now_ms())?;
+        let edited = programs::read(&trial.text, &stored, self.context.now_ms())?;
         let in_force = stored.iter().find(|it| it.id() == edited.program().id());
         let pair = |example: &Example| {
             let outcome = |program: &Program| {

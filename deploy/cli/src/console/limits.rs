@@ -12,7 +12,7 @@ pub(super) const REPORT_ROWS_MAX: usize = 100_000;
 /// Sites in a ranking of statements: an inspector's week.
 pub(super) const RANKED_SITES_MAX: usize = 20;
 
-/// Lines of statements that the page offers as a CSV file: about 15 MB. It shows the sums of any number.
+/// Lines of statements that the page offers as a file: about 15 MB. It shows the sums of any number.
 pub(super) const STATEMENT_LINES_MAX: usize = 100_000;
 
 /// Unsettled sales that are listed for one site: a day of a pump that settles nothing.

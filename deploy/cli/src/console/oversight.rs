@@ -1,16 +1,25 @@
-//! The report of the help desk, for the page's table and as CSV, with the guards in force.
+//! The report of the help desk, for the page's table and as a file, with the guards in force.
 
 use quorate_client::AdminClient;
 use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::admin::ReportHelpDeskRequest;
 use serde_json::{Value, json};
 
-use super::{Desk, limits, message};
-use crate::rows::Rows;
+use super::{Desk, limits, message, workbook};
+use crate::{
+    erased::Source,
+    rows::{RowFormat, Rows},
+};
 
 impl Desk {
-    pub(super) async fn help_desk_report(&self, request: Value) -> Result<Value, Failure> {
+    /// For a workbook, the answer has nothing else.
+    pub(super) async fn help_desk_report(
+        &self,
+        request: Value,
+        format: RowFormat,
+    ) -> Result<Value, Failure> {
         let request: ReportHelpDeskRequest = message(request)?;
+        let erased = self.erased(Source::DeskWork, &request.first_date).await?;
         let time_limit = self.context.full_read_time_limit();
         let method = AdminClient::report_help_desk;
         let mut pages = self.operator.pages(request, method, time_limit).await?;
@@ -19,15 +28,23 @@ impl Desk {
             days.extend(page.days);
             if days.len() > limits::HELP_DESK_ROWS_MAX {
                 return Err(Failure::usage("this report is too large for a page").next(
-                    "choose fewer days, or run `quorate admin report help-desk --format csv`",
+                    "choose fewer days, or run `quorate admin report help-desk --format xlsx`",
                 ));
             }
+        }
+        let out = Rows::to_file(self.context.output, format, &self.context.time_zone);
+        let out = out.lacking(erased.as_ref());
+        if format == RowFormat::Xlsx {
+            return workbook::answer(out, days).await;
         }
         let in_force = self
             .call(json!({}), AdminClient::get_help_desk_guards)
             .await?;
-        let csv = Rows::csv_file(self.context.output, &self.context.time_zone).text(&days)?;
+        let csv = out.text(&days)?;
         let days: Vec<_> = days.iter().map(json::value).collect();
-        Ok(json!({ "days": days, "csv": csv, "guards": in_force["guards"] }))
+        let complete_from = erased.map(|it| it.complete_from);
+        Ok(
+            json!({ "days": days, "csv": csv, "guards": in_force["guards"], "complete_from": complete_from }),
+        )
     }
 }

@@ -44,18 +44,9 @@ impl Desk {
         found.ok_or_else(|| Failure::usage("there is no such program"))
     }
 
-    /// The time of the cluster, which may have a clock of its own; Unix milliseconds.
-    pub(super) fn now_ms(&self) -> i64 {
-        let env = &self.context.env;
-        match self.context.file.value.clock {
-            Some(clock) => env.on_set_clock(clock.into()).unix_ms(),
-            None => env.unix_ms(),
-        }
-    }
-
     pub(super) async fn programs(&self) -> Result<Value, Failure> {
         let mut answer = json::value(&self.listed().await?);
-        answer["now_ms"] = self.now_ms().into();
+        answer["now_ms"] = self.context.now_ms().into();
         Ok(answer)
     }
 
@@ -69,12 +60,17 @@ impl Desk {
         let text = request["text"].as_str().unwrap_or_default();
         let stored = Stored::of(self.listed().await?)?;
         let abandoned_ms = stored.sales_abandoned_before_ms;
-        Ok(check(text, &stored.programs, abandoned_ms, self.now_ms()))
+        Ok(check(
+            text,
+            &stored.programs,
+            abandoned_ms,
+            self.context.now_ms(),
+        ))
     }
 
     /// The `text` of the request, with its edit of the rule in force as a new rule. That begins at the local time `from`.
     pub(super) async fn postpone_edit(&self, request: &Value) -> Result<Value, Failure> {
-        let (stored, now_ms) = (Stored::of(self.listed().await?)?, self.now_ms());
+        let (stored, now_ms) = (Stored::of(self.listed().await?)?, self.context.now_ms());
         let text = request["text"].as_str().unwrap_or_default();
         let file = read(text, &stored.programs, now_ms)?;
         let current = stored.get(file.program().id())?;
@@ -95,7 +91,7 @@ impl Desk {
         let current = self.program(request.as_str().unwrap_or_default()).await?;
         let earlier = stored::earlier(&current, None, &self.operator, self.context.time_limit);
         let earlier = earlier.await?;
-        let (reverted, warning) = change::reverted(&current, &earlier, self.now_ms())?;
+        let (reverted, warning) = change::reverted(&current, &earlier, self.context.now_ms())?;
         Ok(
             json!({ "text": yaml::write(&reverted), "version": earlier.version(), "warning": warning }),
         )
@@ -111,7 +107,7 @@ impl Desk {
         let mut changes = listed.changes.iter();
         let change = changes.find(|it| Some(it.number) == request["number"].as_u64());
         let wanted = change.and_then(stored::proposed);
-        let effect = wanted.map(|it| Effect::of(stored.find(it.id()), &it, self.now_ms()));
+        let effect = wanted.map(|it| Effect::of(stored.find(it.id()), &it, self.context.now_ms()));
         Ok(effect.map(|it| it.to_json()).into())
     }
 }

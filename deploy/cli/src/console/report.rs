@@ -1,4 +1,4 @@
-//! The daily report, for the page's charts and as CSV. Both come from one call, so they agree.
+//! The daily report, for the page's charts and as a file. The charts and the CSV come from one call, so they agree.
 
 use quorate_client::AdminClient;
 use quorate_common::{
@@ -8,13 +8,19 @@ use quorate_common::{
 use quorate_proto::admin::ReportDailyRequest;
 use serde_json::{Value, json};
 
-use super::{Desk, limits, message};
-use crate::rows::Rows;
+use super::{Desk, limits, message, workbook};
+use crate::{
+    erased::Source,
+    rows::{RowFormat, Rows},
+};
 
 impl Desk {
-    pub(super) async fn report(&self, request: Value) -> Result<Value, Failure> {
+    /// For a workbook, the answer has nothing else.
+    pub(super) async fn report(&self, request: Value, format: RowFormat) -> Result<Value, Failure> {
         let request: ReportDailyRequest = message(request)?;
         let program = self.program(&request.program).await?;
+        let erased = self.erased(Source::Counts(program.id()), &request.first_date);
+        let erased = erased.await?;
         let time_limit = self.context.full_read_time_limit();
         let method = AdminClient::report_daily;
         let mut pages = self.operator.pages(request, method, time_limit).await?;
@@ -23,12 +29,20 @@ impl Desk {
             days.extend(page.days);
             if days.len() > limits::REPORT_ROWS_MAX {
                 return Err(Failure::usage("this report is too large for a page")
-                    .next("choose fewer days, or run `quorate admin report daily --format csv`"));
+                    .next("choose fewer days, or run `quorate admin report daily --format xlsx`"));
             }
         }
-        let rows = Rows::csv_file(self.context.output, program.zone());
-        let rows = rows.about("program", program.id().to_string());
-        let csv = rows.detailed(daily::details(&program, &days)).text(&days)?;
-        Ok(json!({ "days": days.iter().map(json::value).collect::<Vec<_>>(), "csv": csv }))
+        let out = Rows::to_file(self.context.output, format, program.zone())
+            .about("program", program.id().to_string())
+            .detailed(daily::details(&program, &days))
+            .lacking(erased.as_ref());
+        if format == RowFormat::Xlsx {
+            return workbook::answer(out, days).await;
+        }
+        Ok(json!({
+            "days": days.iter().map(json::value).collect::<Vec<_>>(),
+            "csv": out.text(&days)?,
+            "complete_from": erased.map(|it| it.complete_from),
+        }))
     }
 }

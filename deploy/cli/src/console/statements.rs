@@ -10,8 +10,8 @@ use quorate_proto::{
 };
 use serde_json::{Map, Value, json};
 
-use super::{Desk, limits, message};
-use crate::rows::Rows;
+use super::{Desk, limits, message, workbook};
+use crate::rows::{RowFormat, Rows};
 
 /// A product has at most so many decimals.
 const DECIMALS: usize = 3;
@@ -70,7 +70,9 @@ impl Desk {
         let products = products
             .into_iter()
             .map(|(id, summary)| (id, summary.to_json()));
-        let csv = all.map(|all| self.statements_csv(&all)).transpose()?;
+        let csv = all
+            .map(|all| self.statements_file(RowFormat::Csv).text(&all))
+            .transpose()?;
         Ok(json!({ "products": products.collect::<Map<_, _>>(), "csv": csv }))
     }
 
@@ -86,11 +88,26 @@ impl Desk {
             Ok(())
         })
         .await?;
-        let csv = self.statements_csv(&lines)?;
+        let csv = self.statements_file(RowFormat::Csv).text(&lines)?;
         let lines: Vec<_> = lines.iter().map(json::value).collect();
         let program = request.period.unwrap_or_default().program;
         let unsettled = self.unsettled(&request.site_code, &program).await?;
         Ok(json!({ "lines": lines, "csv": csv, "unsettled": unsettled }))
+    }
+
+    /// The lines of all sites, or of one.
+    pub(super) async fn statements_workbook(&self, request: Value) -> Result<Value, Failure> {
+        let mut lines = Vec::new();
+        self.read_statements(message(request)?, |line| {
+            if lines.len() == limits::STATEMENT_LINES_MAX {
+                return Err(Failure::usage("these statements are too large for a page")
+                    .next("run `quorate admin report sites --format xlsx`"));
+            }
+            lines.push(line);
+            Ok(())
+        })
+        .await?;
+        workbook::answer(self.statements_file(RowFormat::Xlsx), lines).await
     }
 
     async fn read_statements(
@@ -107,8 +124,8 @@ impl Desk {
         Ok(())
     }
 
-    fn statements_csv(&self, lines: &[StatementLine]) -> Result<String, Failure> {
-        Rows::csv_file(self.context.output, &self.context.time_zone).text(lines)
+    fn statements_file(&self, format: RowFormat) -> Rows<Vec<u8>> {
+        Rows::to_file(self.context.output, format, &self.context.time_zone)
     }
 }
 

@@ -6,6 +6,7 @@ use quorate_proto::{admin::ReportUnsettledRequest, status::ErrorReason, time::in
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
+use crate::erased::Source;
 
 impl Desk {
     /// The oldest ones, and how many there are; null before cluster version 7. An empty `program` stands for all.
@@ -36,6 +37,11 @@ impl Desk {
             sales.sort_by_key(|sale| instant(sale.sold_at));
             sales.truncate(limits::UNSETTLED_SHOWN_MAX);
         }
-        Ok(json!({ "sales": sales.iter().map(json::value).collect::<Vec<_>>(), "total": total }))
+        let erased = self.erased(Source::Sales(program.parse().ok()), "").await?;
+        Ok(json!({
+            "sales": sales.iter().map(json::value).collect::<Vec<_>>(),
+            "total": total,
+            "complete_from": erased.map(|it| it.complete_from),
+        }))
     }
 }

@@ -30,7 +30,7 @@ use crate::{
         terminal::peek_at_slips,
     },
     rows::{RowFormat, Rows},
-    statement::{StatementArgs, Warnings},
+    statement::StatementArgs,
 };
 use exact::Exact;
 use on_paper::OnPaper;
@@ -408,14 +408,11 @@ async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Ex
     let answer = terminal
         .statement(args.request(), context.time_limit)
         .await?;
-    let mut out = args.output(context);
-    let mut warnings = Warnings::default();
+    let mut out = args.output(context)?;
     for line in &answer.lines {
-        warnings.note(line);
         out.print(line)?;
     }
     out.end::<StatementLine>(args.nothing())?;
-    warnings.print();
     Ok(Exit::Ok)
 }
 
@@ -459,7 +456,7 @@ async fn sales(
     let method = StockClient::list_site_sales;
     let terminal = context.terminal()?;
     let mut pages = terminal.pages(request, method, context.time_limit).await?;
-    let mut out = Rows::to_stdout(context.output, format, &context.time_zone);
+    let mut out = Rows::to_stdout(context.output, format, &context.time_zone)?;
     while let Some(page) = pages.next().await? {
         for sale in page.sales.iter().filter(is_shown) {
             if !out.print(sale)? {

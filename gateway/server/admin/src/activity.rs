@@ -65,6 +65,7 @@ pub(super) async fn get(
         steps: fullest(reported.chain(&own)),
         step_seconds: step_ms / 1000,
         now: Some(timestamp(now_ms)),
+        ledger_time: Some(timestamp(shared.snapshot.now_ms())),
         today,
         tills: with_most_tills(answers).tills,
     })

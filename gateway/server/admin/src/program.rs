@@ -200,6 +200,12 @@ pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
             .collect(),
         default_program: default_id(map),
         sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
+        last_removed_at: map
+            .view()
+            .removed_programs
+            .last()
+            .and_then(|it| it.to_draft().removed_at_ms)
+            .map(timestamp),
         removed_programs: map
             .view()
             .removed_programs

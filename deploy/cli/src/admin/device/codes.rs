@@ -75,7 +75,7 @@ pub(crate) struct CodesArgs {
     #[arg(long, value_name = "N", default_value_t = CODE_DAYS_DEFAULT, value_parser = clap::value_parser!(u16).range(1..=i64::from(CODE_DAYS_MAX)))]
     days: u16,
 
-    /// Write a new file with a row for each code
+    /// Write a new file with a row for each code; a workbook if its name ends with .xlsx
     #[arg(long, value_name = "FILE")]
     csv: Option<PathBuf>,
 

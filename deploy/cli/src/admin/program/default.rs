@@ -27,7 +27,7 @@ pub(super) async fn show(context: &CliContext) -> Result<Exit, Failure> {
 
 pub(super) async fn set(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
     let stored = Stored::read(context).await?;
-    let rule = stored.get(id)?.rule_at(super::now_ms(context));
+    let rule = stored.get(id)?.rule_at(context.now_ms());
     let closed = rule.is_none_or(|rule| rule.closed).then(|| {
         Warning::new(format!(
             "program {id} has no open rule now, so tills that follow the default can sell nothing"

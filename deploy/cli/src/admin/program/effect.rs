@@ -19,7 +19,7 @@ use quorate_proto::{
 };
 use serde_json::{Value, json};
 
-use super::{now_ms, warnings::Warnings};
+use super::warnings::Warnings;
 
 /// A change that has not been made yet.
 pub(super) struct Preview {
@@ -33,7 +33,7 @@ pub(super) struct Preview {
 impl Preview {
     /// `current` is `None` for a new program.
     pub(super) fn new(current: Option<&Program>, wanted: &Program, context: &CliContext) -> Self {
-        let (mut wanted, now_ms) = (wanted.clone(), now_ms(context));
+        let (mut wanted, now_ms) = (wanted.clone(), context.now_ms());
         if let Some(current) = current {
             wanted = wanted.without_rules_dropped_from(current, now_ms);
             wanted = with_period_of(current, &wanted).unwrap_or(wanted);

@@ -16,7 +16,10 @@ use quorate_proto::{
 };
 
 use super::{DetailedArgs, print};
-use crate::rows::{Column, Row, number, text};
+use crate::{
+    erased::Source,
+    rows::{Column, Kind, Row, number, text},
+};
 
 #[derive(Args, Debug)]
 pub(crate) struct DailyArgs {
@@ -48,7 +51,8 @@ pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, F
     let details = detailed.map_or_else(Vec::new, |it| daily::details(it, &[]));
     let pages = operator.pages(request, method, time_limit).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
-    let out = args.output(context).about("program", program.to_string());
+    let out = args.output(Source::Counts(program), &operator, context);
+    let out = out.await?.about("program", program.to_string());
     print(pages, |page| page.days, out.detailed(details), &nothing).await
 }
 
@@ -86,6 +90,14 @@ impl Row for DailyCounts {
             header.push_str(&format!(",denied_{}", reason.short_name().to_lowercase()));
         }
         header + ",denied_checks"
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "region" | "site_type" | "program" => Kind::Text,
+            "date" => Kind::Date,
+            _ => Kind::Number,
+        }
     }
 
     fn cells(&self, _: &TimeZone) -> Vec<String> {

@@ -9,7 +9,10 @@ use quorate_common::{
 use quorate_proto::admin::{HelpDeskDay, ReportHelpDeskRequest};
 
 use super::{ReportArgs, print};
-use crate::rows::{Column, Row, number, text};
+use crate::{
+    erased::Source,
+    rows::{Column, Kind, Row, number, text},
+};
 
 pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
     args.check()?;
@@ -22,13 +25,10 @@ pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, 
         AdminClient::report_help_desk,
         context.full_read_time_limit(),
     );
-    print(
-        pages.await?,
-        |page| page.days,
-        args.output(context),
-        "no work of the help desk is counted on these days; counts are kept for 400 days",
-    )
-    .await
+    let pages = pages.await?;
+    let out = args.output(Source::DeskWork, &operator, context).await?;
+    let nothing = "no work of the help desk is counted on these days";
+    print(pages, |page| page.days, out, nothing).await
 }
 
 impl Row for HelpDeskDay {
@@ -49,6 +49,14 @@ impl Row for HelpDeskDay {
 
     fn csv_header() -> String {
         "date,operator,lookups,new_rows,changed_rows,cards,printed_cards,releases,corrections,refused,grants,granted".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "operator" | "granted" => Kind::Text,
+            "date" => Kind::Date,
+            _ => Kind::Number,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

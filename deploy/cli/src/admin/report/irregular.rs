@@ -16,7 +16,10 @@ use quorate_proto::{
 };
 
 use super::{ReportArgs, flagged, print};
-use crate::rows::{Column, Row, number, text};
+use crate::{
+    erased::Source,
+    rows::{Column, Kind, Row, number, text},
+};
 
 #[derive(Args, Debug)]
 pub(crate) struct IrregularArgs {
@@ -45,7 +48,9 @@ pub(super) async fn run(args: IrregularArgs, context: &CliContext) -> Result<Exi
     let is_wanted = |sale: &IrregularSale| program.is_none_or(|id| sale.program == id.as_str());
     let sales = |page: ReportIrregularResponse| page.sales.into_iter().filter(is_wanted).collect();
     let nothing = "no paper sale would have been denied online";
-    print(pages.await?, sales, args.output(context), nothing).await
+    let pages = pages.await?;
+    let out = args.output(Source::Sales(program), &operator, context);
+    print(pages, sales, out.await?, nothing).await
 }
 
 impl Row for IrregularSale {
@@ -65,6 +70,14 @@ impl Row for IrregularSale {
     fn csv_header() -> String {
         "sold_at,site_code,site_name,site_type,region,program,product,quantity,over_by,reason,detail,kind,voided_at,request_id"
             .to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "sold_at" | "voided_at" => Kind::Time,
+            "quantity" | "over_by" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

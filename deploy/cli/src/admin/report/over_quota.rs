@@ -17,7 +17,10 @@ use quorate_proto::{
 };
 
 use super::{DetailedArgs, flagged, print};
-use crate::rows::{Column, Row, number, text};
+use crate::{
+    erased::Source,
+    rows::{Column, Kind, Row, number, text},
+};
 
 /// The further columns of the CSV.
 const DETAILS: [&str; 3] = ["decimal_quantity", "decimal_over_by", "kind"];
@@ -54,13 +57,9 @@ pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exi
         program.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
     };
     let sales = |page: ReportOverQuotaResponse| page.sales.into_iter().filter(is_wanted).collect();
-    print(
-        pages.await?,
-        sales,
-        args.output(context).detailed(details),
-        nothing,
-    )
-    .await
+    let pages = pages.await?;
+    let out = args.output(Source::Sales(program), &operator, context);
+    print(pages, sales, out.await?.detailed(details), nothing).await
 }
 
 impl Row for OverQuotaSale {
@@ -80,6 +79,15 @@ impl Row for OverQuotaSale {
     fn csv_header() -> String {
         "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation,program"
             .to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "sold_at" | "voided_at" => Kind::Time,
+            "quantity" | "over_by" | "decimal_quantity" | "decimal_over_by" => Kind::Number,
+            "awaits_confirmation" => Kind::Flag,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

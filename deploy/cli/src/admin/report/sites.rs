@@ -13,7 +13,7 @@ use quorate_proto::{
 };
 
 use super::print;
-use crate::statement::{StatementArgs, Warnings};
+use crate::statement::StatementArgs;
 
 #[derive(Args, Debug)]
 pub(crate) struct SitesArgs {
@@ -46,17 +46,8 @@ pub(super) async fn run(args: SitesArgs, context: &CliContext) -> Result<Exit, F
         args.statement.nothing(),
         |_| "no site has sold as much on paper",
     );
-    let mut warnings = Warnings::default();
-    let lines = |page: ReportSitesResponse| {
-        page.lines
-            .into_iter()
-            .filter(is_listed)
-            .inspect(|it| warnings.note(it))
-            .collect()
-    };
-    let exit = print(pages, lines, args.statement.output(context), nothing).await;
-    warnings.print();
-    exit
+    let lines = |page: ReportSitesResponse| page.lines.into_iter().filter(is_listed).collect();
+    print(pages, lines, args.statement.output(context)?, nothing).await
 }
 
 /// Of what was handed over. A pump's authorisation is in `sold` in full, while its slip has only what was pumped.

@@ -11,7 +11,7 @@ use quorate_common::{
 use quorate_proto::admin::{ReportTillsRequest, ReportTillsResponse, SiteTills};
 
 use super::print;
-use crate::rows::{Column, Row, RowFormat, Rows, number, text};
+use crate::rows::{Column, Kind, Row, RowFormat, Rows, number, text};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct TillsArgs {
@@ -23,7 +23,7 @@ pub(crate) struct TillsArgs {
     #[arg(long)]
     open_codes: bool,
 
-    /// How rows are printed; `device codes --from` reads the CSV [default: as -o says]
+    /// How rows are printed; `device codes --from` reads the workbook and the CSV [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
 }
@@ -46,7 +46,7 @@ pub(super) async fn run(args: TillsArgs, context: &CliContext) -> Result<Exit, F
         (false, true) => "no code is open",
         (true, true) => "no site without a till has an open code",
     };
-    let out = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    let out = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
     print(pages.await?, sites, out, nothing).await
 }
 
@@ -90,6 +90,14 @@ impl Row for SiteTills {
     fn csv_header() -> String {
         "site_code,site_name,region,status,registered,revoked,first_expires_at,open_codes"
             .to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "first_expires_at" => Kind::Time,
+            "registered" | "revoked" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

@@ -13,8 +13,11 @@ use quorate_proto::{
     ids::SiteCode,
 };
 
-use super::{flagged, print};
-use crate::rows::{Column, Row, RowFormat, Rows, number, text};
+use super::{OutputArgs, flagged, print};
+use crate::{
+    erased::Source,
+    rows::{Column, Kind, Row, RowFormat, number, text},
+};
 
 #[derive(Args, Debug)]
 pub(crate) struct UnsettledArgs {
@@ -37,14 +40,13 @@ pub(super) async fn run(args: UnsettledArgs, context: &CliContext) -> Result<Exi
         AdminClient::report_unsettled,
         context.full_read_time_limit(),
     );
-    let out = Rows::to_stdout(context.output, args.format, &context.time_zone);
-    print(
-        pages.await?,
-        |page| page.sales,
-        out,
-        "no authorisation awaits its settlement",
-    )
-    .await
+    let pages = pages.await?;
+    // It has no first day, so it could not be strict for long.
+    let (format, strict) = (args.format, false);
+    let output = OutputArgs { format, strict };
+    let out = output.open(Source::Sales(None), None, &operator, context);
+    let nothing = "no authorisation awaits its settlement";
+    print(pages, |page| page.sales, out.await?, nothing).await
 }
 
 impl Row for UnsettledSale {
@@ -60,6 +62,14 @@ impl Row for UnsettledSale {
 
     fn csv_header() -> String {
         "sold_at,site_code,site_name,program,product,quantity,request_id".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "sold_at" => Kind::Time,
+            "quantity" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

@@ -9,11 +9,11 @@ use quorate_common::{
 };
 use quorate_proto::admin::{ListSitesRequest, ListedSite};
 
-use crate::rows::{Column, Row, RowFormat, Rows, text};
+use crate::rows::{Column, Kind, Row, RowFormat, Rows, text};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ListArgs {
-    /// How rows are printed; `import` reads the CSV [default: as -o says]
+    /// How rows are printed; `import` reads the workbook and the CSV [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
 }
@@ -23,7 +23,7 @@ pub(super) async fn run(args: ListArgs, context: &CliContext) -> Result<Exit, Fa
     let mut pages = operator
         .pages(ListSitesRequest {}, method, context.time_limit)
         .await?;
-    let mut rows = Rows::to_stdout(context.output, args.format, &context.time_zone);
+    let mut rows = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
     while let Some(page) = pages.next().await? {
         for site in &page.sites {
             if !rows.print(site)? {
@@ -55,6 +55,13 @@ impl Row for ListedSite {
 
     fn csv_header() -> String {
         "code,type,status,name,addr,latitude,longitude,region".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "latitude" | "longitude" => Kind::Float,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, _: &TimeZone) -> Vec<String> {

@@ -21,7 +21,7 @@ use super::{
 };
 use crate::{
     counter::goods::Programs,
-    rows::{Column, Row, number, text},
+    rows::{Column, Kind, Row, number, text},
 };
 
 /// A change, and the stock after it.
@@ -212,6 +212,14 @@ impl Row for SiteSale {
 
     fn csv_header() -> String {
         "sold_at,quantity,product,kind,over_by,voided_at,request_id,program".to_owned()
+    }
+
+    fn kind(column: &str) -> Kind {
+        match column {
+            "sold_at" | "voided_at" => Kind::Time,
+            "quantity" | "over_by" => Kind::Number,
+            _ => Kind::Text,
+        }
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {

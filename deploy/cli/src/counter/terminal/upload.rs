@@ -128,6 +128,7 @@ pub(crate) struct UploadArgs {
 }
 
 pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, Failure> {
+    args.format.check(context)?;
     let terminal = context.terminal()?;
     // Gets the newest keys, and fails early if this device is not accepted.
     terminal

@@ -120,9 +120,9 @@ pub(super) async fn run(
         lines: lines.collect(),
         left_out,
     };
-    if format == ListFormat::Csv && !context.output.is_json() {
+    if format.has_records(context) {
         let records = document.lines.iter().map(ReadLine::as_record);
-        document.left_out.print_csv(records, context)?;
+        document.left_out.print_records(records, format, context)?;
     } else {
         let as_text = |painter| as_text(&document, painter, context);
         context.output.print(&document, as_text)?;

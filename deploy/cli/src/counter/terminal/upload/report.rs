@@ -1,6 +1,6 @@
 //! Prints what became of the lines of a list.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, io};
 
 use clap::ValueEnum;
 use quorate_common::{
@@ -10,6 +10,7 @@ use quorate_common::{
         json,
         output::{Painter, Style, table},
         spreadsheet,
+        workbook::{self, Kind, Workbook},
     },
 };
 use quorate_proto::v1::UploadSlipsResponse;
@@ -26,8 +27,33 @@ use crate::counter::terminal::{
 pub(super) enum ListFormat {
     /// For people
     Table,
+    /// For spreadsheets: a workbook, to be saved with `> FILE.xlsx`
+    Xlsx,
     /// One record for each line
     Csv,
+}
+
+/// The columns of a [`CsvRecord`].
+const COLUMNS: [(&str, Kind); 4] = [
+    ("line", Kind::Number),
+    ("request_id", Kind::Text),
+    ("outcome", Kind::Text),
+    ("detail", Kind::Text),
+];
+
+impl ListFormat {
+    /// Fails if the outcomes could not be printed. That must be known before anything is recorded.
+    pub(super) fn check(self, context: &CliContext) -> Result<(), Failure> {
+        if self == Self::Xlsx && self.has_records(context) {
+            workbook::refuse_screen()?;
+        }
+        Ok(())
+    }
+
+    /// Whether the output is one record for each line.
+    pub(super) fn has_records(self, context: &CliContext) -> bool {
+        self != Self::Table && !context.output.is_json()
+    }
 }
 
 /// What is not uploaded of a list.
@@ -53,7 +79,7 @@ struct Document<'a> {
     left_out: &'a LeftOut,
 }
 
-/// One line in `--format csv`: its number, request id, outcome and detail.
+/// One line in a workbook or in CSV: its number, request id, outcome and detail.
 pub(super) type CsvRecord = [String; 4];
 
 impl LeftOut {
@@ -111,9 +137,10 @@ impl LeftOut {
     }
 
     /// Prints the records and the bad lines. The notes go to the log, because they belong to no record.
-    pub(super) fn print_csv(
+    pub(super) fn print_records(
         &self,
         records: impl Iterator<Item = CsvRecord>,
+        format: ListFormat,
         context: &CliContext,
     ) -> Result<(), Failure> {
         let bad_lines = self.bad_lines.values().map(|bad| {
@@ -125,15 +152,24 @@ impl LeftOut {
                 detail,
             ]
         });
-        let text = as_csv(records.chain(bad_lines))
-            .map_err(|error| Failure::unexpected(format!("cannot print CSV: {error}")))?;
+        let records = records.chain(bad_lines);
+        let mut notes = self.notes.clone();
+        let unlisted = self.bad_lines_unlisted;
+        notes.extend((unlisted > 0).then(|| format!("{unlisted} more bad lines are not listed")));
         tracing::info!("{}", self.dialect);
-        for note in &self.notes {
+        for note in &notes {
             tracing::warn!("{note}");
         }
-        if self.bad_lines_unlisted > 0 {
-            tracing::warn!("{} more bad lines are not listed", self.bad_lines_unlisted);
+        if format == ListFormat::Xlsx {
+            return match print_workbook(records, notes) {
+                Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+                    Err(Failure::unexpected(format!("cannot print: {error}")))
+                }
+                _ => Ok(()),
+            };
         }
+        let text = as_csv(records)
+            .map_err(|error| Failure::unexpected(format!("cannot print CSV: {error}")))?;
         let text = format!("{}{text}", spreadsheet::mark());
         context.output.print(&(), |_| text)
     }
@@ -146,17 +182,17 @@ pub(super) fn print(
     format: ListFormat,
     context: &CliContext,
 ) -> Result<(), Failure> {
-    if format == ListFormat::Csv && !context.output.is_json() {
+    if format.has_records(context) {
         let records = answers.iter().map(|(line, answer)| {
             let outcome = answer.outcome().as_str_name();
             [
                 line.to_string(),
                 answer.request_id.clone(),
                 outcome.trim_start_matches("SLIP_OUTCOME_").to_owned(),
-                spreadsheet::field(&slip_text::outcome(answer, WrittenIn::List)).into_owned(),
+                slip_text::outcome(answer, WrittenIn::List),
             ]
         });
-        return left_out.print_csv(records, context);
+        return left_out.print_records(records, format, context);
     }
     let document = Document {
         slips: answers,
@@ -182,11 +218,20 @@ fn as_text(Document { slips, left_out }: &Document<'_>, painter: Painter) -> Str
     left_out.around(&summary, &lines, painter)
 }
 
+fn print_workbook(records: impl Iterator<Item = CsvRecord>, notes: Vec<String>) -> io::Result<()> {
+    let mut book = Workbook::new(io::stdout());
+    book.header(COLUMNS.map(|(name, kind)| (name.to_owned(), kind)).into())?;
+    for record in records {
+        book.row(&record)?;
+    }
+    book.finish(notes)
+}
+
 fn as_csv(records: impl Iterator<Item = CsvRecord>) -> Result<String, csv::Error> {
     let mut writer = csv::Writer::from_writer(Vec::new());
-    writer.write_record(["line", "request_id", "outcome", "detail"])?;
+    writer.write_record(COLUMNS.map(|(name, _)| name))?;
     for record in records {
-        writer.write_record(record)?;
+        writer.write_record(record.map(|it| spreadsheet::field(&it).into_owned()))?;
     }
     let bytes = writer.into_inner().map_err(|error| error.into_error())?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())

@@ -1,0 +1,213 @@
+//! Whether a report covers days whose rows are erased, so that it does not claim that nothing happened on them.
+//!
+//! Invariant: the day that is named is never too early. Shards erase somewhat later than they may, so earlier rows can remain.
+
+use std::fmt;
+
+use jiff::{Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
+use quorate_client::{AdminClient, Operator};
+use quorate_common::{context::CliContext, exit::Failure};
+use quorate_core::limits::{
+    DAY_COUNTS_KEPT_DAYS, DAY_MS, DESK_DAYS_KEPT, ENDED_RULE_KEPT_MS, ERASE_AFTER_DAYS_DEFAULT,
+    ERASE_AFTER_DAYS_MIN,
+};
+use quorate_policy::stored::Stored;
+use quorate_proto::{
+    admin::{GetActivityRequest, GetProgramVersionRequest, ListProgramsRequest},
+    ids::ProgramId,
+    program::Program,
+    status::ErrorReason,
+    time::unix_ms,
+};
+
+/// What a report is made of. Each is kept for another time.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Source {
+    /// Single sales, of one program or of all.
+    Sales(Option<ProgramId>),
+    /// The daily counts of a program.
+    Counts(ProgramId),
+    /// The daily counts of the help desk.
+    DeskWork,
+}
+
+/// Days of a report that may lack rows. It is displayed as a note for the reader.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Erased {
+    /// The first day that is still complete.
+    pub(crate) complete_from: Date,
+    why: String,
+}
+
+impl fmt::Display for Erased {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { complete_from, why } = self;
+        write!(
+            formatter,
+            "{why}, so this report may lack rows; the first day that is still complete is {complete_from}"
+        )
+    }
+}
+
+/// What is erased of a report from the day `first` on. `None` as `first`: from the beginning; as the result: nothing.
+pub(crate) async fn find(
+    source: Source,
+    first: Option<Date>,
+    operator: &Operator,
+    context: &CliContext,
+) -> Result<Option<Erased>, Failure> {
+    let method = AdminClient::list_programs;
+    let listed = operator.call(ListProgramsRequest {}, method, context.time_limit);
+    let listed = listed.await?;
+    let removed_at_ms = listed.last_removed_at.as_ref().and_then(unix_ms);
+    let removed = listed.removed_programs.last().map(|it| it.id.clone());
+    let stored = Stored::of(listed)?;
+    let calendar = Calendar {
+        now_ms: now_ms(operator, context).await?,
+        zone: &context.time_zone,
+    };
+    let is_covered = |it: &Erased| first.is_none_or(|first| first < it.complete_from);
+    let mut found = Vec::new();
+    match source {
+        Source::Sales(only) => {
+            let is_wanted = |it: &&Program| only.is_none_or(|id| it.id() == id);
+            for program in stored.programs.iter().filter(is_wanted) {
+                found.extend(calendar.sales(program, program.erase_after_ms() / DAY_MS));
+                // Recent days are complete under any period, so their reports need not read earlier versions.
+                let soonest = calendar.sales(program, ERASE_AFTER_DAYS_MIN.into());
+                if soonest.as_ref().is_some_and(is_covered) {
+                    let days = shortest_period(program, operator, context).await?;
+                    found.extend(calendar.sales(program, days));
+                }
+            }
+            // The console can also ask for a program that was removed.
+            let has_removed = only.is_none_or(|id| stored.find(id).is_none());
+            let removal = removed.zip(removed_at_ms).filter(|_| has_removed);
+            found.extend(removal.and_then(|(id, at_ms)| calendar.removal(&id, at_ms)));
+        }
+        Source::Counts(id) => found.extend(stored.find(id).and_then(|program| {
+            let zone = program.zone();
+            let calendar = Calendar { zone, ..calendar };
+            let erased = calendar.counts(DAY_COUNTS_KEPT_DAYS);
+            erased.filter(|it| calendar.may_have_begun(program, it))
+        })),
+        Source::DeskWork => {
+            let may_have_begun = |it: &Erased| {
+                let mut programs = stored.programs.iter();
+                removed.is_some() || programs.any(|program| calendar.may_have_begun(program, it))
+            };
+            found.extend(
+                calendar
+                    .counts(DESK_DAYS_KEPT.into())
+                    .filter(may_have_begun),
+            );
+        }
+    }
+    Ok(found.into_iter().max().filter(is_covered))
+}
+
+/// The ledger's time, Unix milliseconds. A gateway of an earlier release does not send it, which leaves this machine's.
+async fn now_ms(operator: &Operator, context: &CliContext) -> Result<i64, Failure> {
+    let request = GetActivityRequest {
+        span_seconds: 1,
+        ..GetActivityRequest::default()
+    };
+    let answer = operator.call(request, AdminClient::get_activity, context.time_limit);
+    let now = match answer.await.map_err(Failure::from) {
+        Err(failure) if failure.is_unknown_call() => None,
+        answer => answer?.ledger_time,
+    };
+    Ok(now
+        .as_ref()
+        .and_then(unix_ms)
+        .unwrap_or_else(|| context.now_ms()))
+}
+
+/// The fewest days for which this or an earlier version has kept sales. A longer period does not bring back what was erased.
+///
+/// The cluster does not say when a version was replaced. It keeps one for as long as the sales of its time, which is as long as
+/// its period can matter.
+async fn shortest_period(
+    program: &Program,
+    operator: &Operator,
+    context: &CliContext,
+) -> Result<i64, Failure> {
+    let mut days = program.erase_after_ms() / DAY_MS;
+    for version in (1..program.version()).rev() {
+        let request = GetProgramVersionRequest {
+            program: program.id().to_string(),
+            version,
+        };
+        let method = AdminClient::get_program_version;
+        let answer = operator.call(request, method, context.time_limit).await;
+        let earlier = match answer.map_err(Failure::from) {
+            // Before cluster version 6, no earlier version is kept.
+            Err(failure)
+                if failure.is_unknown_call()
+                    || failure.reason == Some(ErrorReason::InvalidField) =>
+            {
+                None
+            }
+            answer => answer?.program,
+        };
+        let Some(earlier) = earlier else { break };
+        let period = earlier.erase_after_days;
+        days = days.min(period.unwrap_or(ERASE_AFTER_DAYS_DEFAULT.into()).into());
+    }
+    Ok(days)
+}
+
+/// The present, and the time zone of a report's days.
+#[derive(Clone, Copy)]
+struct Calendar<'a> {
+    now_ms: i64,
+    zone: &'a TimeZone,
+}
+
+impl Calendar<'_> {
+    /// If the program's sales are erased at an age of so many days.
+    fn sales(self, program: &Program, days: i64) -> Option<Erased> {
+        let (id, erased_through_ms) = (program.id(), self.now_ms - days * DAY_MS);
+        let why = if days * DAY_MS == program.erase_after_ms() {
+            format!("the sales of program {id} are erased after {days} days")
+        } else {
+            format!("an earlier version of program {id} erased sales after {days} days")
+        };
+        let complete_from = self.day(erased_through_ms)?.tomorrow().ok()?;
+        Some(Erased { complete_from, why }).filter(|it| self.may_have_begun(program, it))
+    }
+
+    /// If counts are kept for so many days before today.
+    fn counts(self, days: i64) -> Option<Erased> {
+        let complete_from = self.day(self.now_ms)?.checked_sub(days.days()).ok()?;
+        let why = format!("daily counts are erased after {days} days");
+        Some(Erased { complete_from, why })
+    }
+
+    /// Slips are recorded under a closed program too, so it may have had sales until it was removed.
+    fn removal(self, id: &str, at_ms: i64) -> Option<Erased> {
+        Some(Erased {
+            complete_from: self.day(at_ms)?.tomorrow().ok()?,
+            why: format!("the removal of program {id} has erased its sales"),
+        })
+    }
+
+    /// Whether the program may be older than the first complete day.
+    fn may_have_begun(self, program: &Program, erased: &Erased) -> bool {
+        program.rules().first().is_some_and(|first| {
+            let from_ms = first.effective_from_ms;
+            // A later version may leave out the rules that ended long ago.
+            let may_lack_rules =
+                program.version() > 1 && from_ms <= self.now_ms - ENDED_RULE_KEPT_MS;
+            may_lack_rules
+                || self
+                    .day(from_ms)
+                    .is_none_or(|day| day < erased.complete_from)
+        })
+    }
+
+    fn day(self, at_ms: i64) -> Option<Date> {
+        let at = Timestamp::from_millisecond(at_ms).ok()?;
+        Some(self.zone.to_datetime(at).date())
+    }
+}

@@ -2,26 +2,24 @@
 
 use anyhow::{Context as _, ensure};
 use quorate_client::AdminClient;
-use quorate_harness::{cluster::Cluster, with_cluster};
+use quorate_harness::{cluster::SITES, shelves::drained, with_cluster};
 use quorate_proto::admin::{ListProgramsRequest, PutProgramRequest};
 use serde_json::{Value, json};
 
-use crate::station::{FUEL, Station};
+use crate::station::{FUEL, Station, ensure_fields, rows};
 
 const TIME_LIMIT: std::time::Duration = std::time::Duration::from_secs(30);
 
 /// Cars must fill up at their own station.
-async fn tied(cluster: &Cluster) -> anyhow::Result<Station> {
-    let station = Station::open(cluster).await?;
-    let text = format!("{FUEL}    own_site: {{for: [car], except_grounds: [ambulance]}}\n");
-    station.with_file(0, "admin program apply --now", "fuel.yaml", &text)?;
-    Ok(station)
+fn tied() -> String {
+    format!("{FUEL}    own_site: {{for: [car], except_grounds: [ambulance]}}\n")
 }
 
 #[test]
 fn the_clause_stays_until_a_client_that_knows_it_removes_it() {
     with_cluster(Station::options(), async |cluster| {
-        let station = tied(cluster).await?;
+        let station = Station::open(cluster).await?;
+        station.with_file(0, "admin program apply --now", "fuel.yaml", &tied())?;
         let shown = || -> anyhow::Result<Value> {
             Ok(station.run(0, "admin program show fuel")?["supplement"]["rules"][0].clone())
         };
@@ -55,5 +53,59 @@ fn the_clause_stays_until_a_client_that_knows_it_removes_it() {
         station.run(0, "admin program revert fuel --now")?;
         ensure!(shown()? == clause, "{}", shown()?);
         Ok(())
+    });
+}
+
+#[test]
+fn a_sale_at_another_site_is_denied_and_its_slip_is_irregular() {
+    with_cluster(Station::options(), async |cluster| {
+        let station = Station::open_with(cluster, &tied()).await?;
+        let [here, there, ..] = SITES;
+        let register = format!(
+            "id,class,own_site\nCAR0011,car,{here}\nCAR0012,car,{there}\nCAR0013,car,{there}\nVAN0011,van,{there}\n"
+        );
+        station.import(0, &register, 5)?;
+        for lawful in [
+            "CAR0011",
+            "CAR0001",
+            "VAN0011",
+            "CAR0013 --exception ambulance",
+        ] {
+            station.run(0, &format!("sell {lawful} --qty 1"))?;
+        }
+        let denied = station.run(3, "sell CAR0012 --qty 1")?;
+        ensure!(
+            denied["verdict"]["detail"] == "DENIAL_DETAIL_NOT_OWN_SITE",
+            "{denied}"
+        );
+        ensure!(!denied.to_string().contains(there), "{denied}");
+        let text = station.text("check CAR0012")?;
+        ensure!(
+            text.contains("DENIED: this holder must buy at their own site"),
+            "{text}"
+        );
+        let text = station.text("admin history CAR0012")?;
+        ensure!(
+            text.contains(&format!("yes, at their own site {there}")),
+            "{text}"
+        );
+
+        let upload = station.list(&[(0, "CAR0012,petrol,7"), (0, "CAR0011,petrol,3")])?;
+        let summary = station.text(&upload)?;
+        ensure!(summary.contains("1 recorded as irregular"), "{summary}");
+        station.ensure_left("CAR0012", "13")?;
+        let report = station.run(0, "admin report irregular")?;
+        ensure!(rows(&report).count() == 1, "{report}");
+        let flagged =
+            json!({"site_code": here, "quantity": "7", "detail": "DENIAL_DETAIL_NOT_OWN_SITE"});
+        ensure_fields(&report[0], &flagged)?;
+        drained(cluster).await?;
+        let statement = station.run(0, "admin report sites --program fuel")?;
+        let petrol =
+            rows(&statement).find(|it| it["site_code"] == here && it["product"] == "petrol");
+        ensure_fields(
+            petrol.context("no petrol")?,
+            &json!({"sold": "14", "sold_irregular": "7"}),
+        )
     });
 }

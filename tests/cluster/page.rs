@@ -36,6 +36,7 @@ web_tests! {
     desk: run_with_ports("desk.test.mjs"),
     fuel: run_with_ports("fuel.test.mjs"),
     languages: run_with_ports("languages.test.mjs"),
+    own_site: run_with_ports("own-site.test.mjs"),
     public_abroad: run_with_ports("page-abroad.test.mjs"),
     public_phone: run_with_ports("page-phone.test.mjs"),
     rules: run_with_ports("rules.test.mjs"),

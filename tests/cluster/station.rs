@@ -56,6 +56,11 @@ impl Station {
 
     /// Applies the program and imports the register, in a cluster with [`Self::options`].
     pub(crate) async fn open(cluster: &Cluster) -> anyhow::Result<Self> {
+        Self::open_with(cluster, FUEL).await
+    }
+
+    /// The same with another text of the program `fuel`.
+    pub(crate) async fn open_with(cluster: &Cluster, program: &str) -> anyhow::Result<Self> {
         let context = fs::read_to_string(cluster.context())?;
         let lines = context.lines().filter(|it| !it.starts_with("program = "));
         let lines: Vec<&str> = ["program = \"fuel\""].into_iter().chain(lines).collect();
@@ -66,7 +71,7 @@ impl Station {
             directory: cluster.path(""),
             today: Date::constant(2026, 3, 4),
         };
-        station.with_file(0, "admin program apply --now", "fuel.yaml", FUEL)?;
+        station.with_file(0, "admin program apply --now", "fuel.yaml", program)?;
         cluster.await_whole().await?;
         station.import(0, REGISTER, 10)?;
         Ok(station)

@@ -15,6 +15,8 @@ use serde_json::Value;
 
 use crate::PROGRAM;
 
+type Mistake<'a> = &'a dyn Fn(&mut RegisterHolderRequest);
+
 fn admin(cluster: &Cluster, code: i32, line: &str) -> Result<Value> {
     let words: Vec<_> = ["admin"].into_iter().chain(line.split(' ')).collect();
     cluster.cli().run(code, &words)
@@ -83,7 +85,7 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
     ensure!(counted(&cluster)? == [1, 1, 2, 11]);
 
     let card = first.card.context("no card")?.text;
-    let wrong: [(&dyn Fn(&mut RegisterHolderRequest), &str); 6] = [
+    let wrong: [(Mistake<'_>, &str); 6] = [
         (&|it| it.holder_class = "bus".to_owned(), "only car, van"),
         (&|it| it.members = 2, "at most 1"),
         (&|it| it.last_day = "2001-01-31".to_owned(), "has passed"),

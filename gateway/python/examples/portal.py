@@ -4,8 +4,8 @@
     portal.py DIRECTORY PROGRAM SCHEME card ID               prints the card again
     portal.py DIRECTORY PROGRAM SCHEME replace ID            blocks the card, and prints the next one
 
-DIRECTORY has the files that `quorate pki issue integration` wrote. A real portal calls `Portal` from its web pages, after it has made
-sure that its user is the holder.
+DIRECTORY has the files that `quorate pki issue integration` wrote. A real portal calls `Portal` from its web pages, after it has
+made sure that its user is the holder.
 """
 
 import json

@@ -328,7 +328,7 @@ fn a_planted_flag_is_found_for_the_command_that_lacks_it() {
     );
     // A server cannot know which command prints its answer.
     let server = "gateway/server/admin/src/cards.rs";
-    plant(server, "-> ClearId {", "planted: add --csv");
+    plant(server, "-> Vec<ClearId> {", "planted: add --csv");
 
     let mut found = reach::bare_flags(&Tree::new(&root), &files);
     found.retain(|(_, what)| what.contains("planted"));

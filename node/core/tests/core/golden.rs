@@ -304,6 +304,7 @@ fn values_of_the_eighth_version_are_unchanged() {
     vectors.push(crate::imports::history::encoded());
     vectors.extend(crate::merge_samples::encoded());
     vectors.extend(crate::portal::encoded());
+    vectors.extend(crate::own_site::encoded());
     check("values-eighth.hex", &vectors);
 }
 

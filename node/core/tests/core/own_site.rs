@@ -4,6 +4,7 @@ use quorate_core::version::Logged as _;
 use quorate_proto::{
     balance::{BalanceAnswer, HolderQuery},
     command::{Batch, CommandBody},
+    encoding::encode,
     id_scheme::IdScheme,
     ids::{ClusterVersion, SiteType},
     outcome::SlipResult,
@@ -56,6 +57,27 @@ fn shard_with(program: Program) -> Shard {
         assign(3, "small", 2),
     ]);
     shard
+}
+
+/// A program with every part of the clause, and a row with a site and a next permit.
+pub(crate) fn encoded() -> [(&'static str, Vec<u8>); 2] {
+    let (large, closed) = ("large".parse().unwrap(), "shop-closed".parse().unwrap());
+    let program = program_with(OwnSite::new(
+        vec![large],
+        vec![SiteType::MART],
+        vec![closed],
+    ));
+    let mut next = NextPermit::new(jiff::civil::date(2020, 3, 14), large, 4);
+    (next.until, next.site) = (Some(jiff::civil::date(2020, 12, 31)), Some(site_code(1)));
+    let row = Entitlement {
+        site: Some(site_code(2)),
+        next: Some(next),
+        ..entitlement("small", 2, None)
+    };
+    [
+        ("program-with-own-site", encode(&program)),
+        ("row-with-site-and-next-permit", encode(&row)),
+    ]
 }
 
 fn denial(verdict: &Verdict) -> (Option<DenialReason>, Option<DenialDetail>) {

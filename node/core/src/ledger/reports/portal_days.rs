@@ -19,6 +19,9 @@ use crate::{
     state::StateReader,
 };
 
+/// The first key, and the one after the last.
+type KeyRange = (Vec<u8>, Vec<u8>);
+
 /// Counts one call. `action` is `None` if it was refused.
 pub(crate) fn count(
     step: &mut Step<'_, '_>,
@@ -60,13 +63,13 @@ pub(crate) fn days(
     Ok(Page { rows, next })
 }
 
-/// The `[first, end)` key ranges of the counts from one day up to another, one for each position that may have any.
+/// The key ranges of the counts from one day up to another, one for each position that may have any.
 pub(super) fn ranges(
     state: &dyn StateReader,
     facts: &ShardFacts,
     first: LocalDay,
     end: LocalDay,
-) -> Result<Vec<(Vec<u8>, Vec<u8>)>, CoreError> {
+) -> Result<Vec<KeyRange>, CoreError> {
     let (mut ranges, mut rest) = (Vec::new(), facts.range);
     while let Some(range) = rest {
         let (from, to) = keys::portal_days_in(range);

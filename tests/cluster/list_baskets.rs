@@ -123,7 +123,9 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
         shop.ensure_sales(holder, &[])?;
         if index == 0 && !is_elsewhere {
             // The unchanged lines must wait for the corrected one.
-            ensure_outcomes(&upload(2, "", corrected)?, &[])?;
+            let held = upload(2, "", corrected)?;
+            ensure_outcomes(&held, &[])?;
+            ensure!(held["bad_lines"].to_string().contains(sale), "{held}");
         }
         upload(0, "--yes", corrected)?;
         upload(0, "", corrected)?;
@@ -172,6 +174,12 @@ fn a_visit_is_compared_with_an_online_sale(shop: &Shop) -> anyhow::Result<()> {
         ensure!(held["slips"][0]["line"] == 4, "{held}");
         shop.ensure_sales("A4000", &["rice=10 oil=2.5", "sugar=3"])?;
     }
+    // Confirming a line that was typed twice must not release the sale that was made online.
+    let twice = shop.rows("08:00", "A4001", &["rice,1", "rice,1"]);
+    let with_others = [&rows[..], &twice].concat();
+    shop.upload(2, "--yes-for 5", &with_others)?;
+    shop.ensure_sales("A4001", &["rice=1", "rice=1"])?;
+    shop.ensure_sales("A4000", &["rice=10 oil=2.5", "sugar=3"])?;
     shop.upload(0, "--yes", &rows)?;
     shop.ensure_sales("A4000", &["oil=2.5 rice=10", "rice=10 oil=2.5", "sugar=3"])
 }

@@ -41,7 +41,7 @@ const ADMIN: Groups = &[
     ),
     (
         "Commands for registrars",
-        "sites device register card voucher",
+        "sites device register portal card voucher",
     ),
     (
         "Commands for the help desk",

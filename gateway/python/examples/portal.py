@@ -1,8 +1,8 @@
 """The calls of a registration portal, with only HTTPS and JSON; see docs/operating/registration.md.
 
-    portal.py DIRECTORY PROGRAM SCHEME register ID CLASS     registers a holder, and prints the result and their card
+    portal.py DIRECTORY PROGRAM SCHEME register ID CLASS     registers a holder, and prints the result, their card and its serial
     portal.py DIRECTORY PROGRAM SCHEME card ID               prints the card again
-    portal.py DIRECTORY PROGRAM SCHEME replace ID            blocks the card, and prints the next one
+    portal.py DIRECTORY PROGRAM SCHEME replace ID SERIAL     blocks the card with this serial, and prints the next one
 
 DIRECTORY has the files that `quorate pki issue integration` wrote. A real portal calls `Portal` from its web pages, after it has
 made sure that its user is the holder.
@@ -42,7 +42,8 @@ class Portal:
         context = tomllib.loads((directory / "context.toml").read_text())
         self.gateways = cycle(context["gateways"])
         self.tls = ssl.create_default_context(cafile=directory / "ca.pem")
-        self.tls.load_cert_chain(directory / "integration.pem", directory / "integration.key")
+        certificate, key = ((directory / name).resolve(strict=True) for name in ("integration.pem", "integration.key"))
+        self.tls.load_cert_chain(certificate, key)
         self.connection: HTTPConnection | None = None
 
     def register(self, number: str, holder_class: str) -> Json:
@@ -51,12 +52,9 @@ class Portal:
     def card(self, number: str) -> Json:
         return self.call("GetCard", number)
 
-    def replace(self, number: str) -> Json:
-        lost = self.card(number)
-        if not lost.get("card"):
-            return lost
-        # Every attempt names this serial, so none can block the new card.
-        return self.call("ReplaceLostCard", number, lost_serial=lost["card"].get("serial", 0))
+    def replace(self, number: str, lost_serial: int) -> Json:
+        """Put the serial from `card` into the form that the user submits. A second click then cannot block the new card."""
+        return self.call("ReplaceLostCard", number, lost_serial=lost_serial)
 
     def call(self, method: str, number: str, **fields: object) -> Json:
         """Every call is idempotent, so it is repeated until it has an answer."""
@@ -94,13 +92,14 @@ def main(arguments: list[str]) -> None:
             answer = Portal(Path(directory), program, scheme).register(number, holder_class)
         case [directory, program, scheme, "card", number]:
             answer = Portal(Path(directory), program, scheme).card(number)
-        case [directory, program, scheme, "replace", number]:
-            answer = Portal(Path(directory), program, scheme).replace(number)
+        case [directory, program, scheme, "replace", number, serial] if serial.isdecimal():
+            answer = Portal(Path(directory), program, scheme).replace(number, int(serial))
         case _:
             sys.exit(__doc__)
     print(answer["result"])
     if card := answer.get("card"):
         print(card["text"])
+        print("serial", card.get("serial", 0))
 
 
 if __name__ == "__main__":

@@ -50,17 +50,28 @@ pub(crate) struct AllowArgs {
 }
 
 pub(crate) async fn run(command: PortalCommand, context: &CliContext) -> Result<Exit, Failure> {
-    match command {
+    let done = match command {
         PortalCommand::Allow(args) => {
             let mut portal = args.portal.message(context)?;
             (portal.classes, portal.members_max) = (args.classes, args.members_max);
+            let done = format!(
+                "allowed, for a certificate with exactly the name {}\n",
+                portal.name
+            );
             set(portal, context).await?;
+            done
         }
-        PortalCommand::Withdraw(args) => withdraw(args.message(context)?, context).await?,
-        PortalCommand::List => {}
-    }
+        PortalCommand::Withdraw(args) => {
+            let portal = args.message(context)?;
+            let done = format!("withdrawn: {} in {}\n", portal.name, portal.program);
+            withdraw(portal, context).await?;
+            done
+        }
+        PortalCommand::List => String::new(),
+    };
     let listed = list(context).await?;
-    context.output.print_message(&listed, |_| render(&listed))?;
+    let text = |_| format!("{done}{}", render(&listed));
+    context.output.print_message(&listed, text)?;
     Ok(Exit::Ok)
 }
 
@@ -83,15 +94,13 @@ async fn list(context: &CliContext) -> Result<ListPortalsResponse, Failure> {
 async fn withdraw(portal: Portal, context: &CliContext) -> Result<(), Failure> {
     let (name, program) = (portal.name.clone(), portal.program.clone());
     let listed = list(context).await?.portals;
-    // It is sent in any case, because the gateway's list may be out of date.
-    set(portal, context).await?;
     if listed
         .iter()
         .any(|it| it.name == name && it.program == program)
     {
-        return Ok(());
+        return set(portal, context).await;
     }
-    let why = format!("the portal {name} had no permission in the program {program}");
+    let why = format!("the portal {name} has no permission in the program {program}");
     Err(Failure::usage(why).next("`quorate admin portal list` shows the names and programs"))
 }
 

@@ -260,6 +260,7 @@ pub(crate) fn read_while(
         }
     }
     check_end(&*grid, options.as_ref(), &mut findings);
+    check_widths(options.as_ref(), &mut findings);
     Ok(findings)
 }
 
@@ -272,6 +273,22 @@ fn check_end(grid: &dyn Grid, options: Option<&TableOptions>, findings: &mut Fin
     if let Some(line) = findings.open_line.filter(|_| is_expected) {
         findings.suspect(Damage::CutOff, || {
             format!("the file seems to be cut off in line {line}, because its dialect ends with a line break: get all of it again")
+        });
+    }
+}
+
+/// The same for the width of its rows. Some programs omit empty cells at the end of a row, so a short row alone means nothing.
+fn check_widths(options: Option<&TableOptions>, findings: &mut Findings) {
+    let is_text = findings.dialect.encoding.is_some();
+    findings.dialect.has_whole_rows = is_text && findings.short_line.is_none();
+    let is_expected = is_text && options.is_some_and(|it| it.has_whole_rows);
+    // A last row that is cut off has a sign of its own.
+    let short_line = findings
+        .short_line
+        .filter(|it| Some(*it) != findings.open_line);
+    if let Some(line) = short_line.filter(|_| is_expected) {
+        findings.suspect(Damage::ShortRows, || {
+            format!("line {line} has fewer cells than the header, unlike the rows of its dialect: the missing cells count as empty")
         });
     }
 }
@@ -362,6 +379,9 @@ impl Reader<'_> {
             let translated = self.translator.row(cells, kinds, &self.used)?;
             take(&mut row.translated(&translated))?;
             self.note_unused(line, cells);
+            if cells.len() < self.header.width() {
+                self.findings.short_line.get_or_insert(line);
+            }
             Ok(())
         });
         let Err(fault) = taken else {

@@ -246,7 +246,7 @@ async fn a_request_that_is_no_call_is_told_what_to_change() {
     let with_id = format!("/citizens/{CITIZEN}");
     let cases = [
         (post("/"), 404, "the services are "),
-        (post(&with_id), 404, "Ration, Sessions"),
+        (post(&with_id), 404, "Registration, Sessions"),
         (
             post("/v1/ration/record/"),
             404,

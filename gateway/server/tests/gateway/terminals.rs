@@ -410,6 +410,7 @@ async fn reflection_lists_exactly_the_public_services() {
         "quorate.v1.Feed",
         "quorate.v1.Holders",
         "quorate.v1.Ration",
+        "quorate.v1.Registration",
         "quorate.v1.Sessions",
         "quorate.v1.Slips",
         "quorate.v1.Stock",

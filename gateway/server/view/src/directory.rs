@@ -446,17 +446,24 @@ mod tests {
         use quorate_proto::trust::{ChangeId, TrustMark};
 
         let info = view(3, "demo", 3).shards()[2].clone();
+        let portal = quorate_proto::portal::Portal {
+            name: "pass".to_owned(),
+            program: "mask".parse().unwrap(),
+            classes: Vec::new(),
+            members_max: 1,
+        };
         let known = ClusterView {
             chosen_default: "mask".parse().ok(),
             archive_expected: Some(true),
             trust: Some(TrustMark::new(ChangeId::new(1), None)),
             merged: vec![MergedShard { info, repairs: 0 }],
+            portals: vec![portal],
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 31], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 32], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

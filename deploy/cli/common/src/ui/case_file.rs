@@ -269,7 +269,17 @@ fn remarks(program: &Program, sale: &Purchase) -> String {
         named("bought by another", &sale.proxy_ground),
         named("exception", &sale.exception),
         (sale.over_by > 0).then(|| {
-            let excess = with_unit(program, &sale.product, &sale.decimal_over_by);
+            // The excess is a sum over the lines, so it has a unit only if they share one.
+            let unit_of = |product: &str| program.measure(product.parse().ok()).unit;
+            let has_one_unit = sale
+                .lines
+                .iter()
+                .all(|it| unit_of(&it.product) == unit_of(&sale.product));
+            let excess = if has_one_unit {
+                with_unit(program, &sale.product, &sale.decimal_over_by)
+            } else {
+                sale.decimal_over_by.clone()
+            };
             format!("{excess} over the ration")
         }),
         (sale.irregularity() != DenialReason::Unspecified)

@@ -85,7 +85,7 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     strict: bool,
 
-    /// With --strict: go on despite this sign of damage: cut-off, full-sheet, hidden-rows, round-ids, date-ids, odd-last-days or
+    /// With --strict: go on despite this sign of damage: cut-off, short-rows, full-sheet, hidden-rows, round-ids, date-ids, odd-last-days or
     /// nameless-columns; can be repeated
     #[arg(long, value_name = "SIGN", requires = "strict")]
     accept: Vec<Damage>,

@@ -15,7 +15,7 @@ mod same_sale;
 mod send;
 
 use std::{
-    collections::{BTreeMap, btree_map::Entry},
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
     path::PathBuf,
 };
 
@@ -72,8 +72,8 @@ Lines with the same ID and time are one visit, and are recorded as one basket if
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
 another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
---yes uploads it as a sale of its own. The check looks up every person, and the gateway limits that: by default,
-after 120 visits that were not recorded, each further one takes a second.
+--yes-for uploads it as a sale of its own, and --yes all such lines. The check looks up every person, and the
+gateway limits that: by default, after 120 visits that were not recorded, each further one takes a second.
 
 A line is also held back if this site has an open sale of that product to the same person, such as a pump that was
 authorised and never settled. --settle records the line as what was handed over of that sale.
@@ -107,9 +107,18 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 
-    /// Upload also the lines that seem to be recorded already
+    /// Upload also all lines that seem to be recorded already
     #[arg(long)]
     yes: bool,
+
+    /// The same only for the visits of these lines, as in "7,12", or "Lima:7" on a sheet
+    #[arg(
+        long,
+        value_name = "LINE,…",
+        value_delimiter = ',',
+        conflicts_with = "yes"
+    )]
+    yes_for: Vec<String>,
 
     /// Let a line settle the open sale of the same person and product, instead of holding it back
     #[arg(long)]
@@ -148,7 +157,9 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     );
     let path = uploaded_lines::path(context)?;
     let before = uploaded_lines::read(&path);
+    let confirmed = confirmed_visits(&args.yes_for, &lines, &left_out)?;
     let earlier = EarlierSales::new(&before, &mut lines, baskets, &args, &terminal, context);
+    let earlier = earlier.with_confirmed(confirmed);
     earlier.hold_back_known(&before, &mut lines, &mut left_out);
     // If the device reaches its limit for a day, it is the last sales that wait.
     lines.sort_by_key(|line| (line.sale.sold_at_ms, line.visit));
@@ -192,6 +203,24 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         _ if upload.left_out.count() > 0 => Exit::Usage,
         exit => exit,
     })
+}
+
+/// The visits of the lines that `--yes-for` names.
+fn confirmed_visits(
+    named: &[String],
+    lines: &[Line],
+    left_out: &LeftOut,
+) -> Result<BTreeSet<u64>, Failure> {
+    let visit_of = |name: &String| {
+        let found = lines
+            .iter()
+            .find(|it| left_out.sheets.short(it.number) == name.trim());
+        found.map(|line| line.visit).ok_or_else(|| {
+            Failure::usage("--yes-for names a line that is no valid line of this list")
+                .next("name each line as the report does; --dry-run shows them")
+        })
+    };
+    named.iter().map(visit_of).collect()
 }
 
 /// Whether two lines belong to one visit. The lines of a visit are adjacent once the list is sorted.

@@ -38,6 +38,14 @@ pub(super) struct UploadedLine {
     pub(super) basket: Option<String>,
 }
 
+impl UploadedLine {
+    /// The request id by which its sale is undone.
+    pub(super) fn sale_id(&self) -> &str {
+        let other = self.basket.as_ref().or(self.settles.as_ref());
+        other.unwrap_or(&self.request_id)
+    }
+}
+
 impl From<&PaperSale> for UploadedLine {
     fn from(sale: &PaperSale) -> Self {
         Self {

@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 pub enum Damage {
     /// A text ends within a line, although its dialect says that a line break ends it.
     CutOff,
+    /// A row of a text has fewer cells than the header, although its dialect says that none has.
+    ShortRows,
     /// An `.xls` sheet has as many rows as the format can hold.
     FullSheet,
     /// Rows that are read are hidden in the workbook, as by a filter.

@@ -43,6 +43,9 @@ pub struct Dialect {
     /// Whether it is a text that was read to its end, and a line break ends it.
     #[serde(skip)]
     pub ends_with_line_break: bool,
+    /// Whether it is a text that was read to its end, and each row has all its cells.
+    #[serde(skip)]
+    pub has_whole_rows: bool,
     /// What became of each column.
     #[serde(skip)]
     pub header: Option<SavedHeader>,
@@ -97,8 +100,9 @@ impl Dialect {
             decimal_mark: options.decimal_mark.or(self.decimal_mark),
             date_order: options.date_order.or(self.date_order),
             calendar: options.calendar.or(calendar),
-            // A file that was cut off must not remove it.
+            // A damaged file must not remove these.
             ends_with_line_break: options.ends_with_line_break || self.ends_with_line_break,
+            has_whole_rows: options.has_whole_rows || self.has_whole_rows,
             header: self.header.clone(),
             ..options
         }

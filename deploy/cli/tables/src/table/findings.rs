@@ -35,6 +35,8 @@ pub struct Findings {
     pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.
     pub(crate) open_line: Option<u64>,
+    /// The line of the first valid row that has fewer cells than the header.
+    pub(super) short_line: Option<u64>,
     /// Gives the number of a line its sheet.
     pub sheets: Sheets,
     /// Begins each note while one of several sheets is read.

@@ -31,6 +31,9 @@ pub struct TableOptions {
     /// Whether a line break ends every whole text of this origin, so that a text without one was cut off.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ends_with_line_break: bool,
+    /// Whether every text of this origin has all cells in each row, so that a shorter row has lost some.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_whole_rows: bool,
     /// Whether a column that is neither read nor ignored stops the command.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub refuse_unknown_columns: bool,

@@ -60,7 +60,7 @@ impl Registration for Services {
         let message = request.get_ref();
         let call = Admitted::new(&self.shared, &request, id, &message.program).await?;
         cards::ensure_issuable(call.shared, call.program()?)?;
-        let why = "is required: `GetCard` returns the serial of the holder's card";
+        let why = "lost_serial is required: `GetCard` returns the serial of the holder's card";
         let lost_serial = message.lost_serial;
         let lost_serial = lost_serial.ok_or_else(|| errors::invalid("lost_serial", why))?;
 
@@ -147,11 +147,15 @@ impl<'s> Admitted<'s> {
         } = &self.portal;
         if !classes.iter().any(|it| it.as_str() == request.holder_class) {
             let classes: Vec<_> = classes.iter().map(ToString::to_string).collect();
-            let why = format!("this portal may register only {}", classes.join(", "));
+            let why = format!(
+                "holder_class: this portal may register only {}",
+                classes.join(", ")
+            );
             return Err(errors::invalid("holder_class", why));
         }
         if request.members > u32::from(*members_max) {
-            let why = format!("this portal may register households of at most {members_max}");
+            let why =
+                format!("members: this portal may register households of at most {members_max}");
             return Err(errors::invalid("members", why));
         }
         let mut values = RowValues::default();
@@ -159,18 +163,20 @@ impl<'s> Admitted<'s> {
         values.members = Some(request.members);
         values.until = Some(request.last_day.clone());
         values.feed_reference = Some(request.feed_reference.clone());
-        let read = Statement::read(&values, self.program()?)
-            .map_err(|error| errors::invalid(&error.field.replace("until", "last_day"), error.why));
+        let read = Statement::read(&values, self.program()?).map_err(|error| {
+            let field = error.field.replace("until", "last_day");
+            errors::invalid(&field, format!("{field}: {}", error.why))
+        });
         let mut values = read?.values;
         // Such a row would give nothing, and no portal could correct it.
         let today = dates::date_at(self.shared.env().unix_ms(), self.program()?.zone());
         if values.until.is_some() && values.until < today {
-            return Err(errors::invalid("last_day", "has passed"));
+            return Err(errors::invalid("last_day", "last_day: this day has passed"));
         }
         if !request.site_code.is_empty() {
             let code = parse::site_code(&request.site_code)?;
             let site = self.shared.snapshot.site(&code).map(|_| code);
-            let why = "this gateway knows no site with this code";
+            let why = "site_code: this gateway knows no site with this code";
             values.site = Some(site.ok_or_else(|| errors::invalid("site_code", why))?);
         }
         Ok(values)

@@ -1,7 +1,7 @@
 //! Finds the lines of a list that were recorded before: as they are, by an earlier release, or in another form.
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     sync::Once,
 };
 
@@ -62,6 +62,8 @@ pub(super) struct EarlierSales<'a> {
     settled: HashMap<RequestId, RequestId>,
     /// `None`: a sale of this program has only one product.
     baskets: Option<ListBaskets>,
+    /// The visits that `--yes-for` names.
+    confirmed: BTreeSet<u64>,
     limit_explained: Once,
 }
 
@@ -95,10 +97,21 @@ impl<'a> EarlierSales<'a> {
             listed,
             settled,
             baskets,
+            confirmed: BTreeSet::new(),
             limit_explained: Once::new(),
         };
         this.remember_baskets(before, lines);
         this
+    }
+
+    /// Treats these visits as `--yes` treats all.
+    pub(super) fn with_confirmed(self, confirmed: BTreeSet<u64>) -> Self {
+        Self { confirmed, ..self }
+    }
+
+    /// Whether the user has said that this line is a sale of its own.
+    fn is_confirmed(&self, line: &Line) -> bool {
+        self.args.yes || self.confirmed.contains(&line.visit)
     }
 
     /// A line counts as uploaded only if the list still has the rest of its basket, without which the slip cannot be sent again.
@@ -145,9 +158,6 @@ impl<'a> EarlierSales<'a> {
         lines: &mut Vec<Line>,
         left_out: &mut LeftOut,
     ) {
-        if self.args.yes {
-            return;
-        }
         let as_uploaded = |line: &Line| {
             let known = ids(line).find(|id| self.uploaded.contains(id));
             let uploaded = UploadedLine {
@@ -163,6 +173,9 @@ impl<'a> EarlierSales<'a> {
             .filter(|it| corrections.contains_key(&it.number));
         let corrected: HashMap<_, _> = corrected.map(|it| (it.visit, it.number)).collect();
         lines.retain_mut(|line| {
+            if self.is_confirmed(line) {
+                return true;
+            }
             let in_visit = corrected.get(&line.visit).copied();
             line.left_out_of_visit = line.left_out_of_visit.or(in_visit);
             let message = match (corrections.get(&line.number), line.repeats) {
@@ -171,7 +184,7 @@ impl<'a> EarlierSales<'a> {
                      correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes",
                     self.in_words(line),
                     show::units(old.quantity),
-                    old.request_id,
+                    old.sale_id(),
                 ),
                 (None, Some(first)) if !self.is_uploaded(line) => format!(
                     "it is the same as {}. If it was typed twice, delete it. If both were sold, upload again with --yes",
@@ -327,7 +340,10 @@ impl<'a> EarlierSales<'a> {
             let has_line = |line: &Line| id_of(sale) == Some(self.slip_id(line));
             sale.voided_at.is_none() && visit.iter().any(has_line)
         };
-        let has_more = purchases.iter().any(is_counted);
+        let (has_more, is_confirmed) = (
+            purchases.iter().any(is_counted),
+            self.is_confirmed(&visit[0]),
+        );
         let Some(baskets) = self.baskets.as_mut().filter(|_| !new.is_empty()) else {
             return found;
         };
@@ -337,7 +353,7 @@ impl<'a> EarlierSales<'a> {
         }
         let doubt = baskets.doubt(&new, sales);
         let objection = doubt.or_else(|| baskets.objection(&new, sheets));
-        if let Some(why) = objection.filter(|_| !self.args.yes) {
+        if let Some(why) = objection.filter(|_| !is_confirmed) {
             found.extend(new.iter().map(|it| (it.number, Found::Other(why.clone()))));
         } else {
             baskets.pack(&new, has_more);
@@ -393,7 +409,10 @@ impl<'a> EarlierSales<'a> {
                 && same_sale::may_be(&listed, known, zone)
                 && !self.is_listed(known, line)
         };
-        let other = purchases.iter().find(is_other).filter(|_| !self.args.yes);
+        let other = purchases
+            .iter()
+            .find(is_other)
+            .filter(|_| !self.is_confirmed(line));
         other.map_or(Found::Nothing, |other| {
             Found::Other(format!(
                 "{}, but this site has recorded {} on {} for the same person (request {}). If both were sold, upload again with \
@@ -451,7 +470,7 @@ impl<'a> EarlierSales<'a> {
                 format!("If this line is a correction, {HOW_TO_UNDO}"),
             ),
         };
-        (!self.args.yes).then(|| {
+        (!self.is_confirmed(line)).then(|| {
             Found::Other(format!(
                 "{}, but this site has {what} {} {} on {} for the same person (request {}). {advice}. If both were sold, upload \
                  again with --yes",

@@ -111,7 +111,11 @@ impl LeftOut {
     }
 
     pub(super) fn hold_back(&mut self, line: u64, why: &str) {
+        const NOTE: &str = "--yes uploads every line that is held back, also one that was sold online; --yes-for LINE uploads only the visit of that line";
         self.add(line, "", format!("held back: {why}"));
+        if !self.notes.iter().any(|it| it == NOTE) {
+            self.notes.push(NOTE.to_owned());
+        }
     }
 
     /// The whole text for people: the bad lines and notes come last, where they are seen.

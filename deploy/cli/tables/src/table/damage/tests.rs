@@ -140,6 +140,17 @@ fn every_cut_within_a_line_is_suspected_under_the_dialect_of_a_whole_file() {
 }
 
 #[test]
+fn a_short_row_is_suspected_only_under_the_dialect_of_whole_rows() {
+    let whole = "id,class,until\n10000001,small,\n10000002,large,2031-05-14\n";
+    let short = "id,class,until\n10000001,small\n10000002,large,2031-05-14\n";
+    for (origin, expected) in [(whole, &[Damage::ShortRows][..]), (short, &[])] {
+        let dialect = read(origin).dialect.added_to(TableOptions::default());
+        assert_eq!(signs(&read_with(short, &dialect)), expected);
+        assert_eq!(signs(&read_with(whole, &dialect)), []);
+    }
+}
+
+#[test]
 fn an_export_that_never_ends_with_a_line_break_is_sound() {
     let text = "id,class,address\n10000001,small,Example Road 1";
     let findings = read(text);

@@ -80,9 +80,12 @@ impl Seller {
                 done = &mut work => break done,
                 Some(sale) = open.next() => answered.push(sale),
                 () = env.sleep(due.saturating_sub(env.monotonic())) => {
-                    open.push(sell(self.started, due));
-                    self.started += 1;
-                    due += self.interval;
+                    // A timer takes at least a millisecond, so several sales may be due.
+                    while due <= env.monotonic() {
+                        open.push(sell(self.started, due));
+                        self.started += 1;
+                        due += self.interval;
+                    }
                 }
             }
         };

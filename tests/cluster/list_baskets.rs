@@ -126,6 +126,7 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
             let held = upload(2, "", corrected)?;
             ensure_outcomes(&held, &[])?;
             ensure!(held["bad_lines"].to_string().contains(sale), "{held}");
+            ensure!(held.to_string().contains("--yes-for 3"), "{held}");
         }
         upload(0, "--yes", corrected)?;
         upload(0, "", corrected)?;

@@ -181,13 +181,13 @@ impl<'a> EarlierSales<'a> {
             let message = match (corrections.get(&line.number), line.repeats) {
                 (Some(old), _) => format!(
                     "{}, but this list was uploaded before with another line of that time: {} (request {}). If this line is a \
-                     correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes",
+                     correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes-for LINE",
                     self.in_words(line),
                     show::units(old.quantity),
                     old.sale_id(),
                 ),
                 (None, Some(first)) if !self.is_uploaded(line) => format!(
-                    "it is the same as {}. If it was typed twice, delete it. If both were sold, upload again with --yes",
+                    "it is the same as {}. If it was typed twice, delete it. If both were sold, upload again with --yes-for LINE",
                     left_out.sheets.line(first),
                 ),
                 _ => return true,
@@ -416,7 +416,7 @@ impl<'a> EarlierSales<'a> {
         other.map_or(Found::Nothing, |other| {
             Found::Other(format!(
                 "{}, but this site has recorded {} on {} for the same person (request {}). If both were sold, upload again with \
-                 --yes. If this line is a correction, {HOW_TO_UNDO}",
+                 --yes-for LINE. If this line is a correction, {HOW_TO_UNDO}",
                 self.in_words(line),
                 match &other.lines[..] {
                     [] => show::units(other.quantity),
@@ -473,7 +473,7 @@ impl<'a> EarlierSales<'a> {
         (!self.is_confirmed(line)).then(|| {
             Found::Other(format!(
                 "{}, but this site has {what} {} {} on {} for the same person (request {}). {advice}. If both were sold, upload \
-                 again with --yes",
+                 again with --yes-for LINE",
                 self.in_words(line),
                 show::quantities(&sale.lines, 0),
                 sale.product,

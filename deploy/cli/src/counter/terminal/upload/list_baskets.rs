@@ -144,9 +144,9 @@ impl ListBaskets {
         let unlisted_ms = RETENTION_MS..i64::from(ERASE_AFTER_DAYS_MIN) * DAY_MS;
         let why = if unlisted_ms.contains(&(self.ledger_ms - first.sale.sold_at_ms)) {
             "this visit is too old to find out whether it is recorded. If it is not, let an operator run `quorate admin device \
-             accept-slips`, and upload again with --yes"
+             accept-slips`, and upload again with --yes-for LINE"
         } else if sales.incomplete {
-            "this person has too many sales to find out whether the visit is recorded. If it is not, upload again with --yes"
+            "this person has too many sales to find out whether the visit is recorded. If it is not, upload again with --yes-for LINE"
         } else {
             return None;
         };
@@ -172,7 +172,7 @@ impl ListBaskets {
         let why = left_out.or_else(conflict)?;
         Some(format!(
             "the rule counts visits, and this one cannot be recorded as one sale yet, because {why}. To record it in parts, which \
-             count as several visits, upload again with --yes"
+             count as several visits, upload again with --yes-for LINE"
         ))
     }
 
@@ -202,7 +202,7 @@ impl ListBaskets {
         let split = "the visit is recorded as several sales, and the rule counts each as a visit. A part of it was recorded \
                      before, or one sale cannot have all of its lines";
         let shortened = "the visit is recorded with a line that this list does not have, and that line still counts. If it was \
-                         not sold, undo the sale and upload again";
+                         not sold, undo the sale, and upload again with --yes-for and a line of the visit";
         let notes = [note(&self.split, split), note(&self.shortened, shortened)];
         notes.into_iter().flatten().collect()
     }

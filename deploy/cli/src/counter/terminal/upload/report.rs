@@ -110,12 +110,16 @@ impl LeftOut {
         self.bad_lines.insert(line, bad);
     }
 
+    /// Advice in `why` names the line as `--yes-for LINE`, and gets its number here. `--yes` would also upload all other lines that are
+    /// held back, such as one that was sold online.
     pub(super) fn hold_back(&mut self, line: u64, why: &str) {
-        const NOTE: &str = "--yes uploads every line that is held back, also one that was sold online; --yes-for LINE uploads only the visit of that line";
-        self.add(line, "", format!("held back: {why}"));
-        if !self.notes.iter().any(|it| it == NOTE) {
-            self.notes.push(NOTE.to_owned());
+        let mut name = self.sheets.short(line);
+        if !self.sheets.is_empty() {
+            // The name of a sheet is the user's text, and may be copied into a shell.
+            name = format!("'{}'", name.replace('\'', r"'\''"));
         }
+        let why = why.replace("--yes-for LINE", &format!("--yes-for {name}"));
+        self.add(line, "", format!("held back: {why}"));
     }
 
     /// The whole text for people: the bad lines and notes come last, where they are seen.

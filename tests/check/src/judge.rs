@@ -18,7 +18,7 @@ use crate::{
         answers,
         counts::{self, Counts},
         facts,
-        order::{self, Placed},
+        order::{self, InDoubt, Placed},
         replay, violation,
     },
     facts::Fact,
@@ -64,8 +64,9 @@ pub fn check_on(history: &History, threads: usize) -> Report {
         moved: moved(&history.facts, &records),
         known_before: known_before(&history.facts),
     };
-    in_doubt.extend(&citizens.moved);
-    in_doubt.extend(&citizens.known_before);
+    for citizen in citizens.moved.union(&citizens.known_before) {
+        in_doubt.note(*citizen, 0);
+    }
     let tasks = AtomicUsize::new(0);
     let sum = Mutex::new((Vec::new(), Counts::default()));
     thread::scope(|scope| {
@@ -96,13 +97,16 @@ pub fn check_on(history: &History, threads: usize) -> Report {
     report.shards = shards.len();
     report.known_before = citizens.known_before.len();
     for (excuse, skipped) in [
-        (Excuse::KNOWN_BEFORE, &citizens.known_before),
-        (Excuse::TWO_LOGS, &citizens.moved),
-        (Excuse::UNCERTAIN_TIMES, &in_doubt),
+        (Excuse::KNOWN_BEFORE, citizens.known_before.len()),
+        (Excuse::TWO_LOGS, citizens.moved.len()),
+        (
+            Excuse::UNCERTAIN_TIMES,
+            in_doubt.count_unseen(&history.records),
+        ),
     ] {
         report
             .skipped
-            .count(excuse, skipped.len() as u64, report.citizens as u64);
+            .count(excuse, skipped as u64, report.citizens as u64);
     }
     count_believed_denials(&history.records, &mut report.skipped);
     report.found(found);
@@ -144,19 +148,23 @@ fn by_citizen(records: &[Record]) -> Vec<Numbered<'_>> {
 }
 
 /// Records with a position by shard, and the citizens with an unknown or repeated answer, or with answers of two shards.
-fn by_shard(records: &[Record]) -> (BTreeMap<u32, Vec<Placed<'_>>>, HashSet<u64>) {
+fn by_shard(records: &[Record]) -> (BTreeMap<u32, Vec<Placed<'_>>>, InDoubt) {
     let mut shards: BTreeMap<u32, Vec<Placed<'_>>> = BTreeMap::new();
-    let mut in_doubt = HashSet::new();
-    let mut first_shards = HashMap::new();
+    let mut in_doubt = InDoubt::default();
     for (number, record) in records.iter().enumerate() {
         if let Some(placed) = Placed::new(number, record) {
-            if *first_shards.entry(record.citizen).or_insert(placed.shard()) != placed.shard() {
-                in_doubt.insert(record.citizen);
-            }
             shards.entry(placed.shard()).or_default().push(placed);
         }
         if matches!(record.reply, Reply::Unknown { .. }) || record.reply.repeated() {
-            in_doubt.insert(record.citizen);
+            in_doubt.note(record.citizen, record.start_us);
+        }
+    }
+    // A split or a merge moves a citizen to a shard with a higher id, whose check does not see their earlier stamps.
+    let mut first_shards = HashMap::new();
+    for placed in shards.values().flatten() {
+        let record = placed.record();
+        if *first_shards.entry(record.citizen).or_insert(placed.shard()) != placed.shard() {
+            in_doubt.note(record.citizen, record.start_us);
         }
     }
     (shards, in_doubt)

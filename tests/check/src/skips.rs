@@ -28,7 +28,7 @@ impl Excuse {
         Self("holders are replayed only by real time: a new pepper moved them to another log");
     /// Only the check that a shard's time never runs backwards leaves them out.
     pub const UNCERTAIN_TIMES: Self = Self(
-        "holders do not show their shard's time: an answer was lost or repeated, or they moved",
+        "holders never show their shard's time: first an answer was lost or repeated, or they moved",
     );
     /// See [`Rule::may_deny`](crate::rules::Rule::may_deny).
     pub const UNMODELLED_DENIAL: Self =

@@ -1,7 +1,7 @@
 //! Checks of the log positions in replies: one command per position, ascending terms, consistency with real time, a
 //! shard clock that never runs backwards, and one shard at a time for each citizen.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 
 use quorate_proto::ids::RequestId;
 
@@ -67,6 +67,10 @@ impl<'h, R: Positioned> Placed<'h, R> {
         self.at.shard
     }
 
+    pub(crate) const fn record(&self) -> &'h R {
+        self.record
+    }
+
     fn is_read(&self) -> bool {
         self.record.request().is_none()
     }
@@ -82,9 +86,38 @@ fn decided_ms(record: &Record) -> Option<i64> {
     }
 }
 
-/// Checks all replies of one shard. `in_doubt`: citizens with an unknown or repeated answer, so the position or time of
-/// some decision may be unknown.
-pub(crate) fn check(placed: &mut [Placed<'_>], in_doubt: &HashSet<u64>) -> Vec<Violation> {
+/// For each citizen, from when on the ledger may have made a decision about them whose stamp the checks of a shard do not see.
+#[derive(Default)]
+pub(crate) struct InDoubt(HashMap<u64, u64>);
+
+impl InDoubt {
+    /// Notes such a decision that was made at this time of the run or later.
+    pub(crate) fn note(&mut self, citizen: u64, since_us: u64) {
+        let earliest = self.0.entry(citizen).or_insert(since_us);
+        *earliest = since_us.min(*earliest);
+    }
+
+    /// Whether such a decision may have come before the one in this record.
+    fn covers(&self, record: &Record) -> bool {
+        let since_us = self.0.get(&record.citizen);
+        since_us.is_some_and(|it| *it <= record.end_us)
+    }
+
+    /// The citizens in doubt who have no decision from before that.
+    pub(crate) fn count_unseen(&self, records: &[Record]) -> usize {
+        let mut unseen = self.0.clone();
+        for record in records {
+            let is_decision = record.call.request().is_some() && decided_ms(record).is_some();
+            if is_decision && !self.covers(record) {
+                unseen.remove(&record.citizen);
+            }
+        }
+        unseen.len()
+    }
+}
+
+/// Checks all replies of one shard.
+pub(crate) fn check(placed: &mut [Placed<'_>], in_doubt: &InDoubt) -> Vec<Violation> {
     let mut found = positions(placed);
     monotonic_time(placed, in_doubt, &mut found);
     found
@@ -171,9 +204,9 @@ fn real_time<R: Positioned>(placed: &[Placed<'_, R>], found: &mut Vec<Violation>
 ///
 /// A decision is made at the shard's time, or up to one millisecond after the citizen's previous decision if that is
 /// later. Such a stamp can be ahead of the shard's time, so only stamps further from the previous one are used, and only
-/// of citizens whose calls all have an original answer. Reads are compared with the time but do not advance it, because
+/// until the citizen's first call without an original answer. Reads are compared with the time but do not advance it, because
 /// their leader's clock may be ahead.
-fn monotonic_time(placed: &[Placed<'_>], in_doubt: &HashSet<u64>, found: &mut Vec<Violation>) {
+fn monotonic_time(placed: &[Placed<'_>], in_doubt: &InDoubt, found: &mut Vec<Violation>) {
     let mut own: HashMap<u64, i64> = HashMap::new();
     let mut latest: Option<(i64, &Placed<'_>)> = None;
     for one in placed {
@@ -195,7 +228,7 @@ fn monotonic_time(placed: &[Placed<'_>], in_doubt: &HashSet<u64>, found: &mut Ve
             continue;
         }
         let citizen = one.record.citizen;
-        if one.is_read() || in_doubt.contains(&citizen) {
+        if one.is_read() || in_doubt.covers(one.record) {
             continue;
         }
         let last_own = own.entry(citizen).or_insert(i64::MIN);

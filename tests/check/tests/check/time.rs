@@ -1,6 +1,8 @@
 //! Two violations that only one check finds: a shard's time that runs backwards between citizens, and log positions
 //! that contradict the order seen by clients.
 
+use std::collections::BTreeSet;
+
 use quorate_check::{
     Check, check,
     history::{Call, History, ListReply, Position, Purchase, Record, Reply, Verdict, VoidReply},
@@ -47,6 +49,36 @@ fn a_shards_time_that_runs_backwards_between_citizens() {
         let found = check(&history).violations.swap_remove(0);
         assert_eq!((found.citizen, found.lines.len()), (None, 2), "{found}");
     }
+}
+
+/// Only the other citizens' decisions show the shard's time, and each of them loses an answer afterwards.
+#[test]
+fn a_lost_answer_does_not_excuse_the_decisions_before_it() {
+    let mut history = valid(0, 1_500);
+    let end_us = history.records.iter().map(|it| it.end_us).max().unwrap();
+    let citizens: BTreeSet<_> = history.records.iter().map(|it| it.citizen).collect();
+    let grants = history.records.iter().filter(|it| is_fresh_grant(it));
+    let late = grants.map(|it| it.citizen).max().unwrap();
+    for record in history.records.iter_mut().filter(|it| it.citizen == late) {
+        if let Reply::Verdict(verdict) = &mut record.reply {
+            verdict.decided_ms -= 60_000;
+        }
+    }
+    history
+        .records
+        .extend(citizens.into_iter().map(|citizen| Record {
+            client: u32::MAX - citizen as u32,
+            start_us: end_us + 1,
+            end_us: end_us + 2,
+            citizen,
+            call: Call::List,
+            reply: lost(),
+        }));
+    let report = check(&history);
+    assert!(
+        report.to_string().contains("shard's time ran backwards"),
+        "{report}"
+    );
 }
 
 /// Request ids of the first sale, its void, and the second sale.

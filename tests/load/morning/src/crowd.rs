@@ -36,6 +36,7 @@ pub(crate) struct Crowd {
     /// Customers who were sent to a generator, and have not left.
     expected: usize,
     unfinished: usize,
+    slips_written: u64,
     generators: Vec<Generator>,
     size: Size,
 }
@@ -79,6 +80,7 @@ impl Crowd {
             visits: Vec::new(),
             expected: 0,
             unfinished: 0,
+            slips_written: 0,
             generators,
             size,
         })
@@ -118,6 +120,11 @@ impl Crowd {
         self.complete(Command::Slips(SlipMode::AtOnce)).await
     }
 
+    /// The slips that have no final answer yet.
+    pub(crate) const fn slips_waiting(&self) -> u64 {
+        self.slips_written - self.counts.slips_handed_in
+    }
+
     pub(crate) fn take_visits(&mut self) -> Vec<Visit> {
         mem::take(&mut self.visits)
     }
@@ -141,6 +148,8 @@ impl Crowd {
         for notes in try_join_all(asked).await? {
             self.expected -= notes.visits.len();
             self.unfinished += notes.unfinished;
+            let on_slips = notes.visits.iter().filter(|it| !it.end.is_decided());
+            self.slips_written += on_slips.count() as u64;
             self.visits.extend(notes.visits);
             self.faults.extend(notes.faults);
             self.counts.add(notes.counts);

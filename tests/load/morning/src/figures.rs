@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     messages::{Counts, End, Visit},
     mix::{self, Software},
+    outage::Outage,
     service::{GENERATOR_DELAY_MAX, Service, Spread},
     size::Size,
     usage::{Meter, Usage},
@@ -22,6 +23,7 @@ pub(crate) struct Observed {
     pub(crate) counts: Counts,
     pub(crate) connections: u64,
     pub(crate) second_rations: u64,
+    pub(crate) outage: Option<Outage>,
     pub(crate) faults: Vec<String>,
     /// The time of each public request; `None`: it has failed.
     pub(crate) public: Vec<Option<Duration>>,
@@ -60,6 +62,8 @@ pub(crate) struct Figures {
     /// From nine o'clock on.
     pub(crate) usage: Option<Usage>,
     pub(crate) points: Vec<Point>,
+    /// The other figures are of the time before it.
+    pub(crate) outage: Option<Outage>,
 }
 
 /// A few seconds of the morning.
@@ -105,7 +109,7 @@ impl Figures {
             post_offices: Service::of(visits, &|it| !is_early(it)),
             post_offices_by_software: Software::ALL.map(|software| {
                 Service::of(visits, &|it| {
-                    !is_early(it) && Software::of(it.terminal) == software
+                    !is_early(it) && Software::of(it.terminal, size) == software
                 })
             }),
             slips_written: count(&|it| !it.end.is_decided()),
@@ -127,12 +131,19 @@ impl Figures {
             generator_delay: Spread::of(visits.iter().map(|it| it.delay)),
             usage: observed.meter.usage(since(size.nine_o_clock())),
             points: since(Duration::ZERO).parts(step).map(point).collect(),
+            outage: observed.outage.clone(),
         }
     }
 
     /// Whether the generators were on time. Otherwise the figures support no claim.
     pub(crate) fn is_valid(&self) -> bool {
-        self.generator_delay.p99 <= GENERATOR_DELAY_MAX
+        self.generator_delay_p99() <= GENERATOR_DELAY_MAX
+    }
+
+    /// That of the morning, or that after its outage if it is longer.
+    pub(crate) fn generator_delay_p99(&self) -> Duration {
+        let after_outage = self.outage.iter().map(|it| it.generator_delay.p99);
+        after_outage.fold(self.generator_delay.p99, Duration::max)
     }
 }
 
@@ -149,8 +160,9 @@ impl fmt::Display for Figures {
             self.first_sale.longest.as_secs_f64(),
             self.terminals_without_sale,
             self.second_rations,
-            self.generator_delay.p99.as_millis(),
+            self.generator_delay_p99().as_millis(),
             if self.is_valid() { "valid" } else { "INVALID" },
-        )
+        )?;
+        self.outage.iter().try_for_each(|it| write!(f, "; {it}"))
     }
 }

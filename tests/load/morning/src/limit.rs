@@ -8,7 +8,10 @@ use clap::{Args, ValueEnum};
 use quorate_harness::{cgroups, cluster::Process};
 use serde::{Deserialize, Serialize};
 
-use crate::stage::Stage;
+use crate::{
+    stage::Stage,
+    usage::{Cores, Kind},
+};
 pub(crate) use cgroups::{Cgroups, confined_processor};
 pub(crate) use slow_disk::SlowDisk;
 
@@ -74,6 +77,19 @@ impl ShareOptions {
             cores,
             sync_delay: Duration::from_millis(sync_ms.into()),
         }
+    }
+}
+
+impl Shares {
+    /// The part of their shares that the confined servers use. There are three nodes, and so many `gateways`.
+    pub(crate) fn part_used(&self, used: &Cores, gateways: u16) -> f64 {
+        let [of_nodes, of_gateways] = [Kind::Nodes, Kind::Gateways].map(|it| used.of(it));
+        let of_one_share = match self.limit {
+            Limit::Nodes | Limit::Disks => of_nodes / 3.0,
+            Limit::Gateways => of_gateways / f64::from(gateways),
+            Limit::Together => of_nodes + of_gateways,
+        };
+        of_one_share / self.cores
     }
 }
 

@@ -4,6 +4,7 @@
 //! * [`stage`]: founds the cluster. [`past`] gives its holders their history, and a [`limit`] confines its servers.
 //! * [`schedule`]: when each customer comes. The [`crowd`] sends them as [`messages`] to [`generator`]s, which run the terminals.
 //! * [`morning`]: the command. It [`play`]s with readers of the [`public`] API and a killed node, and puts [`figures`] in a [`report`].
+//!   An [`outage`] can follow.
 //! * [`curves`]: the command that draws sales against load.
 //! * [`service`], [`usage`] and [`network`]: what both measure. [`audit`]: compares the cluster with the terminals' [`books`].
 
@@ -23,6 +24,7 @@ mod messages;
 mod mix;
 mod morning;
 mod network;
+mod outage;
 mod past;
 mod play;
 mod public;

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use crate::size::Size;
+
 /// The round trip of a slow line: that of a geostationary satellite.
 pub(crate) const SLOW_ROUND_TRIP: Duration = Duration::from_millis(700);
 /// A prime, so that each kind of terminal and each gateway has its part of the slow lines.
 const SLOW_ONE_IN: u32 = 19;
-/// Of so many consecutive terminals, one is a till and one sends JSON.
+/// Of so many consecutive terminals, some are tills, one sends JSON, and the others use our library.
 const GROUP: u32 = 10;
 
 /// The software of a terminal.
@@ -23,10 +25,10 @@ pub(crate) enum Software {
 impl Software {
     pub(crate) const ALL: [Self; 3] = [Self::Library, Self::Till, Self::Json];
 
-    pub(crate) const fn of(terminal: u32) -> Self {
-        match terminal % GROUP {
-            3 => Self::Till,
-            4 => Self::Json,
+    pub(crate) const fn of(terminal: u32, size: &Size) -> Self {
+        match (terminal + GROUP - 4) % GROUP {
+            0 => Self::Json,
+            place if place >= GROUP - size.tills_in_ten => Self::Till,
             _ => Self::Library,
         }
     }

@@ -190,7 +190,7 @@ impl<'a> Past<'a> {
         Ok(())
     }
 
-    /// The record of this holder after a purchase at each of these times.
+    /// The record of this holder after a purchase at each of these times. The ledger has erased those that are old enough.
     fn model(&self, index: u32, times_ms: &[i64]) -> anyhow::Result<CitizenRecord> {
         let (holder, (entitlement, product)) = self.holder(index);
         let (citizen, program) = (CitizenKey::new([1; 16]), self.program.id());
@@ -265,9 +265,9 @@ impl<'a> Past<'a> {
         }
         let record = record(&rows)?;
         ensure!(
-            record.sales.len() == times_ms.len(),
-            "a record has room for only {} weeks",
-            record.sales.len()
+            !record.has_older_sales(),
+            "a record has no room for the sales of {} weeks",
+            times_ms.len()
         );
         Ok(record)
     }

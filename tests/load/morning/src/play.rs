@@ -10,15 +10,16 @@ use crate::{
     figures::{Figures, Observed},
     limit::Confinement,
     messages::CHECK_TIME_MAX,
+    outage::{self, Outage},
     public,
     schedule::Customer,
     stage::{Stage, step},
     usage::Meter,
 };
 
-const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
+pub(crate) const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// A line of progress is printed with one sample in so many.
-const SAMPLES_PER_LINE: u32 = 30;
+pub(crate) const SAMPLES_PER_LINE: u32 = 30;
 /// Generators learn of customers this early, so that one late generator does not delay the others.
 const NOTICE: Duration = Duration::from_secs(15);
 
@@ -29,6 +30,8 @@ pub(crate) async fn play(
     confinement: Option<Confinement<'_>>,
 ) -> anyhow::Result<Figures> {
     let (env, country) = (stage.cluster.env.clone(), stage.country);
+    let (customers, after_morning) =
+        customers.split_at(customers.partition_point(|it| it.due < country.size.end()));
     let victim = stage.cluster.busiest_leader().await?;
     confinement.map_or(Ok(()), |it| it.impose(stage))?;
     let mut crowd = Crowd::start(stage, &env::current_exe()?).await?;
@@ -53,20 +56,29 @@ pub(crate) async fn play(
         crowd.counts,
         crowd.connections()?.saturating_sub(connections_before),
     );
+    let slips_waiting = if after_morning.is_empty() {
+        None
+    } else {
+        Some(outage::direct(stage, &mut crowd, after_morning, confinement).await?)
+    };
     confinement.map_or(Ok(()), |it| it.lift(stage))?;
     stage
         .slow_disk
         .iter()
         .try_for_each(|it| it.check_effect())?;
     step(&env, "handing in the remaining slips", crowd.clear_slips()).await?;
-    let (visits, second_rations_before) =
-        (crowd.take_visits(), stage.books.second_rations_on_slips);
+    let (visits, later): (Vec<_>, Vec<_>) =
+        (crowd.take_visits().into_iter()).partition(|it| it.due < country.size.end());
+    let second_rations_before = stage.books.second_rations_on_slips;
     stage.book(&visits);
+    let second_rations = stage.books.second_rations_on_slips - second_rations_before;
+    stage.book(&later);
     let observed = Observed {
         visits,
         counts,
         connections,
-        second_rations: stage.books.second_rations_on_slips - second_rations_before,
+        second_rations,
+        outage: slips_waiting.map(|it| Outage::of(&country.size, it, &later)),
         faults: crowd.faults,
         public,
         meter,
@@ -92,10 +104,7 @@ async fn direct(
         // The schedule and not the clock decides, so that a slow machine omits no step.
         let at = SAMPLE_INTERVAL * sample;
         crowd.clock.until(at).await;
-        let (announced, later) =
-            customers.split_at(customers.partition_point(|it| it.due < at + NOTICE));
-        crowd.serve(announced).await?;
-        customers = later;
+        announce(crowd, &mut customers, at).await?;
         let node = stage.cluster.node(victim);
         if !is_killed && at >= size.kill() {
             println!("  {} s: killing {}", at.as_secs(), node.name);
@@ -116,4 +125,15 @@ async fn direct(
         }
     }
     Ok((meter, lag_seconds))
+}
+
+/// Sends the generators those of the customers who come soon after this time, and removes them.
+pub(crate) async fn announce(
+    crowd: &mut Crowd,
+    customers: &mut &[Customer],
+    at: Duration,
+) -> anyhow::Result<()> {
+    let soon = customers.partition_point(|it| it.due < at + NOTICE);
+    let announced = customers.split_off(..soon).unwrap_or_default();
+    crowd.serve(announced).await
 }

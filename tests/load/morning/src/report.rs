@@ -14,12 +14,14 @@ use crate::{
     figures::{Figures, Point},
     files::ReportFiles,
     limit::Shares,
+    outage::{self, Outage},
     ration::Ration,
     service::{GENERATOR_DELAY_MAX, Service},
     size::Size,
     usage::{self, Cores, Usage},
 };
 
+const ALL_SERVED_PERCENT_MIN: f64 = 99.0;
 const PHARMACIES_SERVED_PERCENT_MIN: f64 = 99.9;
 /// A check and a sale take 1.4 s on a slow line.
 const PHARMACIES_P99_MAX: Duration = Duration::from_secs(2);
@@ -144,8 +146,8 @@ impl Report {
             let (size, past) = (run.size, thousands(run.past_sales));
             let _ = writeln!(
                 text,
-                "- **{name}**: {size}{shares}. The holders have bought {past} times in {} weeks; a node's tables have {} bytes for each \
-                 holder. All on {}.",
+                "- **{name}**: {size}{shares}. Weeks in which each holder has bought: {}. The ledger keeps {past} of those sales, and a \
+                 node's tables have {} bytes for each holder. All on {}.",
                 size.weeks,
                 run.state_bytes / u64::from(size.holders),
                 run.machine
@@ -195,16 +197,22 @@ impl Report {
             let cells = Vec::from_iter(mornings.iter().map(|(_, it)| cell(it)));
             let _ = writeln!(text, "| {heading} | {} |", cells.join(" | "));
         }
+        for (name, run) in self.runs() {
+            if let Some(outage) = &run.morning.outage {
+                text += &outage_section(name, &run.size, outage);
+            }
+        }
         text += "\n## What limits the size\n\nFrom the first terminal of a post office on. The peak is the ten seconds with the least \
                  idle time. Memory is the most that the processes of a kind had together.\n";
-        for (name, figures) in mornings {
-            if let Some(usage) = &figures.usage {
-                let _ = write!(
-                    text,
-                    "\n### {name}\n\n{}\n\n{}",
-                    usage.limit(),
-                    usage_table(usage)
-                );
+        for (name, run) in self.runs() {
+            for (name, figures) in run.mornings(name) {
+                let Some(usage) = &figures.usage else {
+                    continue;
+                };
+                let share_used =
+                    (run.shares).map(|it| it.part_used(&usage.peak, run.size.gateways));
+                let (limit, table) = (usage.limit(share_used), usage_table(usage));
+                let _ = write!(text, "\n### {name}\n\n{limit}\n\n{table}");
             }
         }
         text + "\nWritten by `make morning`; see [the method](../benchmarks.md#the-morning).\n"
@@ -268,6 +276,12 @@ impl Run {
 
     fn bars(&self) -> Vec<Bar> {
         let mut bars = bars(&self.morning);
+        bars.extend(
+            self.morning
+                .outage
+                .iter()
+                .flat_map(|it| outage_bars(&self.size, it)),
+        );
         let Some(audit) = &self.audit else {
             bars.push(("the audit".to_owned(), "not made".to_owned(), false));
             return bars;
@@ -307,8 +321,13 @@ fn bars(figures: &Figures) -> Vec<Bar> {
                 "the run is valid: the generators' p99 delay is within {} ms",
                 GENERATOR_DELAY_MAX.as_millis()
             ),
-            format!("{} ms", figures.generator_delay.p99.as_millis()),
+            format!("{} ms", figures.generator_delay_p99().as_millis()),
             figures.is_valid(),
+        ),
+        (
+            format!("{ALL_SERVED_PERCENT_MIN} % of all customers are checked within 5 s"),
+            format!("{:.2} %", figures.all.percent()),
+            figures.all.percent() >= ALL_SERVED_PERCENT_MIN,
         ),
         (
             format!(
@@ -341,6 +360,47 @@ fn bars(figures: &Figures) -> Vec<Bar> {
             fault.is_none(),
         ),
     ]
+}
+
+fn outage_bars(size: &Size, outage: &Outage) -> [Bar; 2] {
+    let (last, percent) = (outage.time_until(100), outage.later.percent());
+    [
+        (
+            format!(
+                "the last slip is in after {} times the outage",
+                outage::BACKLOG_FACTOR_MAX
+            ),
+            last.map_or("never".to_owned(), |it| {
+                format!("{:.1} times", it.div_duration_f64(size.outage))
+            }),
+            last.is_some(),
+        ),
+        (
+            format!("{ALL_SERVED_PERCENT_MIN} % are checked while the slips arrive"),
+            format!("{percent:.2} %"),
+            percent >= ALL_SERVED_PERCENT_MIN || outage.later.came == 0,
+        ),
+    ]
+}
+
+fn outage_section(name: &str, size: &Size, outage: &Outage) -> String {
+    format!(
+        "\n## An outage after {name}\n\nAll gateways for terminals are down for {} s. Customers come at {} of the rate that the morning \
+         had at its end. Times count from the restart.\n\n| | |\n|---|---:|\n\
+         | slips that waited | {} |\n\
+         | **seconds until half of them, 90 %, 99 % and all were in** | {} |\n\
+         | customers checked in the first {} s | {} |\n\
+         | from then until the last slip | {} |\n\
+         | their time, ms | {} |\n",
+        size.outage.as_secs(),
+        outage::LOAD_PART,
+        thousands(outage.slips()),
+        outage.times(),
+        size.time_to_return().as_secs(),
+        served(&outage.returning),
+        served(&outage.later),
+        outage.later.time,
+    )
 }
 
 fn usage_table(usage: &Usage) -> String {

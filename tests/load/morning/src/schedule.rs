@@ -6,7 +6,7 @@ use quorate_storm::seen::Window;
 use quorate_workload::prng::Prng;
 use serde::{Deserialize, Serialize};
 
-use crate::size::Size;
+use crate::{outage, size::Size};
 
 /// One holder in so many comes again, for a second ration.
 const GREEDY_ONE_IN: u32 = 50;
@@ -48,7 +48,7 @@ pub(crate) const fn is_greedy(holder: u32) -> bool {
 }
 
 impl Turnout {
-    /// The customers of a morning, by time and without cards.
+    /// The customers of a morning and of its outage, by time and without cards.
     ///
     /// Terminals open at even intervals. From then on, the customers of each come at random (a Poisson process).
     pub(crate) fn morning(&mut self, size: &Size) -> Vec<Customer> {
@@ -69,7 +69,18 @@ impl Turnout {
         // The last holder of an earlier morning has a card that this one does not know.
         self.next_holder = self.next_holder.next_multiple_of(GREEDY_ONE_IN);
         self.returning = None;
-        self.customers(arrivals)
+        let mut customers = self.customers(arrivals);
+        let interval = size.customer_interval.as_secs_f64();
+        let rate = |terminals: Range<u32>| {
+            let per_second = outage::LOAD_PART * terminals.len() as f64 / interval;
+            (terminals, per_second)
+        };
+        let kinds = [
+            0..size.early_terminals,
+            size.early_terminals..size.terminals(),
+        ];
+        customers.extend(self.steady(size.outage_watch(), kinds.map(rate)));
+        customers
     }
 
     /// Customers at random times of a window, by time. Each range of terminals gets so many a second.

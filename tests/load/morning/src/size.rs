@@ -30,8 +30,8 @@ pub(crate) struct SizeOptions {
     #[arg(long)]
     holders: Option<u32>,
 
-    /// Earlier weeks in which each holder has bought once
-    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=9))]
+    /// Earlier weeks in which each holder has bought once. A record keeps the sales of about ten
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..))]
     weeks: u8,
 
     /// Terminals of pharmacies, which sell from the start [default: 12,000]
@@ -41,6 +41,10 @@ pub(crate) struct SizeOptions {
     /// Terminals of post offices, which join them [default: 48,000]
     #[arg(long)]
     late_terminals: Option<u32>,
+
+    /// Browser tills among ten terminals. One more sends JSON, and the others use our library
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=8))]
+    tills_in_ten: u32,
 
     /// Mean time between two customers of a terminal
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..))]
@@ -81,6 +85,10 @@ pub(crate) struct SizeOptions {
     /// Time until the killed node is started again
     #[arg(long, default_value_t = 30)]
     down_seconds: u16,
+
+    /// After the morning, stop all gateways for this long, and sell at 0.7 of the last rate until all slips are in
+    #[arg(long, default_value_t = 0)]
+    outage_seconds: u16,
 }
 
 /// See [`SizeOptions`].
@@ -92,6 +100,7 @@ pub(crate) struct Size {
     pub(crate) weeks: u8,
     pub(crate) early_terminals: u32,
     pub(crate) late_terminals: u32,
+    pub(crate) tills_in_ten: u32,
     pub(crate) customer_interval: Duration,
     pub(crate) public_per_second: u32,
     pub(crate) gateways: u16,
@@ -102,6 +111,8 @@ pub(crate) struct Size {
     pub(crate) calm: Duration,
     pub(crate) arrival: Duration,
     pub(crate) down: Duration,
+    /// Zero: there is none.
+    pub(crate) outage: Duration,
 }
 
 impl SizeOptions {
@@ -133,6 +144,7 @@ impl SizeOptions {
             weeks: self.weeks,
             early_terminals,
             late_terminals,
+            tills_in_ten: self.tills_in_ten,
             customer_interval: Duration::from_secs(self.customer_seconds.into()),
             public_per_second: scaled(self.public_per_second, 100),
             gateways,
@@ -143,6 +155,7 @@ impl SizeOptions {
             calm: seconds(self.calm_seconds),
             arrival: seconds(self.arrival_seconds),
             down: seconds(self.down_seconds),
+            outage: seconds(self.outage_seconds),
         })
     }
 }
@@ -185,10 +198,11 @@ impl fmt::Display for Size {
         write!(
             f,
             "{sites} sites, {holders} holders, {early} terminals and {late} more within {} s, each with a customer every {} s; \
-             {} public requests a second; 3 nodes, founded with {} shards; {} gateways for terminals and one for the public; \
+             {} % of them are tills; {} public requests a second; 3 nodes, founded with {} shards; {} gateways for terminals and one for the public; \
              worker threads of each server: {}",
             self.arrival.as_secs(),
             self.customer_interval.as_secs(),
+            self.tills_in_ten * 10,
             self.public_per_second,
             self.shards,
             self.gateways,

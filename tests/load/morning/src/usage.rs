@@ -10,6 +10,8 @@ use serde::{Deserialize, Serialize};
 const PEAK_SAMPLES: usize = 10;
 /// A machine with less idle time than this part of its cores has none to spare.
 const IDLE_PART_MIN: f64 = 0.1;
+/// Servers that use this part of their share have none to spare. The kernel's accounting leaves a few percent unused.
+const SHARE_PART_MAX: f64 = 0.93;
 /// Other work takes about a tenth of a quiet machine.
 const OTHER_PART_MAX: f64 = 0.25;
 /// With less available memory than this, the operating system no longer caches the tables.
@@ -138,8 +140,9 @@ impl Cores {
 }
 
 impl Usage {
-    /// What limits the size of a morning on this machine, as a sentence.
-    pub(crate) fn limit(&self) -> String {
+    /// What limits the size of a morning on this machine, as a sentence. `share_used`: the part of their share that confined servers
+    /// have used at the peak.
+    pub(crate) fn limit(&self, share_used: Option<f64>) -> String {
         let Cores {
             by_kind,
             other,
@@ -154,7 +157,7 @@ impl Usage {
             .max_by(|one, other| one.1.total_cmp(other.1))
             .expect("there are some");
         let limit = match (
-            idle / all < IDLE_PART_MIN,
+            idle / all < IDLE_PART_MIN || share_used.is_some_and(|it| it >= SHARE_PART_MAX),
             self.available_bytes < AVAILABLE_BYTES_MIN,
         ) {
             (true, true) => "Processor time and memory limit the size",
@@ -162,12 +165,42 @@ impl Usage {
             (false, true) => "Memory limits the size",
             (false, false) => "Neither processor time nor memory is used up",
         };
+        let share = share_used.map_or(String::new(), |it| {
+            format!("the servers used {:.0} % of their share, ", 100.0 * it)
+        });
         format!(
-            "{limit}. At the peak, {:.0} % of the cores were idle, and the largest share went to {name}: {:.0} %. \
+            "{limit}. At the peak, {share}{:.0} % of the machine's cores were idle, and most time went to {name}: {:.0} %. \
              At least {:.1} GiB of memory were available.",
             100.0 * idle / all,
             100.0 * cores / all,
             self.available_bytes as f64 / f64::from(1 << 30),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn servers_that_use_their_whole_share_lack_time_on_an_idle_machine() {
+        let cores = Cores {
+            by_kind: [0.2; NAMES.len()],
+            other: 0.0,
+            idle: 0.8,
+        };
+        let usage = Usage {
+            mean: cores.clone(),
+            peak: cores,
+            resident_bytes: [0; NAMES.len()],
+            available_bytes: u64::MAX,
+        };
+        for (share_used, verdict) in [
+            (None, "Neither"),
+            (Some(0.5), "Neither"),
+            (Some(0.97), "Processor time limits"),
+        ] {
+            assert!(usage.limit(share_used).starts_with(verdict));
+        }
     }
 }

@@ -4,7 +4,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
-use std::{fs, process::Command};
+use std::{fs, path::Path, process::Command};
 
 use serde_json::Value;
 
@@ -22,18 +22,31 @@ fn every_terminal_sells_fuel_and_the_books_add_up() {
     play("fuel");
 }
 
-fn play(ration: &str) {
+#[test]
+fn the_slips_of_an_outage_are_recorded_after_a_year_of_fuel() {
     let directory = tempfile::tempdir().unwrap();
+    let flags = "--weeks 52 --tills-in-ten 8 --outage-seconds 2";
+    let (run, said) = run("fuel", flags, directory.path());
+    let number = |path: &str| run.pointer(path).unwrap().as_u64().unwrap();
+    assert!((9 * 1500..=12 * 1500).contains(&number("/past_sales")));
+    assert!(said.contains("starting the gateways again"), "{said}");
+    assert!(number("/audit/slips") > 0, "{said}");
+    let page = fs::read_to_string(directory.path().join("morning.md")).unwrap();
+    assert!(page.contains("## An outage after fuel"), "{page}");
+}
+
+/// Returns the raw data of a run whose books add up, and what it has printed.
+fn run(ration: &str, flags: &str, directory: &Path) -> (Value, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_quorate-morning"))
-        .args(SIZE.split_whitespace())
+        .args(SIZE.split_whitespace().chain(flags.split_whitespace()))
         .args(["--ration", ration, "--report-dir"])
-        .arg(directory.path())
+        .arg(directory)
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     let code = output.status.code();
     assert!(matches!(code, Some(0 | 1)), "{said}");
-    let read = |name: &str| fs::read_to_string(directory.path().join(name)).unwrap();
+    let read = |name: &str| fs::read_to_string(directory.join(name)).unwrap();
     // A slow machine may miss the bars of time.
     let is_missed = read("morning.md").contains("**missed**");
     assert_eq!(code == Some(1), is_missed, "{said}");
@@ -41,7 +54,22 @@ fn play(ration: &str) {
     assert!(read("morning.svg").contains("<polyline"));
 
     let runs: Value = serde_json::from_str(&read("morning.json")).unwrap();
-    let number = |path: &str| runs[ration].pointer(path).unwrap().as_u64().unwrap();
+    let run = runs[ration].clone();
+    assert_eq!(run["audit"]["differences"], Value::Array(Vec::new()));
+    for none in [
+        "/audit/over_quota",
+        "/morning/faults",
+        "/morning/terminals_without_sale",
+    ] {
+        assert_eq!(run.pointer(none).unwrap(), 0, "{none}: {said}");
+    }
+    (run, said)
+}
+
+fn play(ration: &str) {
+    let directory = tempfile::tempdir().unwrap();
+    let (run, said) = run(ration, "", directory.path());
+    let number = |path: &str| run.pointer(path).unwrap().as_u64().unwrap();
     assert_eq!(number("/past_sales"), 5 * 1500);
     // Each customer has a sale or a slip, unless they came for a second ration.
     let (came, recorded) = (
@@ -60,15 +88,4 @@ fn play(ration: &str) {
         );
     }
     assert!(number("/audit/sites_asked") > 0, "{said}");
-    assert_eq!(
-        runs[ration]["audit"]["differences"],
-        Value::Array(Vec::new())
-    );
-    for none in [
-        "/audit/over_quota",
-        "/morning/faults",
-        "/morning/terminals_without_sale",
-    ] {
-        assert_eq!(number(none), 0, "{none}: {said}");
-    }
 }

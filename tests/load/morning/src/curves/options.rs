@@ -177,6 +177,7 @@ impl Options {
             weeks: 0,
             early_terminals: self.pharmacy_terminals,
             late_terminals: self.post_office_terminals,
+            tills_in_ten: 1,
             customer_interval: Duration::ZERO,
             public_per_second: 0,
             gateways: 2,
@@ -187,6 +188,7 @@ impl Options {
             calm: Duration::ZERO,
             arrival: Duration::ZERO,
             down: Duration::ZERO,
+            outage: Duration::ZERO,
         }
     }
 }

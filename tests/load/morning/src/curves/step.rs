@@ -140,7 +140,8 @@ pub(super) async fn measure(
         connections.saturating_sub(load.crowd.counts.web_connections - web_connections);
 
     let size = load.stage.country.size;
-    let libraries = (0..size.terminals()).filter(|it| Software::of(*it) == Software::Library);
+    let libraries =
+        (0..size.terminals()).filter(|it| Software::of(*it, &size) == Software::Library);
     let per_second = |count: usize| count as f64 / f64::from(timing.measure_seconds);
     let sales = load
         .visits
@@ -159,7 +160,7 @@ pub(super) async fn measure(
         }),
         post_office_sales: Software::ALL.map(|software| {
             let has_it = |terminal: &u32| {
-                !size.is_pharmacy(*terminal) && Software::of(*terminal) == software
+                !size.is_pharmacy(*terminal) && Software::of(*terminal, &size) == software
             };
             let sales = Service::of(&visits, &|it| has_it(&it.terminal)).served;
             60.0 * per_second(sales) / (0..size.terminals()).filter(has_it).count() as f64

@@ -37,7 +37,7 @@ impl Client {
         identity: TerminalIdentity,
         shared: &Arc<Shared>,
     ) -> anyhow::Result<Self> {
-        let encoding = match Software::of(terminal) {
+        let encoding = match Software::of(terminal, &shared.part.country.size) {
             Software::Till => Encoding::GrpcWeb,
             Software::Json => Encoding::Json,
             Software::Library => {

@@ -698,6 +698,11 @@ pub(crate) const SITE_FEED_PAUSE_PER_SITE: Duration = Duration::from_millis(10);
 /// Longest such pause: shorter than [`SITE_FEED_HEARTBEAT`].
 pub(crate) const SITE_FEED_PAUSE_MAX: Duration = Duration::from_millis(500);
 
+/// A gateway without the public API gets no further changes of stock for this long, for each site that it was just sent.
+pub(crate) const STOCK_WAIT_PER_SITE: Duration = Duration::from_millis(25);
+/// Longest such time. The console's count of sold-out sites is that much older under load.
+pub(crate) const STOCK_WAIT_MAX: Duration = Duration::from_secs(10);
+
 /// Longest time between two frames of a shard, so that a gateway can tell outdated data from idle sites.
 pub(crate) const SITE_FEED_HEARTBEAT: Duration = Duration::from_millis(800);
 

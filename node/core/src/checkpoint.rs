@@ -8,6 +8,7 @@
 //! the stock of the sites therefore also verifies the outbox and its delivery.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use quorate_proto::{
     audit::AuditEntry,
@@ -164,7 +165,7 @@ impl Summarizer {
             totals: self.totals,
             records: self.records,
             programs: programs
-                .map(|known| known.program)
+                .map(|known| Rc::unwrap_or_clone(known.program))
                 .filter(|program| !program.is_removed())
                 .collect(),
             was_split: self.was_split,

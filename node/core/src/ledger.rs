@@ -22,6 +22,7 @@
 
 mod answer;
 mod batch;
+mod decoded;
 mod errors;
 mod facts;
 mod holder;

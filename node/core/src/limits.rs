@@ -58,6 +58,9 @@ pub const EARLY_VOIDS_KEPT_MAX: usize = 8;
 /// site. Repeats come within minutes; it takes up to half a megabyte.
 pub const DENIED_VISITS_REMEMBERED: usize = 8192;
 
+/// Programs that a thread keeps in decoded form: more than a country sells under at once.
+pub(crate) const DECODED_PROGRAMS_MAX: usize = 16;
+
 /// About how large the sales and denials in a record may become, bytes; then they get rows of their own. The record is read and
 /// written with every sale. It has room for a weekly purchase during the default period of erasure.
 pub const RECORD_ENTRIES_BYTES_MAX: usize = 4096;

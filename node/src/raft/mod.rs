@@ -51,7 +51,7 @@ pub use peer::PeerUnreachable;
 pub(crate) use peer::{NO_REPLICA, PeerNetwork, PeerSession, Route, SessionSender, SessionUse};
 pub(crate) use repair::FirstEntries;
 pub use replica_stats::OutboxBounds;
-pub(crate) use replica_stats::SiteSubscription;
+pub(crate) use replica_stats::{SiteChanges, SiteSubscription};
 pub(crate) use send_window::SendWindow;
 pub use snapshot::SnapshotRefused;
 pub(crate) use snapshot::SnapshotThrottle;

@@ -81,6 +81,8 @@ pub(crate) struct SiteChanges {
     /// The state was replaced by a snapshot, so every site may have changed.
     pub(crate) replaced: bool,
     pub(crate) sites: BTreeSet<SiteKey>,
+    /// Of these, the sites of which more than the stock has changed, such as their devices.
+    pub(crate) records: BTreeSet<SiteKey>,
 }
 
 /// Collects the sites that change while it exists.
@@ -147,8 +149,10 @@ impl ReplicaStats {
         if !self.subscribers.lock().is_empty() {
             sites.extend(changed_sites(writes));
         }
+        let has_new_record = |site: &&SiteKey| writes.contains_key(&keys::site_at(site));
         StatsUpdate {
             outbox: facts.as_ref().map(OutboxBounds::from),
+            records: sites.iter().filter(has_new_record).copied().collect(),
             sites,
         }
     }
@@ -160,7 +164,10 @@ impl ReplicaStats {
             self.outbox.send_replace(outbox);
         }
         if !update.sites.is_empty() {
-            self.notify(|changes| changes.sites.extend(&update.sites));
+            self.notify(|changes| {
+                changes.sites.extend(&update.sites);
+                changes.records.extend(&update.records);
+            });
         }
     }
 
@@ -210,6 +217,7 @@ impl ReplicaStats {
 pub(super) struct StatsUpdate {
     outbox: Option<OutboxBounds>,
     sites: BTreeSet<SiteKey>,
+    records: BTreeSet<SiteKey>,
 }
 
 /// Merges every two marks into one. Rows may then appear older than they are, but never younger.
@@ -237,7 +245,7 @@ mod tests {
     fn publish(stats: &ReplicaStats, outbox: OutboxBounds, now_ms: u64) {
         let update = StatsUpdate {
             outbox: Some(outbox),
-            sites: BTreeSet::new(),
+            ..StatsUpdate::default()
         };
         stats.written(update, Duration::from_millis(now_ms));
     }
@@ -282,8 +290,10 @@ mod tests {
     #[test]
     fn subscribers_receive_changed_sites_only() {
         let stats = ReplicaStats::open(ShardId(1), outbox(0, 0), Duration::ZERO);
-        let site = SiteKey::new([7; 16]);
+        let (site, sold_at) = (SiteKey::new([7; 16]), SiteKey::new([9; 16]));
         let mut writes = Writes::new();
+        let product = "petrol".parse().expect("an id");
+        writes.insert(keys::stock(&sold_at, &product), None);
         writes.insert(keys::site_at(&site), None);
         writes.insert(keys::journal(&SiteKey::new([8; 16])), None);
         assert!(
@@ -292,7 +302,9 @@ mod tests {
         );
         let subscription = stats.subscribe_sites();
         stats.written(stats.update_for(&writes), Duration::ZERO);
-        assert_eq!(subscription.take().sites, BTreeSet::from([site]));
+        let changes = subscription.take();
+        assert_eq!(changes.sites, BTreeSet::from([site, sold_at]));
+        assert_eq!(changes.records, BTreeSet::from([site]));
         let none = subscription.take();
         assert!(none.sites.is_empty() && !none.replaced);
         stats.replaced(outbox(0, 0), Duration::ZERO);

@@ -10,6 +10,7 @@
 //! without noticing must therefore stop sending: a majority must have confirmed its leadership within the time between two
 //! frames. Usually the heartbeats of the group have done so.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,13 +27,14 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use crate::limits;
 use crate::metrics::millis;
-use crate::raft::{Group, SiteSubscription};
+use crate::raft::{Group, SiteChanges, SiteSubscription};
 use crate::running::RunningNode;
 use crate::shard::ReplicaSet;
 
 impl RunningNode {
-    /// All sites of the shards that this node leads, then every change.
-    pub fn watch_sites(&self) -> BoxStream<'static, SiteFrame> {
+    /// All sites of the shards that this node leads, then every change. If `stock_can_wait`, many changes of stock are gathered for
+    /// some seconds.
+    pub fn watch_sites(&self, stock_can_wait: bool) -> BoxStream<'static, SiteFrame> {
         let (frames, queue) = mpsc::channel(limits::SITE_FRAMES_QUEUED);
         let (replicas, env) = (Arc::clone(&self.replicas), self.env.clone());
         let turn = Arc::clone(&self.site_feed_turn);
@@ -44,6 +46,7 @@ impl RunningNode {
                     env: env.clone(),
                     frames: frames.clone(),
                     turn: Arc::clone(&turn),
+                    stock_can_wait,
                 };
                 env.spawn("shard site feed", feed.run());
             };
@@ -64,6 +67,16 @@ struct ShardFeed {
     env: Env,
     frames: mpsc::Sender<SiteFrame>,
     turn: Arc<Semaphore>,
+    stock_can_wait: bool,
+}
+
+/// Changed sites that a feed has not sent yet. Under load, sending each change of stock costs every gateway about as much as its
+/// share of the sales.
+#[derive(Default)]
+struct HeldBack {
+    sites: BTreeSet<SiteKey>,
+    /// By the monotonic clock.
+    due_at: Duration,
 }
 
 /// Why a feed was interrupted.
@@ -139,7 +152,7 @@ impl ShardFeed {
     /// Sends changed sites. Returns when the replica's state was replaced, so that a new snapshot is needed.
     async fn send_changes(&self, term: u64, subscription: &SiteSubscription) -> Result<(), Ended> {
         let mut leadership = self.group.leadership();
-        let mut pause = limits::SITE_FEED_PAUSE;
+        let (mut pause, mut held_back) = (limits::SITE_FEED_PAUSE, HeldBack::default());
         loop {
             self.env.sleep(pause).await;
             tokio::select! {
@@ -159,8 +172,12 @@ impl ShardFeed {
             if changes.replaced {
                 return Ok(());
             }
-            let sites: Vec<SiteKey> = changes.sites.into_iter().collect();
-            pause = pause_after(sites.len());
+            pause = pause_after(changes.sites.len());
+            let sites = Vec::from_iter(if self.stock_can_wait {
+                held_back.due(changes, self.env.monotonic())
+            } else {
+                changes.sites
+            });
             let mut unsent = &sites[..];
             // Without changes, an empty frame serves as the heartbeat.
             loop {
@@ -245,9 +262,46 @@ impl ShardFeed {
     }
 }
 
-/// How long changes are gathered after so many sites were sent.
+impl HeldBack {
+    /// The sites to send now. A changed record never waits, because it may revoke a device.
+    fn due(&mut self, changes: SiteChanges, now: Duration) -> BTreeSet<SiteKey> {
+        self.sites.extend(changes.sites);
+        if now < self.due_at {
+            return changes.records;
+        }
+        let sites = u32::try_from(self.sites.len()).unwrap_or(u32::MAX);
+        self.due_at = now + limits::STOCK_WAIT_MAX.min(limits::STOCK_WAIT_PER_SITE * sites);
+        std::mem::take(&mut self.sites)
+    }
+}
+
+/// How long changes are gathered after so many sites have changed.
 fn pause_after(sites: usize) -> Duration {
     let sites = u32::try_from(sites).unwrap_or(u32::MAX);
     let pause = limits::SITE_FEED_PAUSE + limits::SITE_FEED_PAUSE_PER_SITE * sites;
     pause.min(limits::SITE_FEED_PAUSE_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn changes(stocks: u16, records: u16) -> SiteChanges {
+        let site = |number: u16| SiteKey::new(u128::from(number).to_be_bytes());
+        SiteChanges {
+            replaced: false,
+            sites: (0..stocks.max(records)).map(site).collect(),
+            records: (0..records).map(site).collect(),
+        }
+    }
+
+    #[test]
+    fn after_many_changes_stock_waits_but_a_record_does_not() {
+        let (mut held_back, later) = (HeldBack::default(), limits::STOCK_WAIT_MAX);
+        let mut sent = |changes, now| held_back.due(changes, now).len();
+        assert_eq!(sent(changes(1000, 0), Duration::ZERO), 1000);
+        assert_eq!(sent(changes(5, 2), later / 2), 2);
+        assert_eq!(sent(changes(0, 0), later), 5);
+        assert_eq!(sent(changes(1, 0), later + limits::SITE_FEED_HEARTBEAT), 1);
+    }
 }

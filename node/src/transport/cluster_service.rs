@@ -160,7 +160,8 @@ impl Cluster for Services {
         request: Request<WatchSitesRequest>,
     ) -> Result<Response<Self::WatchSitesStream>, Status> {
         self.check_cluster(&request.get_ref().cluster_id)?;
-        Ok(Response::new(self.node.watch_sites().map(Ok).boxed()))
+        let frames = self.node.watch_sites(request.get_ref().stock_can_wait);
+        Ok(Response::new(frames.map(Ok).boxed()))
     }
 
     async fn deliver_stock(

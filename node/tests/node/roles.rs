@@ -50,7 +50,10 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
         cluster_id: cluster_id.clone(),
         reads_extended_programs: true,
     };
-    let watch_sites = WatchSitesRequest { cluster_id };
+    let watch_sites = WatchSitesRequest {
+        cluster_id,
+        stock_can_wait: false,
+    };
     let refusals = [
         ("Watch", refused(calls.watch(watch).await)),
         ("WatchSites", refused(calls.watch_sites(watch_sites).await)),
@@ -212,7 +215,10 @@ async fn the_key_of_a_public_gateway_takes_little_of_a_node() {
         let cluster_id = cluster_id.to_owned();
         client(name)
             .await
-            .watch_sites(WatchSitesRequest { cluster_id })
+            .watch_sites(WatchSitesRequest {
+                cluster_id,
+                stock_can_wait: false,
+            })
             .await
     };
     let large = "x".repeat(100_000);

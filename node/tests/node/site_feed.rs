@@ -58,6 +58,7 @@ impl Sites {
 async fn watch(node: &TestNode, cluster_id: &str) -> Result<Streaming<SiteFrame>, Status> {
     let request = WatchSitesRequest {
         cluster_id: cluster_id.to_owned(),
+        stock_can_wait: true,
     };
     let mut client = ClusterClient::new(node.channel.clone());
     Ok(client.watch_sites(request).await?.into_inner())

@@ -139,6 +139,11 @@ impl Snapshot {
         }
     }
 
+    /// Whether the public reads it.
+    pub const fn is_public(&self) -> bool {
+        self.is_public
+    }
+
     /// Whether the site is suspended, according to the last report. False if there is none.
     pub fn is_suspended(&self, site: &SiteCode) -> bool {
         self.suspended.read().contains(site)

@@ -1,6 +1,6 @@
 //! Reads and writes the rows of a shard.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, rc::Rc};
 
 use jiff::ToSpan as _;
 use quorate_proto::{
@@ -13,6 +13,7 @@ use quorate_proto::{
 };
 
 use super::{
+    decoded,
     facts::{ShardFacts, Watermark},
     holder::record::CitizenRecord,
     rules::calendar::Calendar,
@@ -138,18 +139,24 @@ pub fn program_versions(
 /// The state cannot be read, or is damaged.
 pub fn programs(state: &dyn StateReader, shard: ShardId) -> Result<Vec<Program>, CoreError> {
     let programs = load_programs(state, shard)?.into_values();
-    Ok(programs.map(|known| known.program).collect())
+    Ok(programs
+        .map(|known| Rc::unwrap_or_clone(known.program))
+        .collect())
 }
 
 /// A program and its calendar.
 #[derive(Debug)]
 pub(crate) struct KnownProgram {
-    pub(crate) program: Program,
+    pub(crate) program: Rc<Program>,
     pub(crate) calendar: Calendar,
 }
 
 impl KnownProgram {
     pub(crate) fn new(program: Program) -> Self {
+        Self::shared(Rc::new(program))
+    }
+
+    fn shared(program: Rc<Program>) -> Self {
         Self {
             calendar: Calendar::new(program.zone().clone()),
             program,
@@ -185,8 +192,10 @@ pub(super) fn load_program_or_removed(
     shard: ShardId,
     id: &ProgramId,
 ) -> Result<Option<KnownProgram>, CoreError> {
-    let program = load(state, &keys::program(shard, id))?;
-    Ok(program.map(KnownProgram::new))
+    let key = keys::program(shard, id);
+    let program = state.get(&key)?.map(|bytes| decoded::program(&bytes));
+    let program = program.transpose().map_err(|fault| damaged(&key, fault))?;
+    Ok(program.map(KnownProgram::shared))
 }
 
 /// Every product at one site, by product.

@@ -73,7 +73,7 @@ impl<'i> Side<'i> {
         }))
     }
 
-    pub(super) const fn program(&self) -> &'i Program {
+    pub(super) fn program(&self) -> &'i Program {
         self.inquiry.program()
     }
 

@@ -52,6 +52,7 @@ async fn read(
 ) -> FeedEnd {
     let request = WatchSitesRequest {
         cluster_id: context.cluster_id.clone(),
+        stock_can_wait: !context.snapshot.is_public(),
     };
     let mut frames = match connection.watch_sites(request).await {
         Ok(frames) => frames,

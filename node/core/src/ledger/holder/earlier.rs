@@ -89,7 +89,7 @@ impl Then {
         let later = (replaced_at(at_ms.saturating_add(1)), replaced_at(i64::MAX));
         let program = rows::read(&*step.overlay, &later, 1, |_, value| codec::decode(value))?.pop();
         let earlier = program.map(|program| KnownProgram {
-            program,
+            program: Rc::new(program),
             calendar: Calendar::new(known.program.zone().clone()),
         });
         Ok(Self {
@@ -189,7 +189,7 @@ pub(crate) fn program_version(
     id: &ProgramId,
     version: u64,
 ) -> Result<Option<Program>, CoreError> {
-    let present = rows::load_program(state, shard, id)?.map(|known| known.program);
+    let present = rows::load_program(state, shard, id)?.map(|known| Program::clone(&known.program));
     if present.as_ref().is_none_or(|it| it.version() <= version) {
         return Ok(present.filter(|it| it.version() == version));
     }

@@ -61,7 +61,7 @@ impl Inquiry {
 
     /// The program that is asked about.
     #[must_use]
-    pub const fn program(&self) -> &Program {
+    pub fn program(&self) -> &Program {
         &self.0.program
     }
 

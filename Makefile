@@ -139,6 +139,10 @@ chaos-clean: ## remove the mounts and files of chaos runs that were killed
 storm-mutant: deps ## show that the short storm of `make test` fails without admission control
 	@tests/faults/mutants/storm.sh
 
+.PHONY: overload-rules
+overload-rules: ## show that each rule of overload control has a test that fails without it; RULES='pauses deferral' runs some
+	@tests/faults/mutants/rules.sh $(RULES)
+
 .PHONY: test-month
 test-month: deps ## play a month of fuel with faults, and compare statements, the feed and the stations' books; 13 minutes
 	@QUORATE_MONTH_DAYS=30 RUST_TEST_NOCAPTURE=1 cargo test --locked --release --workspace --test cluster month::

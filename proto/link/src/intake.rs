@@ -2,9 +2,8 @@
 //!
 //! Reading a call costs almost as much as serving it. A server that read whatever has arrived would, under overload, only read, and
 //! its calls in progress would wait behind all new ones. So only some reads begin in each round of the runtime's tasks, as many as
-//! keep that round short. The other connections wait unread, which costs nothing. Their classes get equal shares of the reads, and
-//! one that is overloaded gets half a share. New connections get less, and least while a class is overloaded,
-//! or while calls that were read find no turn.
+//! keep that round short. The other connections wait unread, which costs nothing. Their classes share the reads by weight.
+//! Unless the server sets other weights, all classes have the same, and new connections a quarter of that.
 
 mod queue;
 #[cfg(test)]
@@ -77,13 +76,9 @@ pub struct Activity {
     pub handshakes_waiting: usize,
 }
 
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-enum Class {
-    /// Handshakes wait here too, so they slow down while the connections that they have made are not read.
-    #[default]
-    Unknown,
-    Known(u64),
-}
+/// `None`: connections whose class is not known yet. Handshakes wait there too, so they slow down while the connections that they have
+/// made are not read.
+type Class = Option<u64>;
 
 /// Invariant: readers wait only while `credit` is 0.
 struct State {
@@ -93,7 +88,7 @@ struct State {
     credit: u32,
     queues: BTreeMap<Class, Queue>,
     /// The `served` of the queue that had the last turn. A class that was idle starts from here.
-    level: u64,
+    level: f64,
     /// Waits count up to the last round that has passed a reader over, because a pause of the whole process is no overload.
     last_round_at: Duration,
     slow_round_at: Option<Duration>,
@@ -136,7 +131,7 @@ impl Intake {
             reads: limits::READS_PER_ROUND_MIN,
             credit: limits::READS_PER_ROUND_MIN,
             queues: BTreeMap::new(),
-            level: 0,
+            level: 0.0,
             last_round_at: Duration::ZERO,
             slow_round_at: None,
             reads_before: 0,
@@ -167,10 +162,16 @@ impl Intake {
 
     /// Begins the rounds. Never returns.
     pub async fn run(self: Arc<Self>) {
+        self.run_with(tokio::task::yield_now).await;
+    }
+
+    /// The same on another executor. `round` returns when each task that was ready has run once.
+    #[doc(hidden)]
+    pub async fn run_with<Round: Future>(&self, round: impl Fn() -> Round) {
         loop {
             self.exhausted.notified().await;
             let began_at = self.env.monotonic();
-            tokio::task::yield_now().await;
+            round().await;
             let (mut state, now) = (lock(&self.state), self.env.monotonic());
             let reads = if now > began_at + limits::ROUND_TIME_TARGET {
                 state.slow_round_at = Some(now);
@@ -190,9 +191,25 @@ impl Intake {
     #[must_use]
     pub fn longest_wait(&self) -> Duration {
         let state = lock(&self.state);
-        let oldest = state.queues.values().filter_map(Queue::oldest);
-        let waits = oldest.map(|since| state.last_round_at.saturating_sub(since));
+        let waits = state.queues.values().map(|it| it.wait(state.last_round_at));
         waits.max().unwrap_or_default()
+    }
+
+    /// Sets the shares of some classes, in relation to the others. `None` is the class of new connections.
+    #[doc(hidden)]
+    pub fn set_weights(&self, weights: impl IntoIterator<Item = (Option<u64>, f64)>) {
+        let mut state = lock(&self.state);
+        for (class, weight) in weights {
+            state.queue(class).weight = weight;
+        }
+    }
+
+    /// Waits until work may begin that costs as much as so many reads.
+    #[doc(hidden)]
+    pub async fn turn(self: &Arc<Self>, class: Option<u64>, reads: u32) {
+        let inlet = self.inlet();
+        lock(&inlet.reader).class = class;
+        poll_fn(|cx| inlet.poll_turn(reads, cx)).await;
     }
 
     /// What it has to do at this moment.
@@ -213,17 +230,17 @@ impl Intake {
         lock(&self.state).handshakes_slow_until = until;
     }
 
-    pub(crate) fn set_handshakes_waiting(&self, count: usize) {
+    #[doc(hidden)]
+    pub fn set_handshakes_waiting(&self, count: usize) {
         lock(&self.state).handshakes_waiting = count;
     }
 
     /// Waits until TLS handshakes may begin, and returns how many.
-    pub(crate) async fn handshake_turn(self: &Arc<Self>) -> u32 {
-        let inlet = self.inlet();
+    #[doc(hidden)]
+    pub async fn handshake_turn(self: &Arc<Self>) -> u32 {
         let reads = || lock(&self.state).reads_total();
         let is_slowed = || self.env.monotonic() < lock(&self.state).handshakes_slow_until;
-        let due =
-            reads() + u64::from(limits::READS_PER_HANDSHAKE * limits::OVERLOADED_UNKNOWN_PART);
+        let due = reads() + limits::READS_PER_SLOWED_HANDSHAKE;
         while is_slowed() && reads() < due {
             self.env.sleep(limits::ROUND_TIME_TARGET).await;
         }
@@ -232,7 +249,8 @@ impl Intake {
         } else {
             lock(&self.state).handshakes_at_once()
         };
-        poll_fn(|cx| inlet.poll_turn(handshakes * limits::READS_PER_HANDSHAKE, cx)).await;
+        self.turn(None, handshakes * limits::READS_PER_HANDSHAKE)
+            .await;
         handshakes
     }
 
@@ -258,7 +276,7 @@ impl Intake {
             return reader;
         }
         let (level, now) = (state.level, self.env.monotonic());
-        let queue = state.queues.entry(reader.class).or_default();
+        let queue = state.queue(reader.class);
         queue.served = queue.served.max(level);
         let waiting = Waiting {
             reader: connection.clone(),
@@ -294,7 +312,7 @@ impl Inlet {
 
     /// From now on, it shares its reads with the other connections of this class. Classes are never forgotten, so they must be few.
     pub fn set_class(&self, class: u64) {
-        lock(&self.reader).class = Class::Known(class);
+        lock(&self.reader).class = Some(class);
     }
 
     /// Lets its next read go ahead of the others of its class, because it continues work that has begun. Only a few reads in a row do.
@@ -308,7 +326,9 @@ impl Inlet {
         lock(&self.reader).is_deferrable = true;
     }
 
-    pub(crate) fn is_deferred(&self) -> bool {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_deferred(&self) -> bool {
         lock(&self.reader).is_deferred
     }
 
@@ -322,7 +342,9 @@ impl Inlet {
         waited
     }
 
-    fn poll_turn(&self, cost: u32, cx: &Context<'_>) -> Poll<()> {
+    /// Asks for a turn that costs so many reads.
+    #[doc(hidden)]
+    pub fn poll_turn(&self, cost: u32, cx: &Context<'_>) -> Poll<()> {
         let mut reader = self.intake.ask(&self.reader, cost);
         if reader.turn == Turn::Granted {
             reader.turn = Turn::Idle;
@@ -334,6 +356,12 @@ impl Inlet {
 }
 
 impl State {
+    fn queue(&mut self, class: Class) -> &mut Queue {
+        let weight = class.map_or(limits::NEW_CONNECTIONS_WEIGHT, |_| limits::CLASS_WEIGHT);
+        let queue = self.queues.entry(class);
+        queue.or_insert_with(|| Queue::new(weight))
+    }
+
     fn reads_total(&self) -> u64 {
         self.reads_before + u64::from(self.reads - self.credit)
     }
@@ -351,41 +379,21 @@ impl State {
             queue.forget_closed();
             queue.defer_late(self.last_round_at);
         }
-        let known = self.queues.range(Class::Known(0)..);
-        let longest_lag = known.map(|it| it.1.lag(now)).max().unwrap_or_default();
-        while self.credit > 0 && self.grant_next(longest_lag, now).is_some() {}
+        while self.credit > 0 && self.grant_next(now).is_some() {}
         self.last_round_at = now;
     }
 
-    /// `None`: no reader waits. `longest_lag` is that of any known class.
-    fn grant_next(&mut self, longest_lag: Duration, now: Duration) -> Option<()> {
-        let waiting = self.queues.iter_mut().filter(|it| it.1.has_readers());
-        let (class, queue) = waiting.min_by_key(|it| it.1.served)?;
-        let oldest = queue.oldest().unwrap_or(now);
-        // While some connections are deferred, the others must not look timely, or they would keep the whole share.
-        let least = queue
-            .lag(self.last_round_at)
-            .min(limits::READ_WAIT_BEFORE_DEFERRAL);
-        // A class that has only stalled beside an overloaded one keeps its share, or it could not catch up.
-        let is_overloaded = queue.lag(now) >= limits::READ_WAIT_OVERLOADED.max(longest_lag / 2);
-        let Waiting {
-            reader,
-            cost,
-            since,
-        } = queue.pop(now)?;
-        self.credit = self.credit.saturating_sub(cost);
+    /// `None`: no reader waits.
+    fn grant_next(&mut self, now: Duration) -> Option<()> {
+        let waiting = self.queues.values_mut().filter(|it| it.has_readers());
+        let queue = waiting.min_by(|one, other| one.served.total_cmp(&other.served))?;
+        let class = queue.wait(self.last_round_at);
+        let next = queue.pop(now)?;
+        let own = self.last_round_at.saturating_sub(next.since);
+        self.credit = self.credit.saturating_sub(next.cost);
         self.level = queue.served;
-        queue.served += u64::from(match class {
-            Class::Known(_) if !is_overloaded => cost,
-            Class::Known(_) => 2 * cost,
-            Class::Unknown if longest_lag < limits::READ_WAIT_OVERLOADED => {
-                cost * limits::UNKNOWN_CLIENTS_PART
-            }
-            Class::Unknown => cost * limits::OVERLOADED_UNKNOWN_PART,
-        });
-        let mut reader = lock(&reader);
-        let [own, class] = [since, oldest].map(|it| self.last_round_at.saturating_sub(it));
-        let class = class.max(least);
+        queue.served += f64::from(next.cost) / queue.weight;
+        let mut reader = lock(&next.reader);
         reader.is_deferred = false;
         reader.last_wait = (now, ReadWait { own, class });
         reader.turn = Turn::Granted;

@@ -63,14 +63,14 @@ pub(crate) const READS_PER_ROUND_MAX: u32 = 256;
 pub(crate) const READS_PER_HANDSHAKE: u32 = 3;
 /// Handshakes that may begin together in any round. One at a time, a small gateway needed a sixth longer to reconnect its terminals.
 pub(crate) const HANDSHAKES_TOGETHER: usize = 16;
-/// Handshakes and connections without a class together get one read for so many of each class.
-pub(crate) const UNKNOWN_CLIENTS_PART: u32 = 4;
-/// The same while a class is overloaded. A new client then adds no sale, and costs several.
-pub(crate) const OVERLOADED_UNKNOWN_PART: u32 = 16;
+/// The weight of a class of connections, unless the server sets another.
+pub(crate) const CLASS_WEIGHT: f64 = 2.0;
+/// The same for handshakes and connections without a class together.
+pub(crate) const NEW_CONNECTIONS_WEIGHT: f64 = 0.5;
+/// While handshakes are slowed, one begins for so many reads: a sixteenth of the time.
+pub(crate) const READS_PER_SLOWED_HANDSHAKE: u64 = 48;
 /// Reads of a connection that may go ahead in a row. After a check without a sale, the next check takes one, and its sale needs another.
 pub(crate) const READS_AHEAD_MAX: u8 = 2;
-/// A class whose oldest bytes have waited this long asks for more than its share.
-pub(crate) const READ_WAIT_OVERLOADED: Duration = Duration::from_millis(250);
 /// A connection that has waited this long is deferred, if its client allows that. A gateway rejects calls that are read much later.
 pub(crate) const READ_WAIT_BEFORE_DEFERRAL: Duration = Duration::from_millis(700);
 /// Deferred connections get one in so many turns of their class, and those that no other connection wants.

@@ -110,7 +110,7 @@ impl Activity {
                 summary.not_ready = why.map(|why| why.to_string()).unwrap_or_default();
                 self.samples.lock().add(sample, now_ms, summary);
             });
-            self.is_behind.store(admission.is_behind(), Relaxed);
+            self.is_behind.store(admission.wants_batches(), Relaxed);
             let lacks_pepper = matches!(state, Err(NotReady::Pepper(_)));
             self.lacks_pepper.store(lacks_pepper, Relaxed);
             self.tills.sweep(now);
@@ -206,7 +206,7 @@ impl Activity {
 }
 
 impl Reporter for Activity {
-    /// [`Admission::is_behind`], as of the last sample.
+    /// [`Admission::wants_batches`], as of the last sample.
     fn is_behind(&self) -> bool {
         self.is_behind.load(Relaxed)
     }

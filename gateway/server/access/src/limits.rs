@@ -71,16 +71,13 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_millis(1500);
 pub(crate) const SLOW_HANDSHAKES_TIME: Duration = Duration::from_secs(1);
 /// While calls of its type of site wait for longer in a gateway that lacks processor time, a terminal is asked to pause after its sale.
 pub(crate) const LAG_BEFORE_PAUSE: Duration = Duration::from_millis(200);
-/// This much of the wait for a permit does not count for that. A node's flush causes such waits, and the queue absorbs them.
-pub(crate) const PERMIT_WAIT_USUAL: Duration = Duration::from_millis(500);
-/// Calls must have been late for this long before the first pause. After a mere stall of the gateway, they catch up sooner.
-pub(crate) const BEHIND_BEFORE_FIRST_PAUSE: Duration = Duration::from_secs(4);
-/// The same while other terminals of that type are away, or have just returned.
-pub(crate) const BEHIND_BEFORE_PAUSE: Duration = Duration::from_secs(1);
+/// A node's flush causes waits up to this, and the queue absorbs them. A longer one makes the gateway busy, and its lane overloaded.
+pub(crate) const USUAL_WAIT_MAX: Duration = Duration::from_millis(500);
 /// The longest pause. A counter has a customer about every minute, so pauses of a minute could keep only 43 % of the customers away, and
 /// the others would have to be rejected.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// A pause lengthens the delays of its lane as up to so many rejections would. A lane has fewer sales than it could have rejections.
+/// A pause lengthens the delays of its lane as up to so many rejections would, by its lag. A lane has fewer sales than it could have
+/// rejections.
 pub(crate) const PAUSE_WEIGHT_MAX: f64 = 4.0;
 /// A site is modest if the site of an average visit has so many times its visits. Equal sites rarely differ as much by chance.
 pub(crate) const MODEST_SITE_PART: u64 = 4;
@@ -90,17 +87,17 @@ pub(crate) const SITE_DEMAND_HALF_LIFE: Duration = Duration::from_secs(30);
 pub(crate) const UNREAD_MAX: Duration = Duration::from_millis(1500);
 /// One in so many of those calls is served all the same.
 pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
-/// A gateway that keeps up reads a call within this time: four rounds.
-pub(crate) const UNREAD_USUAL: Duration = Duration::from_millis(80);
 
 /// A call is late if it has waited this long to be read and admitted. Paced shards add about as much.
 pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
 /// Every call counts as late while so many connections wait for their handshake.
 pub(crate) const LATE_HANDSHAKES: usize = 64;
-/// A gateway is behind when it has had late calls for this long. After an election, it catches up sooner.
-pub(crate) const LAG_BEFORE_BEHIND: Duration = Duration::from_secs(2);
-/// That time begins anew when no call was late for this long.
-pub(crate) const LAG_GAP: Duration = Duration::from_millis(500);
+/// Calls must have been late for this long before terminals are paused or shards are paced. After an election, they catch up sooner.
+pub(crate) const LASTING_LAG: Duration = Duration::from_secs(2);
+/// A lane has caught up when none of its calls has found a lag for this long.
+pub(crate) const LAG_KEPT: Duration = Duration::from_millis(200);
+/// The same for the late calls of all lanes. Waits for permits end together, with each entry of a shard.
+pub(crate) const LATE_CALL_KEPT: Duration = Duration::from_millis(500);
 /// It stays behind for this long after a late call, or after a second with much load.
 pub(crate) const BEHIND_TIME: Duration = Duration::from_secs(10);
 /// That load, as a part of the one at which it fell behind.
@@ -108,7 +105,7 @@ pub(crate) const BEHIND_LOAD_PART: f64 = 0.7;
 /// Load keeps it behind for at most this long after a late call. The cause may have been a fault that is over.
 pub(crate) const BEHIND_TIME_MAX: Duration = Duration::from_secs(300);
 
-/// How often a waiting call looks for permits of stalled calls. A wait of this length also makes the gateway busy.
+/// How often a waiting call looks for permits of stalled calls.
 pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Waiting calls beyond which a lane that has its part of them takes no more. One device cannot have so many.
@@ -171,17 +168,11 @@ pub(crate) const HOLDER_BUDGET: Duration = Duration::from_secs(2);
 /// is a ninth of the permits that terminals have at first.
 pub(crate) const HOLDER_READS_AT_ONCE: u32 = 28;
 
-/// Reads about holders and calls of portals are rejected while terminals use one in this many of their permits, so well before a terminal is.
-pub(crate) const LOW_PRIORITY_SHED_PART: u32 = 2;
-
 /// One network gets one in this many reads of the page for cards. Many phones share the address of their carrier.
 pub(crate) const CARD_PAGE_NETWORK_PART: u32 = 10;
 
 /// How long after a terminal was rejected, or had to wait, no report is read.
 pub(crate) const BUSY_TIME: Duration = Duration::from_secs(2);
-
-/// Uploads of slips that may wait in that time. Slips then get few permits, and each upload needs one before its terminal gives up.
-pub(crate) const BUSY_SLIP_STREAMS_MAX: usize = 4;
 
 /// Pauses of uploads grow while uploads are rejected more often than this. So a single rejection delays slips only by seconds.
 pub(crate) const REJECTED_UPLOAD_SPACING: Duration = Duration::from_millis(250);
@@ -190,8 +181,8 @@ pub(crate) const UPLOAD_PAUSE_FACTOR: u32 = 8;
 /// The longest one. A late slip can cause a second ration, but a gateway that rejects uploads for this long would not take it sooner.
 pub(crate) const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(360);
 
-/// A gateway without idle processor time begins one slip for so many reads. A slip costs as much as six calls, so slips then take 1 % of its time.
-pub(crate) const READS_PER_SLIP: u64 = 512;
+/// Checking and opening a slip costs a gateway as much as reading and serving so many calls.
+pub(crate) const READS_PER_SLIP: u32 = 6;
 /// A gateway counts as short of processor time for this long after a slow round of reads. One that takes its time from a node on the
 /// same machine has few such rounds.
 pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);

@@ -21,8 +21,9 @@ pub(super) struct Queue {
     others: VecDeque<Waiting>,
     deferred: VecDeque<Waiting>,
     turns: u64,
+    pub(super) weight: f64,
     /// The reads of this class, divided by its weight.
-    pub(super) served: u64,
+    pub(super) served: f64,
 }
 
 pub(super) struct Waiting {
@@ -33,6 +34,13 @@ pub(super) struct Waiting {
 }
 
 impl Queue {
+    pub(super) fn new(weight: f64) -> Self {
+        Self {
+            weight,
+            ..Self::default()
+        }
+    }
+
     /// `reader` is that of `waiting`, which the caller has locked.
     pub(super) fn push(&mut self, waiting: Waiting, reader: &Reader) {
         if reader.reads_ahead > 0 {
@@ -96,25 +104,20 @@ impl Queue {
             .any(|it| !it.is_empty())
     }
 
-    /// Since when the oldest reader waits that is neither ahead nor deferred.
-    pub(super) fn oldest(&self) -> Option<Duration> {
-        self.deferrable
-            .front()
-            .into_iter()
-            .chain(self.others.front())
-            .map(|it| it.since)
-            .min()
+    /// How long the oldest reader has waited. A deferred one counts with its wait until then, so that its class does not look timely.
+    pub(super) fn wait(&self, now: Duration) -> Duration {
+        let deferred = (self.deferred.front()).map(|_| limits::READ_WAIT_BEFORE_DEFERRAL);
+        let others = self.oldest().map(|since| now.saturating_sub(since));
+        deferred.max(others).unwrap_or_default()
     }
 
-    /// The longest wait, also of a deferred reader.
-    pub(super) fn lag(&self, now: Duration) -> Duration {
-        let oldest = self
-            .deferred
+    /// Since when the oldest reader waits that is neither ahead nor deferred.
+    fn oldest(&self) -> Option<Duration> {
+        let fronts = self
+            .deferrable
             .front()
-            .map(|it| it.since)
             .into_iter()
-            .chain(self.oldest())
-            .min();
-        oldest.map_or(Duration::ZERO, |since| now.saturating_sub(since))
+            .chain(self.others.front());
+        fronts.map(|it| it.since).min()
     }
 }

@@ -38,22 +38,19 @@ fn turns(inlets: &[Inlet]) -> usize {
 #[test]
 fn classes_share_the_reads_however_many_connections_they_have() {
     let intake = Intake::new(Env::system());
-    let classes = [
-        (Class::Known(1), 1000),
-        (Class::Known(2), 30),
-        (Class::Unknown, 1000),
-    ];
+    let classes = [(Some(1), 1000), (Some(2), 30), (None, 1000)];
     let classes = classes.map(|(class, count)| waiting(&intake, class, count));
     lock(&intake.state).begin_round(45, Duration::ZERO);
     assert_eq!(classes.map(|it| turns(&it)), [20, 20, 5]);
 }
 
 #[test]
-fn new_connections_get_few_reads_while_a_class_is_overloaded() {
+fn classes_share_the_reads_by_the_weights_that_are_set() {
     let intake = Intake::new(Env::system());
-    let classes = [Class::Known(1), Class::Unknown].map(|class| waiting(&intake, class, 100));
-    lock(&intake.state).begin_round(45, intake.env.monotonic() + limits::READ_WAIT_OVERLOADED);
-    assert_eq!(classes.map(|it| turns(&it)), [40, 5]);
+    intake.set_weights([(Some(2), 1.0), (None, 0.125)]);
+    let classes = [Some(1), Some(2), None].map(|class| waiting(&intake, class, 100));
+    lock(&intake.state).begin_round(50, Duration::ZERO);
+    assert_eq!(classes.map(|it| turns(&it)), [32, 16, 2]);
 }
 
 #[test]
@@ -75,9 +72,9 @@ fn reads_are_counted_whether_or_not_they_have_waited() {
 #[test]
 fn a_class_saves_no_turns_while_it_is_idle() {
     let intake = Intake::new(Env::system());
-    let _busy = waiting(&intake, Class::Known(1), 1000);
+    let _busy = waiting(&intake, Some(1), 1000);
     lock(&intake.state).begin_round(500, Duration::ZERO);
-    let late = waiting(&intake, Class::Known(2), 100);
+    let late = waiting(&intake, Some(2), 100);
     lock(&intake.state).begin_round(20, Duration::ZERO);
     assert_eq!((turns(&late[..10]), turns(&late[10..])), (10, 0));
 }
@@ -85,7 +82,7 @@ fn a_class_saves_no_turns_while_it_is_idle() {
 #[test]
 fn a_class_that_is_far_behind_is_read_newest_first() {
     let (intake, hour) = (Intake::new(Env::system()), Duration::from_secs(3600));
-    let inlets = waiting(&intake, Class::Unknown, 2);
+    let inlets = waiting(&intake, None, 2);
     lock(&intake.state).begin_round(1, intake.env.monotonic() + hour);
     assert!(has_turn(&inlets[1]) && inlets[1].waited().own.is_zero());
     assert!(intake.longest_wait() >= hour);
@@ -123,11 +120,7 @@ fn a_class_is_behind_for_as_long_as_any_connection_is_deferred() {
             cost: 1,
             since,
         };
-        state
-            .queues
-            .entry(Class::Known(1))
-            .or_default()
-            .push(waiting, &lock(&inlet.reader));
+        state.queue(Some(1)).push(waiting, &lock(&inlet.reader));
     }
     state.begin_round(0, hour);
     state.begin_round(1, hour);
@@ -137,7 +130,7 @@ fn a_class_is_behind_for_as_long_as_any_connection_is_deferred() {
 #[test]
 fn a_read_may_go_ahead_but_not_three_times_in_a_row() {
     let intake = Intake::new(Env::system());
-    let (_others, inlet) = (waiting(&intake, Class::Unknown, 10), intake.inlet());
+    let (_others, inlet) = (waiting(&intake, None, 10), intake.inlet());
     for is_first in [true, true, false] {
         inlet.go_first();
         assert!(!has_turn(&inlet));
@@ -149,7 +142,7 @@ fn a_read_may_go_ahead_but_not_three_times_in_a_row() {
 #[test]
 fn handshakes_wait_behind_the_connections_that_they_have_made() {
     let intake = Intake::new(Env::system());
-    let _new = waiting(&intake, Class::Unknown, 10);
+    let _new = waiting(&intake, None, 10);
     let mut handshake = intake.handshake_turn().boxed();
     for _ in 0..2 {
         assert_eq!((&mut handshake).now_or_never(), None);
@@ -207,7 +200,7 @@ async fn bytes_that_arrive_wake_their_task_only_in_its_turn() {
 #[tokio::test]
 async fn slowed_handshakes_wait_for_their_share_although_no_reader_waits() {
     let (env, intake) = (Env::system(), Intake::new(Env::system()));
-    let share = limits::READS_PER_HANDSHAKE * limits::OVERLOADED_UNKNOWN_PART;
+    let share = limits::READS_PER_SLOWED_HANDSHAKE as u32;
     for (reads, slow_until) in [(share, Duration::MAX), (0, Duration::ZERO)] {
         lock(&intake.state).begin_round(2 * share, Duration::ZERO);
         intake.slow_handshakes(Duration::MAX);
@@ -224,34 +217,10 @@ async fn slowed_handshakes_wait_for_their_share_although_no_reader_waits() {
 async fn all_get_their_turns_also_behind_connections_that_have_closed() {
     let (env, intake) = (Env::system(), Intake::new(Env::system()));
     while has_turn(&intake.inlet()) {}
-    drop(waiting(&intake, Class::Unknown, 100));
+    drop(waiting(&intake, None, 100));
     env.spawn("intake", intake.clone().run());
     let all = join_all((0..1000).map(|_| intake.handshake_turn()));
     assert!(env.timeout(Duration::from_secs(60), all).await.is_ok());
-}
-
-#[test]
-fn a_class_that_has_stalled_keeps_its_share_beside_one_that_is_far_behind() {
-    let (intake, second) = (Intake::new(Env::system()), Duration::from_secs(1));
-    let mut state = lock(&intake.state);
-    let classes = [(1, Duration::ZERO), (2, 9 * second)].map(|(class, since)| {
-        let inlets = Vec::from_iter((0..100).map(|_| intake.inlet()));
-        let queue = state.queues.entry(Class::Known(class)).or_default();
-        for reader in inlets.iter().map(|it| it.reader.clone()) {
-            queue.push(
-                Waiting {
-                    reader,
-                    cost: 1,
-                    since,
-                },
-                &Reader::default(),
-            );
-        }
-        inlets
-    });
-    state.begin_round(30, 10 * second);
-    drop(state);
-    assert_eq!(classes.map(|it| turns(&it)), [10, 20]);
 }
 
 #[tokio::test]

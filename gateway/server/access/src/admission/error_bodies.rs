@@ -19,8 +19,9 @@ use parking_lot::Mutex;
 use quorate_link::{Env, PeerInfo};
 use tonic::body::Body;
 
-use super::open_calls::{OpenCalls, Owner, network_of};
+use super::open_calls::{OpenCalls, Owner};
 use crate::limits;
+use crate::overload::network_of;
 
 /// The errors that the clients of one listener have not taken yet.
 #[derive(Clone)]

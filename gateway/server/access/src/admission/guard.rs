@@ -4,7 +4,6 @@
 
 use std::{
     convert::Infallible,
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
     net::{IpAddr, SocketAddr},
     sync::Arc,
     task::{Context, Poll},
@@ -26,7 +25,7 @@ use super::{
     Admission, Call, Caller, Kind, Permit, deadline, majority,
     message::{self, Limit, Timed},
     metadata,
-    open_calls::{OpenCall, OpenCalls, Owner, network_of},
+    open_calls::{OpenCall, OpenCalls, Owner},
     traces,
 };
 use crate::{
@@ -36,6 +35,7 @@ use crate::{
     lockout::Lockout,
     methods::{self, Callers, Method},
     metrics::{CallEnd, Metrics},
+    overload::{Lane, network_of},
     readiness::{NotReady, Readiness},
 };
 
@@ -174,9 +174,9 @@ impl Gate {
         if let Ok(session) = &session {
             let till = (session.site.code, session.device);
             self.tills.note_call(till, self.env.monotonic());
-            if let Some(inlet) = inlet_of(request) {
-                let hasher = BuildHasherDefault::<DefaultHasher>::new();
-                inlet.set_class(hasher.hash_one(session.site.site_type));
+            let class = Lane::Customers(session.site.site_type).class_of_reads();
+            if let Some((inlet, class)) = inlet_of(request).zip(class) {
+                inlet.set_class(class);
                 if is_deferrable(request) {
                     inlet.allow_deferral();
                 }
@@ -259,12 +259,7 @@ impl Gate {
                 let time = time_left().min(limits::MESSAGE_TIMEOUT);
                 let body = message::receive(body, time, &self.env).await?;
                 let _waiting = Span::in_current("admission queue", SpanKind::Internal);
-                let gateway_lacks_time = self.admission.lacks_time();
-                let caller = Caller {
-                    unread,
-                    gateway_lacks_time,
-                    ..caller
-                };
+                let caller = Caller { unread, ..caller };
                 let permit = self.admission.admit(caller, time_left()).await?;
                 (body, Some(permit))
             }

@@ -86,8 +86,7 @@ impl Admission {
 
 impl State {
     fn are_terminals_busy(&mut self, now: Duration) -> bool {
-        let limit = &mut self.policy.limit;
-        limit.taken(now) >= limit.places() / limits::LOW_PRIORITY_SHED_PART || self.is_busy(now)
+        self.policy.permits.are_half_taken(now) || self.policy.pressure.is_busy(now)
     }
 
     const fn low_priority(&mut self, is_of_portal: bool) -> &mut LowPriorityCalls {
@@ -166,8 +165,11 @@ mod tests {
     };
 
     use super::*;
-    use crate::admission::{Caller, Kind, Permit, caller::Class, replay::VirtualClock};
     use crate::config::HoldersConfig;
+    use crate::{
+        admission::{Caller, Kind, Permit, replay::VirtualClock},
+        overload::Class,
+    };
 
     const APP: LowPriorityCaller<'_> = LowPriorityCaller::App("app");
 
@@ -249,6 +251,7 @@ mod tests {
         gateway
             .admission
             .state()
+            .policy
             .reject(caller, Duration::ZERO, 0.0);
         assert!(gateway.read(APP).is_err());
         gateway.pass(limits::BUSY_TIME);

@@ -7,7 +7,6 @@
 
 use std::{
     collections::HashMap,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
     pin::Pin,
     sync::{
         Arc,
@@ -57,12 +56,6 @@ impl Owner {
             Owner::Network(_) => limits::CALLS_PER_NETWORK_MAX,
         }
     }
-}
-
-/// Callers without an address share one network.
-pub(super) fn network_of(address: Option<SocketAddr>) -> Network {
-    let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
-    Network::of(address.map_or(unknown, |it| it.ip()))
 }
 
 /// Tracks each call from its first byte until the client has read the answer.
@@ -238,7 +231,10 @@ mod tests {
     use futures_util::FutureExt as _;
     use http_body_util::{BodyExt as _, Full};
 
+    use std::net::Ipv4Addr;
+
     use super::*;
+    use crate::overload::network_of;
 
     fn device(name: &str) -> Owner {
         let site = SiteCode::parse("11000001").unwrap();

@@ -10,8 +10,9 @@ use std::{collections::HashMap, time::Duration};
 use parking_lot::{Mutex, MutexGuard};
 use quorate_link::{Env, PeerInfo, shares::Network};
 
-use super::open_calls::{Owner, network_of};
+use super::open_calls::Owner;
 use crate::limits;
+use crate::overload::network_of;
 
 /// Time between two removals of entries that have no effect any more.
 const REMOVE_INTERVAL: Duration = Duration::from_secs(1);

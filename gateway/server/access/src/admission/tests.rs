@@ -17,7 +17,7 @@ fn with_clock() -> (Arc<Admission>, impl Fn(Duration)) {
 }
 
 /// The function lets time pass.
-pub(super) fn virtual_time() -> (Env, impl Fn(Duration)) {
+fn virtual_time() -> (Env, impl Fn(Duration)) {
     let clock = Arc::new(VirtualClock::default());
     let env = Env {
         clock: clock.clone(),
@@ -74,28 +74,29 @@ fn a_waiting_call_gets_the_permit_of_a_stalled_one() {
 }
 
 #[test]
-fn a_gateway_is_behind_when_calls_keep_waiting_to_be_read_and_admitted() {
+fn a_gateway_asks_for_batches_when_calls_keep_waiting_to_be_read_and_admitted() {
     let half = limits::LATE_CALL_WAIT / 2;
-    for (unread, is_behind) in [(Duration::ZERO, false), (half, true)] {
+    for (unread, wants_batches) in [(Duration::ZERO, false), (half, true)] {
         let (admission, pass) = with_clock();
-        for _ in 0..=limits::LAG_BEFORE_BEHIND.as_millis() / half.as_millis() {
-            assert!(!admission.is_behind());
+        let caller = Caller {
+            unread,
+            ..pharmacy(Kind::Sale)
+        };
+        for _ in 0..=limits::LASTING_LAG.as_millis() / half.as_millis() {
+            assert!(!admission.wants_batches());
             let others = fill(&admission);
-            let mut sale = admission
-                .admit(
-                    Caller {
-                        unread,
-                        ..pharmacy(Kind::Sale)
-                    },
-                    Duration::MAX,
-                )
-                .boxed();
-            assert!((&mut sale).now_or_never().is_none());
+            let mut sales = [(); 2].map(|()| admission.admit(caller, Duration::MAX).boxed());
+            assert!((&mut sales[0]).now_or_never().is_none());
             pass(half);
+            assert!((&mut sales[1]).now_or_never().is_none());
             drop(others);
-            assert!(matches!(sale.now_or_never(), Some(Ok(_))));
+            assert!(
+                sales
+                    .into_iter()
+                    .all(|it| matches!(it.now_or_never(), Some(Ok(_))))
+            );
         }
-        assert_eq!(admission.is_behind(), is_behind);
+        assert_eq!(admission.wants_batches(), wants_batches);
     }
 }
 
@@ -117,71 +118,6 @@ fn all_attempts_of_a_terminal_that_ignores_its_delay_end_within_one_deadline() {
 }
 
 #[test]
-fn a_held_rejection_leaves_time_for_a_whole_attempt_or_for_none() {
-    let (caller, ms) = (pharmacy(Kind::Check), Duration::from_millis);
-    // The arrival of each attempt, its delay, and how long it is held.
-    for attempts in [
-        [(0, 1000, 1000), (2000, 1500, 2000), (4100, 9000, 4000)],
-        [(0, 1000, 1000), (2000, 1000, 1000), (3500, 1000, 500)],
-        [(0, 3000, 4000), (4100, 1000, 1000), (20_000, 9000, 4000)],
-        [(0, 2000, 2000), (4500, 9000, 0), (4600, 9000, 4000)],
-    ] {
-        let mut terminals = terminals::Terminals::default();
-        terminals.note_answer(caller);
-        for (at, delay, held) in attempts {
-            let rejection = Rejection {
-                delay: ms(delay),
-                is_repeated: true,
-            };
-            let call = ms(at)..ms(at + 4000);
-            assert_eq!(
-                terminals.hold(caller, rejection, call, ms(at)),
-                ms(held),
-                "at {at} of {attempts:?}"
-            );
-        }
-    }
-}
-
-#[test]
-fn a_pause_is_not_repeated_as_a_delay_to_a_terminal_that_has_ignored_one() {
-    let (caller, long) = (pharmacy(Kind::Check), limits::RETRY_AFTER_MAX);
-    let mut policy = Policy::<()>::new();
-    let call = Duration::ZERO..limits::CALL_TIMEOUT_DEFAULT;
-    let mut is_held_after_pause = || {
-        policy.terminals.pause(caller, call.start, long);
-        [(); 2].map(|()| {
-            let rejection = policy.reject(caller, call.start, 0.0);
-            let terminals = &mut policy.terminals;
-            !terminals
-                .hold(caller, rejection, call.clone(), call.start)
-                .is_zero()
-        })
-    };
-    assert_eq!(is_held_after_pause(), [false, true]);
-    assert_eq!(is_held_after_pause(), [true, true]);
-}
-
-#[test]
-fn uploads_are_few_only_while_customers_wait() {
-    let (admission, pass) = with_clock();
-    let _sales = fill(&admission);
-    let slip = |()| admission.admit_slip(pharmacy(Kind::Slip)).boxed();
-    let mut slips = [(); limits::BUSY_SLIP_STREAMS_MAX].map(slip);
-    for time in [Duration::ZERO, limits::WAIT_CHECK_INTERVAL] {
-        pass(time);
-        assert!(slips.iter_mut().all(|it| it.now_or_never().is_none()));
-    }
-    assert!(admission.admit_slip_stream().is_ok());
-    admission
-        .state()
-        .reject(pharmacy(Kind::Sale), Duration::ZERO, 0.0);
-    assert!(admission.admit_slip_stream().is_err());
-    drop(slips);
-    assert!(admission.admit_slip_stream().is_ok());
-}
-
-#[test]
 fn uploads_are_rejected_while_slips_wait_for_long() {
     let (admission, pass) = with_clock();
     let _sales = fill(&admission);
@@ -194,31 +130,12 @@ fn uploads_are_rejected_while_slips_wait_for_long() {
 }
 
 #[test]
-fn a_rejected_upload_is_held_only_if_it_ignores_a_delay_and_states_its_deadline() {
-    let ((admission, pass), deadline) = (with_clock(), limits::CALL_TIMEOUT_MAX);
-    let hold = |deadline| {
-        admission
-            .hold_upload(pharmacy(Kind::Slip), deadline)
-            .boxed()
-    };
-    assert!(hold(Some(deadline)).now_or_never().is_some());
-    admission
-        .state()
-        .reject(pharmacy(Kind::Check), Duration::ZERO, 0.0);
-    assert!(hold(None).now_or_never().is_some());
-    let mut held = hold(Some(deadline));
-    assert!((&mut held).now_or_never().is_none());
-    pass(deadline - limits::HELD_REJECTION_MARGIN);
-    assert!(held.now_or_never().is_some());
-}
-
-#[test]
 fn a_few_terminals_may_wait_for_the_end_of_an_overload() {
     let ((admission, pass), caller) = (with_clock(), Caller::login(None));
     let (sales, took) = (fill(&admission), Duration::from_millis(100));
     pass(took);
     sales.into_iter().for_each(Permit::answered);
-    (0..10_000).for_each(|_| _ = admission.state().reject(caller, took, 0.0));
+    (0..10_000).for_each(|_| _ = admission.state().policy.reject(caller, took, 0.0));
     let wait = |()| admission.wait_for_capacity(caller, Duration::MAX).boxed();
     let mut waits = [(); limits::CAPACITY_WAITS_MAX].map(wait);
     assert!(waits.iter_mut().all(|it| it.now_or_never().is_none()));
@@ -261,7 +178,7 @@ fn the_delay_of_a_type_of_site_is_reported_until_its_overload_has_ended() {
     fill(&admission).pop().unwrap().answered();
     assert_eq!(delay(), Duration::ZERO);
     let caller = pharmacy(Kind::Check);
-    admission.state().reject(caller, Duration::ZERO, 0.0);
+    admission.state().policy.reject(caller, Duration::ZERO, 0.0);
     assert_eq!(delay(), Duration::from_secs(limits::CALLS_PER_REJECTION));
     pass(limits::RETRY_AFTER_MAX);
     assert_eq!(delay(), Duration::ZERO);
@@ -281,29 +198,4 @@ fn a_short_deadline_does_not_keep_reports_out() {
     let _sales = fill(&admission);
     assert!(matches!(hasty().now_or_never(), Some(Err(_))));
     admission.ensure_not_busy().unwrap();
-}
-
-#[test]
-fn one_operator_leaves_places_for_others() {
-    let admission = Admission::new(Env::system());
-    let places = std::iter::from_fn(|| admission.admit_operator("kim").ok());
-    let places: Vec<_> = places.collect();
-    assert_eq!(places.len(), limits::CALLS_PER_OPERATOR_MAX);
-    assert!(admission.admit_operator("lee").is_ok());
-    drop(places);
-    assert!(admission.admit_operator("kim").is_ok());
-}
-
-#[test]
-fn staff_leave_room_for_operators_with_certificates_and_are_forgotten() {
-    let admission = admission();
-    let of_staff =
-        (0..).map_while(|number| admission.admit_operator(&format!("staff:{number}")).ok());
-    let of_staff: Vec<_> = of_staff.collect();
-    assert_eq!(of_staff.len(), limits::STAFF_CALLS_MAX);
-    let own: Vec<_> = std::iter::from_fn(|| admission.admit_operator("first").ok()).collect();
-    assert_eq!(own.len(), limits::CALLS_PER_OPERATOR_MAX);
-    drop((of_staff, own));
-    assert!(admission.admit_operator("staff:late").is_ok());
-    assert_eq!(admission.calls_by_operator.lock().len(), 1);
 }

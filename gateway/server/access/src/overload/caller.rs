@@ -1,37 +1,38 @@
 //! Who makes a call, and what for.
 
-use std::{net::SocketAddr, time::Duration};
+use std::{
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
+    time::Duration,
+};
 
 use quorate_link::shares::Network;
 use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
 
-use super::open_calls::network_of;
 use crate::auth::Session;
 
 /// A call of a terminal, as far as it is known before its message is read.
 #[derive(Clone, Copy, Debug)]
 pub struct Caller {
-    pub(super) class: Class,
-    pub(super) kind: Kind,
-    pub(super) source: Source,
+    pub(crate) class: Class,
+    pub(crate) kind: Kind,
+    pub(crate) source: Source,
     /// How long calls of its class wait before the gateway has time to read them.
-    pub(super) unread: Duration,
-    /// Whether the gateway has lately lacked processor time. A rejection then takes time from sales.
-    pub(super) gateway_lacks_time: bool,
+    pub(crate) unread: Duration,
 }
 
 /// Callers whose calls operators see together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Class {
+pub(crate) enum Class {
     /// Terminals that have no session yet.
     Logins,
     /// Terminals of one type of site.
     Sites(SiteType),
 }
 
-/// Calls that have a queue of their own, and a guaranteed share of the permits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Lane {
+/// Calls that have a queue of their own, and a guaranteed share of the reads and the permits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Lane {
     /// The customers at one type of site.
     Customers(SiteType),
     Logins,
@@ -55,15 +56,15 @@ pub enum Kind {
 
 /// One terminal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Source {
-    pub(super) origin: Origin,
+pub(crate) struct Source {
+    pub(crate) origin: Origin,
     /// `None` without a session.
-    pub(super) device: Option<DeviceId>,
+    pub(crate) device: Option<DeviceId>,
 }
 
 /// Where a terminal is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Origin {
+pub(crate) enum Origin {
     Site(SiteCode),
     /// Before a login, nothing else is known. `None`: the connection has no address.
     Connection(Option<SocketAddr>),
@@ -71,7 +72,7 @@ pub(super) enum Origin {
 
 /// Terminals that have one share of their lane's permits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Group {
+pub(crate) enum Group {
     Site(SiteCode),
     /// One caller can open many connections.
     Network(Network),
@@ -84,7 +85,6 @@ impl Caller {
             class: Class::Sites(session.site.site_type),
             kind,
             unread: Duration::ZERO,
-            gateway_lacks_time: false,
             source: Source {
                 origin: Origin::Site(session.site.code),
                 device: Some(session.device),
@@ -98,7 +98,6 @@ impl Caller {
             class: Class::Logins,
             kind: Kind::Login,
             unread: Duration::ZERO,
-            gateway_lacks_time: false,
             source: Source {
                 origin: Origin::Connection(address),
                 device: None,
@@ -106,12 +105,24 @@ impl Caller {
         }
     }
 
-    pub(super) fn lane(self) -> Lane {
+    pub(crate) fn lane(self) -> Lane {
         if self.kind == Kind::Slip {
             Lane::Slips
         } else {
             self.class.into()
         }
+    }
+}
+
+impl Lane {
+    pub(super) const fn has_customers(self) -> bool {
+        matches!(self, Self::Customers(_))
+    }
+
+    /// Its class in the intake. `None`: that of new connections.
+    pub(crate) fn class_of_reads(self) -> Option<u64> {
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        (self != Self::Logins).then(|| hasher.hash_one(self))
     }
 }
 
@@ -125,17 +136,23 @@ impl From<Class> for Lane {
 }
 
 impl Source {
-    pub(super) fn site(self) -> Option<SiteCode> {
+    pub(crate) fn site(self) -> Option<SiteCode> {
         match self.origin {
             Origin::Site(site) => Some(site),
             Origin::Connection(_) => None,
         }
     }
 
-    pub(super) fn group(self) -> Group {
+    pub(crate) fn group(self) -> Group {
         match self.origin {
             Origin::Site(site) => Group::Site(site),
             Origin::Connection(address) => Group::Network(network_of(address)),
         }
     }
+}
+
+/// Callers without an address share one network.
+pub(crate) fn network_of(address: Option<SocketAddr>) -> Network {
+    let unknown = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+    Network::of(address.map_or(unknown, |it| it.ip()))
 }

@@ -1,27 +1,92 @@
-//! When rejected terminals may return. Pure.
+//! How far behind a gateway is. Every other decision of overload control reads it from here.
 //!
-//! A rejection costs a gateway almost as much as a served call, and under a lasting overload each terminal that returns causes one. So the
-//! terminals of a lane return at a small part of the rate at which calls are answered, however many they are.
+//! A lane is behind in two ways. Its **lag** is the time that its calls wait in the gateway. Its **delay** is the time for which its
+//! terminals are asked to stay away. The lane is **overloaded** while the two add up to more than half a second.
+//!
+//! A gateway is short of **processor time** if it has lately been slow to read its connections. If calls wait otherwise, the nodes are
+//! the limit.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, ops::Range, time::Duration};
 
-use super::caller::{Caller, Lane};
+use quorate_link::intake::Activity;
+
+use super::{Caller, Lane, sites::SiteDemand};
 use crate::limits;
 
-/// All times are monotonic.
+/// See the module. All times are monotonic.
 #[derive(Default)]
-pub(super) struct RetrySchedule {
-    lanes: BTreeMap<Lane, Overload>,
+pub(crate) struct Pressure {
+    lanes: BTreeMap<Lane, LanePressure>,
+    lacks_time_until: Duration,
+    busy_until: Duration,
     /// The calls that were answered in each of the last seconds.
     answers: BTreeMap<u64, u32>,
+    /// The calls of any lane that have waited.
+    late: Streak,
+    /// Until when the nodes should make larger entries, and the rate of answers at which that began.
+    batching: (Duration, u32),
 }
 
-struct Overload {
-    last_rejection_at: Duration,
-    last_return_at: Duration,
+#[derive(Default)]
+struct LanePressure {
+    /// The calls that found a lag, and the lag that the latest of them found.
+    lagging: Streak,
+    lag: Duration,
+    /// From when a terminal was last sent away, until the mean time of return.
+    away: Range<Duration>,
+    demand: SiteDemand,
 }
 
-impl RetrySchedule {
+/// From the first of some events that have followed each other closely, until the next one is overdue.
+#[derive(Default)]
+struct Streak(Range<Duration>);
+
+/// What the gateway observes.
+impl Pressure {
+    /// Notes a call that was just read. `permit_wait`: how long the oldest call of its lane has waited for a permit.
+    pub(super) fn note_call(
+        &mut self,
+        caller: Caller,
+        permit_wait: Duration,
+        reads: Activity,
+        now: Duration,
+    ) {
+        if let Some(at) = reads.slow_round_at {
+            self.lacks_time_until = at + limits::SHORT_OF_TIME_KEPT;
+        }
+        if caller.lane() == Lane::Slips {
+            return;
+        }
+        let wait = caller.unread + permit_wait;
+        if wait >= limits::USUAL_WAIT_MAX {
+            self.note_busy(now);
+        }
+        // The newest connections get the handshakes, and open ones go first, so a call is quick however many terminals wait.
+        let has_overtaken = reads.handshakes_waiting >= limits::LATE_HANDSHAKES;
+        self.update_batching(wait >= limits::LATE_CALL_WAIT || has_overtaken, now);
+
+        // A gateway with idle time lets calls wait for permits, and then rejects them. Unlike pauses, that leaves no permit unused.
+        let mut lag = caller.unread;
+        if self.lacks_time(now) {
+            lag += permit_wait.saturating_sub(limits::USUAL_WAIT_MAX);
+        }
+        if lag >= limits::LATE_CALL_WAIT {
+            let lane = self.lanes.entry(caller.lane()).or_default();
+            lane.lagging.add(now + limits::LAG_KEPT, now);
+            lane.lag = lag;
+        }
+    }
+
+    /// Notes that a visit begins.
+    pub(super) fn note_visit(&mut self, caller: Caller, now: Duration) {
+        if let Some(lane) = self.lanes.get_mut(&caller.lane())
+            && let Some(site) = caller.source.site()
+            && lane.lagging.length(now).is_some()
+        {
+            lane.demand.note_visit(site, now);
+        }
+    }
+
     pub(super) fn note_answer(&mut self, now: Duration) {
         *self.answers.entry(now.as_secs()).or_default() += 1;
         if self.answers.len() > limits::ANSWER_RATE_SECONDS {
@@ -29,142 +94,152 @@ impl RetrySchedule {
         }
     }
 
-    /// Adds a terminal that counts as `weight` rejected ones. Its delay is between the result and twice as much, which is at most `longest`.
-    pub(super) fn add(
-        &mut self,
-        caller: Caller,
-        weight: f64,
-        longest: Duration,
-        now: Duration,
-    ) -> Duration {
-        let step = self.spacing(caller, now).mul_f64(weight);
-        let mean = self.lengthen(caller.lane(), step, longest * 3 / 4, now);
-        (mean * 2 / 3).max(limits::RETRY_AFTER_OVERLOADED / 2)
+    /// Notes that a terminal was sent away, or has waited for long.
+    pub(super) const fn note_busy(&mut self, now: Duration) {
+        self.busy_until = now.saturating_add(limits::BUSY_TIME);
     }
 
-    /// Adds `step` to the mean delay of a lane, up to `mean_max`, and returns the result.
-    pub(super) fn lengthen(
+    /// Adds `step` to the delay of a lane, up to `delay_max`, and returns the result.
+    pub(super) fn lengthen_delay(
         &mut self,
         lane: Lane,
         step: Duration,
-        mean_max: Duration,
+        delay_max: Duration,
         now: Duration,
     ) -> Duration {
-        let length = self.length(lane, now);
-        let mean = mean_max.min(length + step);
-        let overload = Overload {
-            last_rejection_at: now,
-            // A rejection must not shorten the pauses of its lane, which can be longer.
-            last_return_at: now + mean.max(length),
-        };
-        self.lanes.insert(lane, overload);
-        mean
+        let before = self.delay(lane, now);
+        let delay = delay_max.min(before + step);
+        // A rejection must not shorten the pauses of its lane, which can be longer.
+        self.lanes.entry(lane).or_default().away = now..now + delay.max(before);
+        delay
     }
 
-    /// The new delay of a terminal that has some `left`. It ignores delays or has many calls at once, which must not lengthen
-    /// the delays of the others.
-    pub(super) fn extend(&self, caller: Caller, left: Duration, now: Duration) -> Duration {
-        (left + limits::REPEATED_REJECTION_WEIGHT * self.spacing(caller, now))
-            .min(limits::RETRY_AFTER_MAX)
-    }
-
-    /// Whether the lane rejects terminals faster than they may return.
-    pub(super) fn is_overloaded(&self, lane: Lane, now: Duration) -> bool {
-        self.lanes.get(&lane).is_some_and(|it| {
-            now < it.last_rejection_at + limits::BUSY_TIME
-                && now + limits::RETRY_AFTER_OVERLOADED < it.last_return_at
-        })
-    }
-
-    /// Whether it is overloaded, with delays at least half as long as those of any type of site. A stall of the nodes causes
-    /// rejections in every lane, but only a few in a lane that asks for little.
-    pub(super) fn is_most_overloaded(&self, lane: Lane, now: Duration) -> bool {
-        let mut delays = self.customer_delays(now);
-        self.is_overloaded(lane, now) && delays.all(|other| other <= 2 * self.length(lane, now))
-    }
-
-    /// Whether any type of site has delays that keep customers away.
-    pub(super) fn keeps_customers_away(&self, now: Duration) -> bool {
-        self.customer_delays(now)
-            .any(|it| it > limits::RETRY_AFTER_OVERLOADED)
-    }
-
-    /// Whether terminals of the lane have yet to return, or have just done so and may overload it again.
-    pub(super) fn is_recovering(&self, lane: Lane, now: Duration) -> bool {
-        self.lanes
-            .get(&lane)
-            .is_some_and(|it| now < it.last_return_at + limits::DELAY_HALF_LIFE)
-    }
-
-    /// The mean delay of the next terminal.
-    pub(super) fn length(&self, lane: Lane, now: Duration) -> Duration {
-        self.lanes.get(&lane).map_or(Duration::ZERO, |it| {
-            let quiet = now.saturating_sub(it.last_rejection_at + limits::BUSY_TIME);
-            let kept = (-quiet.div_duration_f64(limits::DELAY_HALF_LIFE)).exp2();
-            it.last_return_at.saturating_sub(now).mul_f64(kept)
-        })
-    }
-
-    fn customer_delays(&self, now: Duration) -> impl Iterator<Item = Duration> {
-        let lanes = self.lanes.keys();
-        let customers = lanes.filter(|it| matches!(it, Lane::Customers(_)));
-        customers.map(move |it| self.length(*it, now))
-    }
-
-    /// The time between two returns. It is zero in an outage, so that terminals are back as soon as that ends.
-    fn spacing(&self, caller: Caller, now: Duration) -> Duration {
-        let mut recent = self.answers.range(now.as_secs().saturating_sub(1)..);
-        let is_outage = recent.next().is_none() && caller.unread <= limits::UNREAD_USUAL;
-        // The best second counts, because the few answers during an election say nothing about the time after it.
-        let best = self.answers.values().max().filter(|_| !is_outage);
-        best.map_or(Duration::ZERO, |&per_second| {
-            Duration::from_secs(limits::CALLS_PER_REJECTION) / per_second
-        })
+    /// Larger entries make each call slower, so a short stall must not cause them. They also end the waits, which would return at once
+    /// without them. So they last while about as many calls come. Callers that wait for each answer then make far fewer, and so end them.
+    fn update_batching(&mut self, is_late: bool, now: Duration) {
+        if is_late {
+            self.late.add(now + limits::LATE_CALL_KEPT, now);
+        }
+        let (until, rate) = (now + limits::BEHIND_TIME, self.batching.1);
+        if self.wants_batches(now) {
+            let answers = self.answers.get(&now.as_secs()).copied().unwrap_or(0);
+            let is_as_loaded = f64::from(answers) >= limits::BEHIND_LOAD_PART * f64::from(rate);
+            if is_late || (is_as_loaded && now < self.late.0.end + limits::BEHIND_TIME_MAX) {
+                self.batching = (until, rate);
+            }
+        } else if self.late.length(now) >= Some(limits::LASTING_LAG) {
+            self.batching = (until, self.best_rate());
+        }
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const SECOND: Duration = Duration::from_secs(1);
-
-    /// It has answered so many calls in its first second that 100 terminals a second may return.
-    fn schedule() -> RetrySchedule {
-        let mut schedule = RetrySchedule::default();
-        (0..100 * limits::CALLS_PER_REJECTION).for_each(|_| schedule.note_answer(Duration::ZERO));
-        schedule
+/// What follows from it.
+impl Pressure {
+    /// How long the calls of a lane wait; zero while they are timely.
+    pub(super) fn lag(&self, lane: Lane, now: Duration) -> Duration {
+        self.lag_after(Duration::ZERO, lane, now)
     }
 
-    fn longest_delay(schedule: &mut RetrySchedule, terminals: u32, now: Duration) -> Duration {
-        let delays = (0..terminals)
-            .map(|_| 2 * schedule.add(Caller::login(None), 1.0, limits::RETRY_AFTER_MAX, now));
-        delays.max().unwrap_or_default()
+    /// The same, but zero unless it has lasted. After a mere stall of the gateway, calls catch up by themselves.
+    pub(super) fn lasting_lag(&self, lane: Lane, now: Duration) -> Duration {
+        self.lag_after(limits::LASTING_LAG, lane, now)
     }
 
-    #[test]
-    fn delays_grow_with_the_crowd_of_their_own_lane() {
-        for (terminals, delay) in [
-            (1, limits::RETRY_AFTER_OVERLOADED),
-            (300, 4 * SECOND),
-            (100_000, limits::RETRY_AFTER_MAX),
-        ] {
-            let mut it = schedule();
-            assert_eq!(longest_delay(&mut it, terminals, SECOND), delay);
-            assert_eq!(it.is_overloaded(Lane::Logins, SECOND), terminals > 1);
-            assert!(!it.is_overloaded(Lane::Slips, SECOND));
-            assert!(!it.is_overloaded(Lane::Logins, SECOND + limits::BUSY_TIME));
+    /// The mean delay that the next terminal of a lane gets. It shrinks as time passes, and faster once no terminal is sent away.
+    pub(crate) fn delay(&self, lane: Lane, now: Duration) -> Duration {
+        self.lanes.get(&lane).map_or(Duration::ZERO, |it| {
+            let quiet = now.saturating_sub(it.away.start + limits::BUSY_TIME);
+            let kept = (-quiet.div_duration_f64(limits::DELAY_HALF_LIFE)).exp2();
+            it.away.end.saturating_sub(now).mul_f64(kept)
+        })
+    }
+
+    pub(crate) fn is_overloaded(&self, lane: Lane, now: Duration) -> bool {
+        self.behind_by(lane, now) > limits::USUAL_WAIT_MAX
+    }
+
+    /// Whether processor time is short. A rejection then takes time from sales.
+    pub(crate) fn lacks_time(&self, now: Duration) -> bool {
+        now < self.lacks_time_until
+    }
+
+    /// Whether work that can wait, such as a report, must give way to customers.
+    pub(crate) fn is_busy(&self, now: Duration) -> bool {
+        now < self.busy_until
+    }
+
+    /// Whether the nodes should make fewer and larger entries, which leaves more time for sales.
+    pub(crate) fn wants_batches(&self, now: Duration) -> bool {
+        now < self.batching.0
+    }
+
+    /// A lane's share of the reads and of the permits, in relation to those of the others.
+    pub(crate) fn weight(&self, lane: Lane, now: Duration) -> f64 {
+        let customers = || self.lanes.keys().filter(|it| it.has_customers());
+        let is_worst = || {
+            let own = self.behind_by(lane, now);
+            customers().all(|other| self.behind_by(*other, now) <= 2 * own)
+        };
+        let customers_lag = || customers().any(|it| self.lag(*it, now) > limits::LAG_BEFORE_PAUSE);
+        match lane {
+            // A stall sets every lane back. With equal weights, one that needs almost its share would take many seconds to catch up.
+            Lane::Customers(_) if self.is_overloaded(lane, now) && is_worst() => 1.0,
+            Lane::Customers(_) => 2.0,
+            // A new terminal then adds no sale, and costs several.
+            Lane::Logins if customers_lag() => 1.0 / 8.0,
+            Lane::Logins => 1.0 / 2.0,
+            // Every slip that is served in an overload leaves a customer unchecked.
+            Lane::Slips => 1.0 / 32.0,
         }
     }
 
-    #[test]
-    fn neither_an_outage_nor_its_first_answer_makes_delays_long() {
-        let (mut it, later) = (schedule(), 300 * SECOND);
-        assert_eq!(
-            longest_delay(&mut it, 3000, later),
-            limits::RETRY_AFTER_OVERLOADED
-        );
-        it.note_answer(later);
-        assert_eq!(longest_delay(&mut it, 300, later), 4 * SECOND);
+    /// Whether the caller's site asks for little, compared with the others of a lane that lags.
+    pub(super) fn is_modest(&self, caller: Caller) -> bool {
+        let lane_and_site = self.lanes.get(&caller.lane()).zip(caller.source.site());
+        lane_and_site.is_some_and(|(lane, site)| lane.demand.is_modest(site))
+    }
+
+    /// The time between the returns of two terminals that were sent away. Under a lasting overload, each return costs a rejection, so they
+    /// get a small part of the rate of answers, however many they are. It is zero in an outage, so that all are back as soon as that ends.
+    pub(super) fn spacing(&self, caller: Caller, now: Duration) -> Duration {
+        let mut recent = self.answers.range(now.as_secs().saturating_sub(1)..);
+        let is_outage = recent.next().is_none() && caller.unread < limits::LATE_CALL_WAIT;
+        let spacing =
+            Duration::from_secs(limits::CALLS_PER_REJECTION).checked_div(self.best_rate());
+        spacing.filter(|_| !is_outage).unwrap_or_default()
+    }
+
+    /// A pause lowers the load only at its terminal's next customer. So pauses grow by at most a second in each second. Otherwise they
+    /// would reach their maximum before the first has had any effect.
+    pub(super) fn pause_step_max(&self, lane: Lane, now: Duration) -> Duration {
+        let last_step_at = self.lanes.get(&lane).map_or(now, |it| it.away.start);
+        // One half makes up for the time that has passed.
+        2 * (now - last_step_at).min(limits::USUAL_WAIT_MAX)
+    }
+
+    fn behind_by(&self, lane: Lane, now: Duration) -> Duration {
+        self.lag(lane, now) + self.delay(lane, now)
+    }
+
+    fn lag_after(&self, time: Duration, lane: Lane, now: Duration) -> Duration {
+        let lane = self.lanes.get(&lane);
+        let lasting = lane.filter(|it| it.lagging.length(now) >= Some(time));
+        lasting.map_or(Duration::ZERO, |it| it.lag)
+    }
+
+    /// The answers of the best recent second. The few during an election say nothing about the time after it.
+    fn best_rate(&self) -> u32 {
+        self.answers.values().copied().max().unwrap_or(0)
+    }
+}
+
+impl Streak {
+    fn add(&mut self, until: Duration, now: Duration) {
+        self.0 = now - self.length(now).unwrap_or_default()..until;
+    }
+
+    /// For how long it has lasted. `None`: it has ended.
+    fn length(&self, now: Duration) -> Option<Duration> {
+        self.0.contains(&now).then(|| now - self.0.start)
     }
 }

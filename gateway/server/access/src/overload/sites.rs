@@ -1,4 +1,4 @@
-//! Which sites ask for little while their lane is behind. Pure.
+//! Which sites ask for little while their lane lags.
 //!
 //! Pauses and the rejections of late calls take no account of turns. So without this, one site with many terminals would stop the
 //! small sites of its type.

@@ -1,4 +1,4 @@
-//! What is remembered of each terminal: its visits that have begun, and its retry-after delay. Pure.
+//! What is remembered of each terminal: its visits that have begun, and its retry-after delay.
 //!
 //! Each answered check entitles its terminal to one sale that continues a visit, and each answered sale to one such correction. So a
 //! terminal cannot get more than three calls for each of its turns, and no message has to be read. The first login of a terminal also
@@ -10,14 +10,14 @@ use super::caller::{Caller, Kind, Source};
 use crate::limits;
 
 #[derive(Default)]
-pub(super) struct Terminals(HashMap<Source, Terminal>);
+pub(crate) struct Terminals(HashMap<Source, Terminal>);
 
 /// What the terminal of a rejected call is due.
 #[derive(Clone, Copy)]
-pub(super) struct Rejection {
+pub(crate) struct Rejection {
     /// Its retry-after delay.
-    pub(super) delay: Duration,
-    /// Whether the delay of its last rejection has not passed yet.
+    pub(crate) delay: Duration,
+    /// Whether it has called before its last delay has passed.
     pub(super) is_repeated: bool,
 }
 
@@ -30,17 +30,13 @@ struct Terminal {
     sold: u8,
     /// Monotonic time.
     away_until: Duration,
-    /// When it has got that delay, if only as a pause, which clients need not understand.
-    paused_at: Option<Duration>,
-    /// Whether it has ignored a long retry-after delay. Repeating a pause as such a delay would then be one more rejection in vain.
-    ignores_delays: bool,
     /// Until when it waits for the call that it is expected to repeat. See [`Terminals::hold`].
     waits_until: Duration,
 }
 
 impl Terminals {
     /// Only the first login counts, or a terminal could log in to get ahead of the queue.
-    pub(super) fn note_login(&mut self, caller: Caller) {
+    pub(crate) fn note_login(&mut self, caller: Caller) {
         if !self.0.contains_key(&caller.source) {
             self.of(caller).is_new = true;
         }
@@ -73,41 +69,21 @@ impl Terminals {
         std::mem::replace(visits, visits.saturating_sub(1)) > 0
     }
 
-    /// Notes the end of a retry-after delay.
+    /// Notes the end of a retry-after delay or a pause.
     pub(super) fn send_away(&mut self, caller: Caller, until: Duration) {
         // Anybody can make logins, and so could push the terminals out.
         if caller.kind != Kind::Login {
-            let terminal = self.of(caller);
-            (terminal.away_until, terminal.paused_at) = (until, None);
+            self.of(caller).away_until = until;
         }
-    }
-
-    pub(super) fn pause(&mut self, caller: Caller, now: Duration, time: Duration) {
-        let terminal = self.of(caller);
-        terminal.away_until = now + time;
-        terminal.paused_at = (!terminal.ignores_delays).then_some(now);
-    }
-
-    /// `None`: it has had no pause since its last rejection, or its pauses count as retry-after delays.
-    pub(super) fn paused_at(&self, caller: Caller) -> Option<Duration> {
-        self.0.get(&caller.source)?.paused_at
-    }
-
-    /// Whether this call ignores a delay. Calls that were sent before a pause may still be unread.
-    pub(super) fn is_early(&self, caller: Caller, now: Duration) -> bool {
-        self.delay_left(caller, now).is_some()
-            && self
-                .paused_at(caller)
-                .is_none_or(|at| now > at + caller.unread)
     }
 
     /// How long a rejection is held back. A terminal that ignores its delays can only be slowed down by a late answer. `call` lasts
     /// from its arrival until it must be answered.
     ///
     /// A terminal probably has one deadline for all its attempts, even if it states none, and closes its connection when that passes.
-    /// So the answer either leaves it time for a whole attempt, or for none. A short delay is never exceeded: its terminal may obey
-    /// it, and only have had several calls under way.
-    pub(super) fn hold(
+    /// So the answer comes shortly before it. A short delay is never exceeded: its terminal may obey it, and only have had several
+    /// calls under way.
+    pub(crate) fn hold(
         &mut self,
         caller: Caller,
         rejection: Rejection,
@@ -127,12 +103,10 @@ impl Terminals {
         terminal.waits_until = end + limits::HELD_REJECTION_MARGIN;
         if !rejection.is_repeated {
             Duration::ZERO
-        } else if rejection.delay < limits::WAIT_MAX
-            || now + rejection.delay + (call.end - call.start) / 2 <= end
-        {
+        } else if rejection.delay < limits::WAIT_MAX {
             rejection.delay.min(end.saturating_sub(now))
         } else {
-            (terminal.waits_until, terminal.ignores_delays) = (Duration::ZERO, true);
+            terminal.waits_until = Duration::ZERO;
             end.saturating_sub(now)
         }
     }

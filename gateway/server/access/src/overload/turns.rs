@@ -1,20 +1,24 @@
-//! A queue in which sites take turns, and within each site its terminals. Pure.
+//! A queue in which sites take turns, and within each site its terminals.
 //!
 //! A site or terminal that begins to wait joins at the end. Under overload that is not enough: most calls expire before their turn, so
 //! only sites that always have another call would reach the front. Then the one that was served longest ago goes first. Most calls
 //! that are served therefore hardly wait, whatever their deadline.
 
 use std::{
-    collections::{BTreeMap, HashMap, hash_map::Entry},
+    collections::{BTreeMap, BTreeSet, HashMap, hash_map::Entry},
     hash::Hash,
 };
 
-use super::caller::{Group, Source};
+use super::{
+    Ticket,
+    caller::{Group, Source},
+};
 use crate::limits;
 
-/// Waiting calls, each with a number that rises with its arrival.
-pub(super) struct FairQueue<T> {
-    groups: Round<Group, Round<Source, BTreeMap<u64, T>>>,
+/// The tickets of waiting calls.
+#[derive(Default)]
+pub(super) struct FairQueue {
+    groups: Round<Group, Round<Source, BTreeSet<Ticket>>>,
     /// Counts the pushes and pops.
     clock: u64,
     /// Only under overload.
@@ -37,22 +41,11 @@ struct Round<K, Calls> {
 /// From when a member counts as waiting, and when it got this position, which no other has. By the queue's clock.
 type Position = (u64, u64);
 
-impl<T> FairQueue<T> {
-    pub(super) fn new() -> Self {
-        Self {
-            groups: Round::default(),
-            clock: 0,
-            served_at: None,
-        }
-    }
-
-    pub(super) fn set_overloaded(&mut self, is_overloaded: bool) {
+impl FairQueue {
+    pub(super) fn push(&mut self, source: Source, call: Ticket, is_overloaded: bool) {
         let is_small = |it: &ServedAt| it.sources.len() < limits::TERMINALS_REMEMBERED_MAX;
         let kept = self.served_at.take().filter(is_small);
         self.served_at = is_overloaded.then(|| kept.unwrap_or_default());
-    }
-
-    pub(super) fn push(&mut self, source: Source, number: u64, call: T) {
         self.clock += 1;
         let (group, now) = (source.group(), self.clock);
         let (of_group, of_source) = self.served_at.as_ref().map_or((now, now), |served| {
@@ -60,27 +53,27 @@ impl<T> FairQueue<T> {
             (of_group, served.sources.get(&source).copied().unwrap_or(0))
         });
         let sources = self.groups.join(group, (of_group, now));
-        sources.join(source, (of_source, now)).insert(number, call);
+        sources.join(source, (of_source, now)).insert(call);
     }
 
     /// Takes the oldest call of the terminal whose turn it is.
-    pub(super) fn pop(&mut self) -> Option<T> {
+    pub(super) fn pop(&mut self) -> Option<Ticket> {
         self.clock += 1;
         let (group, sources) = self.groups.rotate(self.clock)?;
         let (source, calls) = sources.rotate(self.clock)?;
-        let number = *calls.keys().next()?;
+        let call = *calls.first()?;
         if let Some(served) = &mut self.served_at {
             served.groups.insert(group, self.clock);
             served.sources.insert(source, self.clock);
         }
-        self.remove(source, number)
+        self.remove(source, call)
     }
 
     /// Invariant: every member of a round has a call.
-    pub(super) fn remove(&mut self, source: Source, number: u64) -> Option<T> {
+    pub(super) fn remove(&mut self, source: Source, call: Ticket) -> Option<Ticket> {
         let (_, sources) = self.groups.members.get_mut(&source.group())?;
         let (_, calls) = sources.members.get_mut(&source)?;
-        let call = calls.remove(&number)?;
+        let call = calls.take(&call)?;
         if calls.is_empty() {
             sources.leave(source);
         }

@@ -117,15 +117,7 @@ impl Services {
         deadline: Option<Duration>,
         slips: BoxStream<'static, Result<Option<Slip>, Status>>,
     ) -> Result<Response<Answers>, Status> {
-        let permit = match self.shared.admission.admit_slip_stream() {
-            Ok(permit) => permit,
-            Err(overloaded) => {
-                drop(slips);
-                let caller = admission::Caller::new(&session, admission::Kind::Slip);
-                self.shared.admission.hold_upload(caller, deadline).await;
-                return Err(overloaded);
-            }
-        };
+        let permit = self.shared.admission.admit_slip_stream()?;
         let recorder = Arc::new(Recorder::new(self.shared.clone(), session, deadline));
         recorder.check_access().await?;
         let admitted = slips.and_then(move |slip| recorder.clone().admit(slip));

@@ -1,11 +1,6 @@
 //! Crowds of terminals, their customers, and what these see of a [`Cluster`].
 
-use std::{
-    cell::{Cell, RefCell},
-    ops::Range,
-    sync::Arc,
-    time::Duration,
-};
+use std::{cell::RefCell, ops::Range, sync::Arc, time::Duration};
 
 use futures_util::{FutureExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
@@ -14,40 +9,57 @@ use quorate_proto::ids::{DeviceId, SiteCode, SiteType};
 
 use super::{
     clock::VirtualClock,
-    cluster::{CAPACITY, Cluster, GATEWAYS, Limit, Outage},
+    cluster::{CAPACITY, Cluster, Fault, GATEWAYS, Limit},
+    terminal::{PLAIN_PAUSE, Software, Terminal},
 };
-use crate::admission::caller::{Caller, Class, Kind, Origin, Source};
+use crate::overload::{Caller, Class, Kind, Origin, Source};
 
-/// The pause of a terminal that ignores its retry-after delay.
-const PLAIN_PAUSE: Duration = Duration::from_secs(1);
 /// A customer then buys on paper.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 const TICK: Duration = Duration::from_millis(5);
+/// A customer goes to the least busy of so many terminals.
+const NEARBY: usize = 16;
 
 /// One run.
 pub(super) struct Stage {
     pub(super) seed: u64,
     pub(super) limit: Limit,
-    pub(super) outage: Outage,
+    pub(super) fault: Option<Fault>,
     /// The customers count who arrive in this time.
     pub(super) measured: Range<Duration>,
 }
 
 /// Terminals, and the customers who arrive at them.
+#[derive(Clone)]
 pub(super) struct Crowd {
     site_type: SiteType,
     sites: usize,
     terminals: usize,
     /// A multiple of [`CAPACITY`].
     load: f64,
-    /// Until this time, it has another load.
-    pub(super) storm: Option<(Duration, f64)>,
+    /// During this time, it has another load.
+    pub(super) storm: Option<(Range<Duration>, f64)>,
     /// Those of each customer.
     pub(super) calls: &'static [Kind],
     /// For all of them together.
     pub(super) time_limit: Duration,
-    /// One terminal in so many ignores its retry-after delays.
-    pub(super) plain_one_in: usize,
+    /// The terminals have these in turn.
+    pub(super) software: &'static [Software],
+    /// The customers that one terminal can serve at once.
+    pub(super) counters: u32,
+    pub(super) start: Start,
+    /// Whether an unchecked customer leaves a slip.
+    pub(super) writes_slips: bool,
+}
+
+/// How the terminals of a crowd begin.
+#[derive(Clone)]
+pub(super) enum Start {
+    Connected,
+    /// They connect and log in at even intervals of this time, each for its first customer.
+    Opening(Range<Duration>),
+    /// An outage has just ended, and each has so many slips.
+    AfterOutage(usize),
 }
 
 /// What the customers of a crowd saw.
@@ -59,15 +71,22 @@ pub(super) struct Seen {
     pub(super) sales: f64,
     /// Of their visits.
     pub(super) p99: Duration,
+    /// The connections that each terminal has had in the whole run.
+    pub(super) connections: f64,
+    /// The longest time from the opening of a terminal until its first sale.
+    pub(super) first_sale: Duration,
+    /// The slips that are not recorded at the end.
+    pub(super) slips_left: usize,
 }
 
-struct Terminal {
-    caller: Caller,
-    gateway: usize,
-    is_plain: bool,
-    customers: Cell<u32>,
-    /// Until then, it makes no call.
-    waits_until: Cell<Duration>,
+/// A crowd during a run.
+struct Playing<'a> {
+    crowd: &'a Crowd,
+    terminals: Vec<Terminal>,
+    /// The time of each measured visit. `None`: its customer was not checked.
+    visits: RefCell<Vec<Option<Duration>>>,
+    first_sales: RefCell<Vec<Duration>>,
+    cluster: &'a Cluster,
 }
 
 /// A linear congruential generator.
@@ -82,34 +101,32 @@ impl Stage {
             random: Arc::new(Seeded(self.seed.into())),
             ..Env::system()
         };
-        let cluster = &Cluster::new(self.limit, self.outage.clone(), env.clone());
-        let terminals: [_; N] = std::array::from_fn(|number| crowds[number].terminals(number));
-        let visits: [RefCell<Vec<_>>; N] = std::array::from_fn(|_| RefCell::default());
+        let cluster = &Cluster::new(self.limit, self.fault.clone(), env.clone());
+        let crowds: [_; N] = std::array::from_fn(|it| Playing::new(&crowds[it], it, cluster));
         let mut running = FuturesUnordered::from_iter([cluster.run().boxed_local()]);
+        for crowd in &crowds {
+            running.extend((0..crowd.terminals.len()).map(|it| crowd.begin(it).boxed_local()));
+        }
         let mut due = [Duration::ZERO; N];
         while env.monotonic() <= self.measured.end + TIME_LIMIT {
             let now = env.monotonic();
-            for (number, crowd) in crowds.iter().enumerate() {
-                while due[number] <= now {
-                    due[number] += crowd.next_interval(env);
-                    let (terminals, visits) = (&terminals[number], &visits[number]);
-                    running.push(Box::pin(async move {
-                        let took = crowd.visit(terminals, cluster, env).await;
-                        visits
-                            .borrow_mut()
-                            .extend(self.measured.contains(&now).then_some(took));
-                    }));
+            for (crowd, due) in crowds.iter().zip(&mut due) {
+                while *due <= now {
+                    *due += crowd.crowd.next_interval(env);
+                    running.push(crowd.visit(self.measured.contains(&now)).boxed_local());
                 }
             }
             clock.run_until(now + TICK, &mut running);
         }
         drop(running);
-        visits.map(|it| Seen::of(&it.into_inner(), self.measured.end - self.measured.start))
+        crowds.map(|it| it.seen(self.measured.end - self.measured.start))
     }
 }
 
 impl Crowd {
+    /// Connected terminals with any number of counters: eight in ten have our library, one is a till, and one ignores its delays.
     pub(super) fn new(site_type: SiteType, sites: usize, terminals: usize, load: f64) -> Self {
+        use Software::{Library, Plain, Till};
         Self {
             site_type,
             sites,
@@ -118,115 +135,156 @@ impl Crowd {
             storm: None,
             calls: &[Kind::Check, Kind::Sale],
             time_limit: TIME_LIMIT,
-            plain_one_in: 10,
+            software: &[
+                Library, Library, Library, Library, Till, Library, Library, Library, Library, Plain,
+            ],
+            counters: u32::MAX,
+            start: Start::Connected,
+            writes_slips: false,
         }
-    }
-
-    /// `crowd`: its number.
-    fn terminals(&self, crowd: usize) -> Vec<Terminal> {
-        let caller = |number: usize| {
-            if self.calls == [Kind::Login] {
-                return Caller::login(Some(([127, 0, 0, 1], number as u16).into()));
-            }
-            let site = SiteCode::parse(&format!("site-{crowd}-{}", number % self.sites));
-            Caller {
-                class: Class::Sites(self.site_type),
-                kind: self.calls[0],
-                source: Source {
-                    origin: Origin::Site(site.expect("a code")),
-                    device: DeviceId::parse(&format!("till-{number}")).ok(),
-                },
-                ..Caller::login(None)
-            }
-        };
-        let terminal = |number| Terminal {
-            caller: caller(number),
-            gateway: number % GATEWAYS,
-            is_plain: (number / GATEWAYS + 1).is_multiple_of(self.plain_one_in),
-            customers: Cell::default(),
-            waits_until: Cell::default(),
-        };
-        (0..self.terminals).map(terminal).collect()
     }
 
     /// Customers arrive independently of one another.
     fn next_interval(&self, env: &Env) -> Duration {
-        let storm = self.storm.filter(|(until, _)| env.monotonic() < *until);
-        let per_second = storm.map_or(self.load, |(_, load)| load) * CAPACITY;
+        let storm = self
+            .storm
+            .as_ref()
+            .filter(|it| it.0.contains(&env.monotonic()));
+        let per_second = storm.map_or(self.load, |it| it.1) * CAPACITY;
         let fraction = env.random_u64().max(1) as f64 / u64::MAX as f64;
         Duration::from_secs_f64(fraction.ln().abs() / per_second)
     }
-
-    /// Serves a customer at the least busy of a few terminals. `None`: they were not checked in time.
-    async fn visit(
-        &self,
-        terminals: &[Terminal],
-        cluster: &Cluster,
-        env: &Env,
-    ) -> Option<Duration> {
-        let nearby = (0..4).map(|_| &terminals[env.random_u64() as usize % terminals.len()]);
-        let (terminal, arrived) = (nearby.min_by_key(|it| it.customers.get())?, env.monotonic());
-        terminal.customers.update(|it| it + 1);
-        let calls = terminal.call(self.calls, arrived + self.time_limit, cluster, env);
-        let is_checked = env.timeout(self.time_limit, calls).await.unwrap_or(false);
-        terminal.customers.update(|it| it - 1);
-        is_checked.then(|| env.monotonic() - arrived)
-    }
 }
 
-impl Terminal {
-    /// Returns whether all calls were answered.
-    async fn call(
-        &self,
-        mut kinds: &[Kind],
-        deadline: Duration,
-        cluster: &Cluster,
-        env: &Env,
-    ) -> bool {
-        let (holder, mut follows_check) = (env.random_u64() as usize, false);
-        while let [kind, later @ ..] = kinds {
-            let at = self.waits_until.get().max(env.monotonic());
-            if at >= deadline {
-                return false;
-            }
-            if at > env.monotonic() {
-                env.sleep(at - env.monotonic()).await;
-                // As in our clients, the longest delay that any call has got holds for all.
-                continue;
-            }
+impl<'a> Playing<'a> {
+    /// `number`: that of the crowd.
+    fn new(crowd: &'a Crowd, number: usize, cluster: &'a Cluster) -> Self {
+        let terminal = |index: usize| {
+            let site = SiteCode::parse(&format!("site-{number}-{}", index % crowd.sites));
             let caller = Caller {
-                kind: *kind,
-                ..self.caller
+                class: Class::Sites(crowd.site_type),
+                kind: Kind::Check,
+                unread: Duration::ZERO,
+                source: Source {
+                    origin: Origin::Site(site.expect("a code")),
+                    device: DeviceId::parse(&format!("till-{index}")).ok(),
+                },
             };
-            let answer = cluster
-                .call(self.gateway, caller, follows_check, holder, deadline - at)
-                .await;
-            follows_check = answer.is_ok() && *kind == Kind::Check;
-            if let (Ok(Some(delay)) | Err(delay), false) = (answer, self.is_plain) {
-                self.waits_until
-                    .update(|it| it.max(env.monotonic() + delay));
+            let software = crowd.software[index / GATEWAYS % crowd.software.len()];
+            Terminal::new(caller, software, index % GATEWAYS)
+        };
+        Self {
+            crowd,
+            terminals: (0..crowd.terminals).map(terminal).collect(),
+            visits: RefCell::default(),
+            first_sales: RefCell::default(),
+            cluster,
+        }
+    }
+
+    async fn begin(&self, index: usize) {
+        let (terminal, cluster) = (&self.terminals[index], self.cluster);
+        match &self.crowd.start {
+            Start::Connected => {
+                let has_class = self.crowd.calls != [Kind::Login];
+                let lane = if has_class {
+                    terminal.caller
+                } else {
+                    Caller::login(None)
+                }
+                .lane();
+                let is_deferrable = terminal.software == Software::Library;
+                let connection =
+                    cluster.gateways[terminal.gateway].connect(is_deferrable, Some(lane));
+                terminal.connection.replace(Some(connection));
+                terminal.connections_made.set(1);
             }
-            if answer.is_ok() {
-                kinds = later;
-            } else if self.is_plain {
-                env.sleep(PLAIN_PAUSE).await;
+            Start::Opening(during) => {
+                let part = index as f64 / self.terminals.len() as f64;
+                self.open(
+                    terminal,
+                    during.start + (during.end - during.start).mul_f64(part),
+                )
+                .await;
+            }
+            Start::AfterOutage(slips) => {
+                terminal.slips.set(*slips);
+                // It was between two attempts.
+                cluster
+                    .env
+                    .sleep(cluster.env.random_up_to(6 * TIME_LIMIT))
+                    .await;
+                terminal.hand_in(cluster).await;
             }
         }
-        true
     }
-}
 
-impl Seen {
-    fn of(visits: &[Option<Duration>], time: Duration) -> Self {
+    /// Logs in and serves the first customer, however long that takes.
+    async fn open(&self, terminal: &Terminal, at: Duration) {
+        let (cluster, env) = (self.cluster, &self.cluster.env);
+        terminal.has_session.set(false);
+        env.sleep(at).await;
+        while !terminal.call(&[Kind::Login; 2], TIME_LIMIT, cluster).await {
+            env.sleep(PLAIN_PAUSE).await;
+        }
+        let admission = &cluster.gateways[terminal.gateway].admission;
+        admission
+            .state()
+            .policy
+            .terminals
+            .note_login(terminal.caller);
+        while !terminal.call(self.crowd.calls, TIME_LIMIT, cluster).await {
+            env.sleep(PLAIN_PAUSE).await;
+        }
+        terminal.has_session.set(true);
+        self.first_sales.borrow_mut().push(env.monotonic() - at);
+    }
+
+    async fn visit(&self, is_measured: bool) {
+        let (crowd, env) = (self.crowd, &self.cluster.env);
+        let (first, count) = (env.random_u64() as u32 as usize, self.terminals.len());
+        let nearby = (first..first + NEARBY).map(|it| &self.terminals[it % count]);
+        // No customer comes to a site that has not opened.
+        let open = nearby.take_while(|it| it.has_session.get());
+        let Some(terminal) = open.min_by_key(|it| it.customers.get()) else {
+            return;
+        };
+        let (arrived, is_free) = (env.monotonic(), terminal.customers.get() < crowd.counters);
+        terminal.customers.update(|it| it + 1);
+        let is_checked = is_free
+            && terminal
+                .call(crowd.calls, crowd.time_limit, self.cluster)
+                .await;
+        terminal.customers.update(|it| it - 1);
+        let took = is_checked.then(|| env.monotonic() - arrived);
+        self.visits.borrow_mut().extend(is_measured.then_some(took));
+        if !is_checked
+            && crowd.writes_slips
+            && terminal.slips.replace(terminal.slips.get() + 1) == 0
+        {
+            terminal.hand_in(self.cluster).await;
+        }
+    }
+
+    fn seen(self, time: Duration) -> Seen {
+        let (visits, first_sales) = (self.visits.into_inner(), self.first_sales.into_inner());
         let mut times = Vec::from_iter(visits.iter().flatten().copied());
         times.sort_unstable();
-        Self {
+        let terminals = || self.terminals.iter();
+        let connections: u32 = terminals().map(|it| it.connections_made.get()).sum();
+        let never_sold = terminals()
+            .filter(|it| !it.has_session.get())
+            .map(|_| Duration::MAX);
+        Seen {
             checked: times.len() as f64 / visits.len() as f64,
             sales: times.len() as f64 / time.as_secs_f64() / CAPACITY,
             p99: times
                 .get(times.len() * 99 / 100)
                 .copied()
                 .unwrap_or_default(),
+            connections: f64::from(connections) / self.terminals.len() as f64,
+            first_sale: never_sold.chain(first_sales).max().unwrap_or_default(),
+            slips_left: terminals().map(|it| it.slips.get()).sum(),
         }
     }
 }

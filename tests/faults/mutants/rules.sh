@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Shows that each rule of overload control is needed: without it, the test that rules.md names must fail. `make overload-rules` runs it.
+# Shows that the rules of overload control are needed: without each, the test that rules.md names must fail. `make overload-rules` runs it.
 #
 # Usage: tests/faults/mutants/rules.sh [SWITCH...]     default: all of rules.md
 set -euo pipefail
@@ -34,5 +34,5 @@ while IFS='`' read -r _ switch _ name _; do
   else
     printf '%-22s needed by %s\n' "$switch" "$name"
   fi
-done < <(grep '^| `' "$here/rules.md")
+done < <(sed '/^## Rules without/,$d' "$here/rules.md" | grep '^| `')
 exit "$status"

@@ -92,18 +92,22 @@ pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
 /// Every call counts as late while so many connections wait for their handshake.
 pub(crate) const LATE_HANDSHAKES: usize = 64;
-/// Calls must have been late for this long before terminals are paused or shards are paced. After an election, they catch up sooner.
-pub(crate) const LASTING_LAG: Duration = Duration::from_secs(2);
+/// A lane must have lagged for this long before its first pause. After a mere stall of the gateway, it catches up sooner.
+pub(crate) const LASTING_LAG: Duration = Duration::from_secs(4);
+/// The same while other terminals of that lane are away, or have just returned.
+pub(crate) const LASTING_RELAPSE: Duration = Duration::from_secs(1);
 /// A lane has caught up when none of its calls has found a lag for this long.
 pub(crate) const LAG_KEPT: Duration = Duration::from_millis(200);
 /// The same for the late calls of all lanes. Waits for permits end together, with each entry of a shard.
 pub(crate) const LATE_CALL_KEPT: Duration = Duration::from_millis(500);
-/// It stays behind for this long after a late call, or after a second with much load.
-pub(crate) const BEHIND_TIME: Duration = Duration::from_secs(10);
-/// That load, as a part of the one at which it fell behind.
-pub(crate) const BEHIND_LOAD_PART: f64 = 0.7;
-/// Load keeps it behind for at most this long after a late call. The cause may have been a fault that is over.
-pub(crate) const BEHIND_TIME_MAX: Duration = Duration::from_secs(300);
+/// A gateway asks its nodes for larger entries when calls have been late for this long. After an election, it catches up sooner.
+pub(crate) const LATE_BEFORE_BATCHES: Duration = Duration::from_secs(2);
+/// It keeps asking for this long after a late call, or after a second with much load.
+pub(crate) const BATCHES_TIME: Duration = Duration::from_secs(10);
+/// That load, as a part of the one at which it began to ask.
+pub(crate) const BATCHES_LOAD_PART: f64 = 0.7;
+/// Load prolongs that for at most this long after a late call. The cause may have been a fault that is over.
+pub(crate) const BATCHES_TIME_MAX: Duration = Duration::from_secs(300);
 
 /// How often a waiting call looks for permits of stalled calls.
 pub(crate) const WAIT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -183,6 +187,8 @@ pub(crate) const UPLOAD_PAUSE_MAX: Duration = Duration::from_secs(360);
 
 /// Checking and opening a slip costs a gateway as much as reading and serving so many calls.
 pub(crate) const READS_PER_SLIP: u32 = 6;
+/// While customers are kept away, a slip begins for so many calls that are answered. Slips then take 1 % of the time.
+pub(crate) const CALLS_PER_SLIP: u64 = 512;
 /// A gateway counts as short of processor time for this long after a slow round of reads. One that takes its time from a node on the
 /// same machine has few such rounds.
 pub(crate) const SHORT_OF_TIME_KEPT: Duration = Duration::from_secs(60);

@@ -124,15 +124,21 @@ impl<T> Policy<T> {
         if let Some(left) = self.terminals.delay_left(caller, now) {
             return Some(left);
         }
-        let spacing = self.pressure.spacing(caller, now);
-        let step = spacing.mul_f64(lateness.min(limits::PAUSE_WEIGHT_MAX));
-        let step = step.min(self.pressure.pause_step_max(caller.lane(), now));
+        let may_grow = self.pressure.pauses_may_grow(caller.lane(), now);
+        let weight = if may_grow {
+            lateness.min(limits::PAUSE_WEIGHT_MAX)
+        } else {
+            0.0
+        };
+        let step = self.pressure.spacing(caller, now).mul_f64(weight);
         let pause = self.send_away(caller, step, limits::PAUSE_MAX, now, jitter());
         self.terminals.send_away(caller, now + pause);
+        // It will have slips when it returns, and its upload would be rejected.
+        self.reject_upload(now);
         Some(pause)
     }
 
-    /// Notes that an upload of slips was rejected.
+    /// Notes that an upload of slips was rejected, or would be.
     pub(crate) fn reject_upload(&mut self, now: Duration) {
         let mean_max = limits::UPLOAD_PAUSE_MAX / limits::UPLOAD_PAUSE_FACTOR;
         self.pressure

@@ -2,7 +2,8 @@
 //!
 //! The pure ledger makes one record for each kind of holder and day of the week. Each holder gets a copy under the key of their ID,
 //! with other request ids, times and sites. The stock of the sites and the totals of the shards get the same sales, as after a
-//! restore, so `admin verify` must find that everything adds up. The sites' lists of sales and daily totals stay empty.
+//! restore, so `admin verify` must find that everything adds up. Sales that the ledger would have erased are left out.
+//! The sites' lists of sales and daily totals stay empty.
 
 use std::{collections::BTreeMap, fs, num::NonZeroU32, ops::Range, path::Path, thread};
 
@@ -183,6 +184,7 @@ impl<'a> Past<'a> {
                     let day = monday + (weekday - 7 * weeks_ago).days();
                     times_ms.push(zone.to_timestamp(day.at(9, 0, 0, 0))?.as_millisecond());
                 }
+                times_ms.retain(|at_ms| *at_ms > now_ms - self.program.erase_after_ms());
                 by_weekday.push(self.model(index, &times_ms)?);
             }
             self.models.push((kind, by_weekday));
@@ -190,7 +192,7 @@ impl<'a> Past<'a> {
         Ok(())
     }
 
-    /// The record of this holder after a purchase at each of these times. The ledger has erased those that are old enough.
+    /// The record of this holder after a purchase at each of these times.
     fn model(&self, index: u32, times_ms: &[i64]) -> anyhow::Result<CitizenRecord> {
         let (holder, (entitlement, product)) = self.holder(index);
         let (citizen, program) = (CitizenKey::new([1; 16]), self.program.id());

@@ -1,6 +1,6 @@
 //! Overload on virtual time: many terminals with a customer now and then, and a small cluster. Each seed gives the same run.
 //!
-//! Every rule of overload control has a test that fails without it. `make overload-rules` shows that, and ADR 9 lists the pairs.
+//! `tests/faults/mutants/rules.md` names the test that fails without each rule of overload control.
 
 mod clock;
 mod cluster;

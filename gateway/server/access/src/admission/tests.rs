@@ -82,7 +82,7 @@ fn a_gateway_asks_for_batches_when_calls_keep_waiting_to_be_read_and_admitted() 
             unread,
             ..pharmacy(Kind::Sale)
         };
-        for _ in 0..=limits::LASTING_LAG.as_millis() / half.as_millis() {
+        for _ in 0..=limits::LATE_BEFORE_BATCHES.as_millis() / half.as_millis() {
             assert!(!admission.wants_batches());
             let others = fill(&admission);
             let mut sales = [(); 2].map(|()| admission.admit(caller, Duration::MAX).boxed());

@@ -55,6 +55,14 @@ impl Admission {
         let (uploads, arrived_at) = (&self.uploads, self.env.monotonic());
         let _next = uploads.next.lock().await;
         *uploads.next_since.lock() = arrived_at;
+        let interval = self
+            .state()
+            .policy
+            .pressure
+            .slip_interval(self.env.monotonic());
+        if !interval.is_zero() {
+            self.env.sleep(interval).await;
+        }
         let under_way = uploads.slips.clone().acquire_owned().await.ok();
         // Permits do not bound its cost. A gateway that lacks processor time has free ones, because its customers wait unread.
         let class = caller.lane().class_of_reads();

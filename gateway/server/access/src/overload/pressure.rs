@@ -1,7 +1,8 @@
 //! How far behind a gateway is. Every other decision of overload control reads it from here.
 //!
 //! A lane is behind in two ways. Its **lag** is the time that its calls wait in the gateway. Its **delay** is the time for which its
-//! terminals are asked to stay away. The lane is **overloaded** while the two add up to more than half a second.
+//! terminals are asked to stay away. The lane is **overloaded** while its delay and its wait to be read add up to more than
+//! half a second.
 //!
 //! A gateway is short of **processor time** if it has lately been slow to read its connections. If calls wait otherwise, the nodes are
 //! the limit.
@@ -29,9 +30,12 @@ pub(crate) struct Pressure {
 
 #[derive(Default)]
 struct LanePressure {
-    /// The calls that found a lag, and the lag that the latest of them found.
+    /// The calls that found a lag, the lag that the latest of them found, and the part of it in which calls were unread.
     lagging: Streak,
     lag: Duration,
+    unread: Duration,
+    /// Its delay when the first of them came.
+    delay_before: Duration,
     /// From when a terminal was last sent away, until the mean time of return.
     away: Range<Duration>,
     demand: SiteDemand,
@@ -71,9 +75,13 @@ impl Pressure {
             lag += permit_wait.saturating_sub(limits::USUAL_WAIT_MAX);
         }
         if lag >= limits::LATE_CALL_WAIT {
+            let delay = self.delay(caller.lane(), now);
             let lane = self.lanes.entry(caller.lane()).or_default();
+            if lane.lagging.length(now).is_none() {
+                lane.delay_before = delay;
+            }
             lane.lagging.add(now + limits::LAG_KEPT, now);
-            lane.lag = lag;
+            (lane.lag, lane.unread) = (lag, caller.unread);
         }
     }
 
@@ -120,14 +128,14 @@ impl Pressure {
         if is_late {
             self.late.add(now + limits::LATE_CALL_KEPT, now);
         }
-        let (until, rate) = (now + limits::BEHIND_TIME, self.batching.1);
+        let (until, rate) = (now + limits::BATCHES_TIME, self.batching.1);
         if self.wants_batches(now) {
             let answers = self.answers.get(&now.as_secs()).copied().unwrap_or(0);
-            let is_as_loaded = f64::from(answers) >= limits::BEHIND_LOAD_PART * f64::from(rate);
-            if is_late || (is_as_loaded && now < self.late.0.end + limits::BEHIND_TIME_MAX) {
+            let is_as_loaded = f64::from(answers) >= limits::BATCHES_LOAD_PART * f64::from(rate);
+            if is_late || (is_as_loaded && now < self.late.0.end + limits::BATCHES_TIME_MAX) {
                 self.batching = (until, rate);
             }
-        } else if self.late.length(now) >= Some(limits::LASTING_LAG) {
+        } else if self.late.length(now) >= Some(limits::LATE_BEFORE_BATCHES) {
             self.batching = (until, self.best_rate());
         }
     }
@@ -137,12 +145,23 @@ impl Pressure {
 impl Pressure {
     /// How long the calls of a lane wait; zero while they are timely.
     pub(super) fn lag(&self, lane: Lane, now: Duration) -> Duration {
-        self.lag_after(Duration::ZERO, lane, now)
+        self.lagging(lane, now).map_or(Duration::ZERO, |it| it.lag)
     }
 
     /// The same, but zero unless it has lasted. After a mere stall of the gateway, calls catch up by themselves.
     pub(super) fn lasting_lag(&self, lane: Lane, now: Duration) -> Duration {
-        self.lag_after(limits::LASTING_LAG, lane, now)
+        let has_lasted = |it: &&LanePressure| {
+            // Terminals that were away are just returning, so this is no stall.
+            let is_relapse = !it.away.is_empty() && now < it.away.end + limits::DELAY_HALF_LIFE;
+            let time = if is_relapse {
+                limits::LASTING_RELAPSE
+            } else {
+                limits::LASTING_LAG
+            };
+            it.lagging.length(now) >= Some(time)
+        };
+        let lane = self.lagging(lane, now).filter(has_lasted);
+        lane.map_or(Duration::ZERO, |it| it.lag)
     }
 
     /// The mean delay that the next terminal of a lane gets. It shrinks as time passes, and faster once no terminal is sent away.
@@ -209,22 +228,32 @@ impl Pressure {
         spacing.filter(|_| !is_outage).unwrap_or_default()
     }
 
+    /// The least time between two slips. While customers are kept away for lack of processor time, idle time must shorten their delays
+    /// instead, and a node on the same machine may need it.
+    pub(crate) fn slip_interval(&self, now: Duration) -> Duration {
+        let is_away = |lane: &Lane| self.delay(*lane, now) > limits::USUAL_WAIT_MAX;
+        let mut customers = self.lanes.keys().filter(|it| it.has_customers());
+        let interval = Duration::from_secs(limits::CALLS_PER_SLIP).checked_div(self.best_rate());
+        let interval = interval.filter(|_| self.lacks_time(now) && customers.any(is_away));
+        interval.unwrap_or_default().min(limits::SLIP_WAIT_MAX)
+    }
+
     /// A pause lowers the load only at its terminal's next customer. So pauses grow by at most a second in each second. Otherwise they
     /// would reach their maximum before the first has had any effect.
-    pub(super) fn pause_step_max(&self, lane: Lane, now: Duration) -> Duration {
-        let last_step_at = self.lanes.get(&lane).map_or(now, |it| it.away.start);
-        // One half makes up for the time that has passed.
-        2 * (now - last_step_at).min(limits::USUAL_WAIT_MAX)
+    pub(super) fn pauses_may_grow(&self, lane: Lane, now: Duration) -> bool {
+        let bound = |it: &LanePressure| Some(it.delay_before + it.lagging.length(now)?);
+        self.lanes.get(&lane).and_then(bound) > Some(self.delay(lane, now))
     }
 
+    /// Waits for permits do not count. A slow node causes them in every lane, also in one that asks for little.
     fn behind_by(&self, lane: Lane, now: Duration) -> Duration {
-        self.lag(lane, now) + self.delay(lane, now)
+        let unread = self.lagging(lane, now).map(|it| it.unread);
+        unread.unwrap_or_default() + self.delay(lane, now)
     }
 
-    fn lag_after(&self, time: Duration, lane: Lane, now: Duration) -> Duration {
+    fn lagging(&self, lane: Lane, now: Duration) -> Option<&LanePressure> {
         let lane = self.lanes.get(&lane);
-        let lasting = lane.filter(|it| it.lagging.length(now) >= Some(time));
-        lasting.map_or(Duration::ZERO, |it| it.lag)
+        lane.filter(|it| it.lagging.length(now).is_some())
     }
 
     /// The answers of the best recent second. The few during an election say nothing about the time after it.

@@ -382,19 +382,19 @@ fn only_lasting_waits_ask_for_batches_and_then_each_late_call_extends_that() {
             note_call(&mut pressure, limits::LATE_CALL_WAIT, now);
             assert_eq!(
                 pressure.wants_batches(now),
-                lasts && now >= limits::LASTING_LAG
+                lasts && now >= limits::LATE_BEFORE_BATCHES
             );
         }
-        let last = 20 * step + limits::BEHIND_TIME - step;
+        let last = 20 * step + limits::BATCHES_TIME - step;
         note_call(&mut pressure, limits::LATE_CALL_WAIT, last);
         assert_eq!(pressure.wants_batches(last + 2 * step), lasts);
-        assert!(!pressure.wants_batches(last + limits::BEHIND_TIME));
+        assert!(!pressure.wants_batches(last + limits::BATCHES_TIME));
     }
 }
 
 #[test]
 fn batches_last_for_some_minutes_unless_fewer_calls_come() {
-    let long = (limits::BEHIND_TIME_MAX + 2 * limits::BEHIND_TIME).as_secs() as u32;
+    let long = (limits::BATCHES_TIME_MAX + 2 * limits::BATCHES_TIME).as_secs() as u32;
     for (per_second, seconds, last) in [(90, 100, true), (50, 20, false), (90, long, false)] {
         let (mut pressure, mut now) = (Pressure::default(), NOW);
         for (wait, per_second, seconds) in [

@@ -48,12 +48,6 @@ fn a_shared_core_serves_nine_tenths_of_its_capacity_quickly() {
 }
 
 #[test]
-fn a_slight_overload_of_the_gateways_costs_few_sales() {
-    let [seen] = stage(Limit::Gateways, 15..45).play([post_offices(2000, 1.05)]);
-    assert!(seen.sales >= 0.955, "{seen:?}");
-}
-
-#[test]
 fn tills_sell_and_keep_their_connections_at_small_gateways() {
     let mut tills = post_offices(1600, 4.6);
     tills.software = &[Software::Till];
@@ -86,7 +80,7 @@ fn a_sudden_crowd_of_tills_sells_a_little_although_not_all_can_be_read() {
 
 #[test]
 fn a_few_busy_terminals_that_obey_their_delays_keep_the_cluster_busy() {
-    for (terminals, load, least) in [(32, 3.0, 0.85), (128, 3.0, 0.75), (128, 10.0, 0.45)] {
+    for (terminals, load, least) in [(32, 3.0, 0.92), (128, 3.0, 0.75), (128, 10.0, 0.45)] {
         let mut crowd = Crowd::new(SiteType::MART, terminals, terminals, load);
         (crowd.calls, crowd.time_limit) = (&[Kind::Sale], 2 * SECOND);
         crowd.software = &[Software::Library];

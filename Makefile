@@ -18,9 +18,9 @@ RELEASED := dc7043bf
 RELEASES := e:$(RELEASED) d:c8cce265 c:3403c516 b:990f90e0
 
 # PGO=yes builds with profile-guided optimisation, for `package`, `image` and `bench-peers`. PROGRAM=path builds nothing.
-# It is the default of `package` where LLVM is installed.
+# It is the default of `package` and `release-files` where LLVM is installed.
 ifndef PGO
-PGO := $(or $(if $(PROGRAM),,$(if $(filter package,$(MAKECMDGOALS)),$(shell deploy/package/optimise.sh --check && echo yes))),no)
+PGO := $(or $(if $(PROGRAM),,$(if $(filter package release-files,$(MAKECMDGOALS)),$(shell deploy/package/optimise.sh --check && echo yes))),no)
 endif
 $(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
 BINARY = $(or $(PROGRAM),$(if $(filter yes,$(PGO)),$(OPTIMISED_DIR)/quorate,$(QUORATE)))
@@ -140,7 +140,7 @@ storm-mutant: deps ## show that the short storm of `make test` fails without adm
 	@tests/faults/mutants/storm.sh
 
 .PHONY: overload-rules
-overload-rules: ## show that each rule of overload control has a test that fails without it; RULES='pauses deferral' runs some
+overload-rules: ## switch off one rule of overload control at a time, and show that its test fails; RULES='pauses deferral' runs some
 	@tests/faults/mutants/rules.sh $(RULES)
 
 .PHONY: test-month
@@ -236,6 +236,13 @@ package: $(BUILD_BINARY) ## write a .deb and a .tar.gz into dist, or into PACKAG
 
 image: $(BUILD_BINARY) ## build the container image; IMAGE names it, and BASE its base (scratch)
 	@deploy/container/build.sh $(BINARY)
+
+.PHONY: wheel release-files
+wheel: ## write the wheel and the source distribution of the Python package into dist, or into PACKAGE_DIR
+	@python=$$(.ci/need python-package) && $$python -m build --no-isolation --outdir $(or $(PACKAGE_DIR),dist) gateway/python
+
+release-files: $(BUILD_BINARY) ## write the packages, the image, the wheel and their checksums into an empty dist; TAG=v1.2.0 checks the version
+	@deploy/package/release.sh $(BINARY) $(or $(PACKAGE_DIR),dist) $(TAG)
 
 # In a directory that it has used before, Cargo builds a crate against the earlier packages of the same version.
 .PHONY: crates

@@ -6,7 +6,7 @@
 //! 2. **The [`permits`].** Calls that were read share them by the same weights.
 //! 3. **Each terminal's delay.** A rejection delivers it, or a pause in the answer to a sale, which saves that rejection.
 //!
-//! [`crate::admission`] applies these decisions to calls and connections. ADR 9 gives the reasons, and names the test that needs each rule.
+//! [`crate::admission`] applies these decisions to calls and connections. ADR 9 gives the reasons.
 
 mod caller;
 mod permits;

@@ -14,7 +14,7 @@ use quorate_link::intake::Activity;
 use super::{Caller, Lane, sites::SiteDemand};
 use crate::limits;
 
-/// See the module. All times are monotonic.
+/// The lag and the delay of each lane of one gateway, and what that gateway is short of. All times are monotonic.
 #[derive(Default)]
 pub(crate) struct Pressure {
     lanes: BTreeMap<Lane, LanePressure>,
@@ -30,11 +30,13 @@ pub(crate) struct Pressure {
 
 #[derive(Default)]
 struct LanePressure {
-    /// The calls that found a lag, the lag that the latest of them found, and the part of it in which calls were unread.
+    /// The calls that found a lag.
     lagging: Streak,
+    /// The lag that the latest of them found.
     lag: Duration,
+    /// The part of that lag in which calls waited to be read.
     unread: Duration,
-    /// Its delay when the first of them came.
+    /// The lane's delay when the first of them came.
     delay_before: Duration,
     /// From when a terminal was last sent away, until the mean time of return.
     away: Range<Duration>,

@@ -114,7 +114,7 @@ pub(crate) enum AdminCommand {
     /// Records of holders that were set aside because they contradict themselves
     #[command(subcommand, visible_alias = "records")]
     Record(record::RecordCommand),
-    /// Report the statements of sites, sales and refusals, and paper sales that are over the ration or irregular
+    /// Report the statements of sites, sales and refusals, and sales that are over the ration or irregular
     #[command(subcommand)]
     Report(report::ReportCommand),
     /// Read the feed of sales, settlements and voids as JSON Lines, or turn it on or off

@@ -27,10 +27,10 @@ use crate::{
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ReportCommand {
-    /// Paper sales that exceeded the ration: where, when, by how much
+    /// Sales that exceeded the ration, on paper or under an exception: where, when, by how much
     #[command(after_help = EXIT_CODES_HELP)]
     OverQuota(over_quota::OverQuotaArgs),
-    /// Every paper sale that would have been denied online: where, what and why
+    /// Every recorded sale that would have been denied as an ordinary online request: where, what and why
     #[command(after_help = EXIT_CODES_HELP)]
     Irregular(irregular::IrregularArgs),
     /// Sales and refusals by day, region and kind of site

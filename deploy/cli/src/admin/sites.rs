@@ -20,7 +20,7 @@ pub(crate) enum SitesCommand {
     Import(import::ImportArgs),
     /// Deny every sale of a site
     Suspend(SiteArgs),
-    /// Close a site for good: it cannot sell, and the public no longer sees it. Its sales stay on record
+    /// Close a site: it cannot sell, and the public no longer sees it. Its sales stay on record, and `resume` opens it again
     Close(SiteArgs),
     /// Let a site sell that was suspended or closed
     Resume(SiteArgs),

@@ -2,7 +2,7 @@
 //!
 //! A citizen is an index into the run's population, never an ID. Times are microseconds on one monotonic clock, from
 //! the start of the run. A client that resends a request writes one record per call: all calls with one request id are
-//! attempts of one operation. `docs/internals/history-format.md` describes the file format.
+//! attempts of one operation. `tests/check/README.md` describes the file format.
 
 pub mod answers;
 pub(crate) mod read;

@@ -1,6 +1,6 @@
 //! Checks recorded calls and replies of a ration ledger's clients against its guarantees.
 //!
-//! * [`history`]: the records, and the format of `history.jsonl` (see `docs/internals/history-format.md`).
+//! * [`history`]: the records, and the format of `history.jsonl` (see `tests/check/README.md`).
 //! * [`rules`]: the rules in force during a run.
 //! * [`facts`]: what a cluster reports after the run: stock, counts, digests of replicas.
 //! * `model`: one citizen's account and the answers that it allows.

@@ -28,7 +28,7 @@ Exit codes:
   2  wrong usage
   6  a check failed
 
-The format of a history is described in docs/internals/history-format.md.";
+The format of a history is described in tests/check/README.md.";
 
 /// Checks the recorded calls and replies of a ration ledger's clients.
 #[derive(Debug, Parser)]

@@ -1,4 +1,4 @@
-//! The calls of a run under an extended program, and the answers to them. `docs/internals/history-format.md` describes the file.
+//! The calls of a run under an extended program, and the answers to them. `tests/check/README.md` describes the file.
 
 use jiff::civil::Date;
 use quorate_proto::ids::RequestId;

@@ -654,7 +654,7 @@ fn a_file_is_read_back_and_its_errors_name_the_line() {
 
 #[test]
 fn the_examples_of_both_formats_in_the_documentation_pass() {
-    let page = include_str!("../../../../docs/internals/history-format.md");
+    let page = include_str!("../../README.md");
     let examples = page
         .split("```jsonl\n")
         .skip(1)

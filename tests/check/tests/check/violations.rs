@@ -22,7 +22,7 @@ fn names_are_unique_and_documented() {
         assert_eq!(named, [&check]);
         let name = serde_json::to_value(check).unwrap();
         assert_eq!(name, check.name(), "in JSON");
-        let documented = include_str!("../../../../docs/internals/history-format.md");
+        let documented = include_str!("../../README.md");
         assert!(
             documented.contains(&format!("`{}`", check.name())),
             "{check:?}"

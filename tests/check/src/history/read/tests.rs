@@ -70,7 +70,7 @@ fn records_are_in_the_lines_of_line_of() {
 
 #[test]
 fn the_documented_example_is_valid() {
-    let doc = include_str!("../../../../../docs/internals/history-format.md");
+    let doc = include_str!("../../../README.md");
     let (_, rest) = doc.split_once("```jsonl\n").unwrap();
     let (example, _) = rest.split_once("```").unwrap();
     let history = read(example.as_bytes()).unwrap();

@@ -76,9 +76,8 @@ pub(crate) const USUAL_WAIT_MAX: Duration = Duration::from_millis(500);
 /// The longest pause. A counter has a customer about every minute, so pauses of a minute could keep only 43 % of the customers away, and
 /// the others would have to be rejected.
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(120);
-/// A pause lengthens the delays of its lane as up to so many rejections would, by its lag. A lane has fewer sales than it could have
-/// rejections.
-pub(crate) const PAUSE_WEIGHT_MAX: f64 = 4.0;
+/// A pause lengthens the delays of its lane as so many rejections would. A lane has fewer sales than it could have rejections.
+pub(crate) const PAUSE_WEIGHT: u32 = 4;
 /// A site is modest if the site of an average visit has so many times its visits. Equal sites rarely differ as much by chance.
 pub(crate) const MODEST_SITE_PART: u64 = 4;
 /// After this time, a visit counts half in that comparison.
@@ -90,8 +89,6 @@ pub(crate) const LATE_CALLS_PER_SERVED: u64 = 8;
 
 /// A call is late if it has waited this long to be read and admitted. Paced shards add about as much.
 pub(crate) const LATE_CALL_WAIT: Duration = Duration::from_millis(100);
-/// Every call counts as late while so many connections wait for their handshake.
-pub(crate) const LATE_HANDSHAKES: usize = 64;
 /// A lane must have lagged for this long before its first pause. After a mere stall of the gateway, it catches up sooner.
 pub(crate) const LASTING_LAG: Duration = Duration::from_secs(4);
 /// The same while other terminals of that lane are away, or have just returned.

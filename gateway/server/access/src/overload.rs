@@ -116,21 +116,21 @@ impl<T> Policy<T> {
         jitter: impl FnOnce() -> f64,
     ) -> Option<Duration> {
         let lag = self.pressure.lasting_lag(caller.lane(), now);
-        let lateness = lag.div_duration_f64(limits::LAG_BEFORE_PAUSE);
-        if caller.kind != Kind::Sale || lateness <= 1.0 || self.pressure.is_modest(caller) {
+        if caller.kind != Kind::Sale
+            || lag <= limits::LAG_BEFORE_PAUSE
+            || self.pressure.is_modest(caller)
+        {
             return None;
         }
         self.pressure.note_busy(now);
         if let Some(left) = self.terminals.delay_left(caller, now) {
             return Some(left);
         }
-        let may_grow = self.pressure.pauses_may_grow(caller.lane(), now);
-        let weight = if may_grow {
-            lateness.min(limits::PAUSE_WEIGHT_MAX)
+        let step = if self.pressure.pauses_may_grow(caller.lane(), now) {
+            limits::PAUSE_WEIGHT * self.pressure.spacing(caller, now)
         } else {
-            0.0
+            Duration::ZERO
         };
-        let step = self.pressure.spacing(caller, now).mul_f64(weight);
         let pause = self.send_away(caller, step, limits::PAUSE_MAX, now, jitter());
         self.terminals.send_away(caller, now + pause);
         // It will have slips when it returns, and its upload would be rejected.

@@ -52,15 +52,13 @@ pub struct ClusterFile {
 /// Longer than the restart of a machine, or a short repair.
 const REPLACE_SILENT_NODES_MINUTES: u32 = 30;
 
-/// Much longer than a split or a move delays calls, which is tens of milliseconds
-/// (`docs/internals/results/scaling.md`).
+/// Much longer than a split or a move delays calls, which is tens of milliseconds.
 const STEP_PAUSE_MS: u16 = 2000;
 
 /// A replica of this size is copied to another node in about half a minute.
 const SPLIT_ABOVE_MIB: u32 = 1024;
 
-/// Well below what one shard can record (`docs/internals/results/scaling.md`), so that it is split before it delays
-/// anybody.
+/// Well below what one shard can record, so that it is split before it delays anybody.
 const SPLIT_ABOVE_SALES_PER_SECOND: u32 = 5000;
 
 impl From<ClusterFile> for ClusterConfig {

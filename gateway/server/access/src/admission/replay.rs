@@ -61,6 +61,18 @@ fn with_clerks(mut crowd: Crowd) -> Crowd {
     crowd
 }
 
+/// The mean sales of three seeds, for a rule whose effect is about as large as the difference between two.
+fn mean_sales<const N: usize>(limit: Limit, measured: Range<u32>, crowds: &[Crowd; N]) -> f64 {
+    let runs = (1..=3).flat_map(|seed| {
+        let stage = Stage {
+            seed,
+            ..stage(limit, measured.clone())
+        };
+        stage.play(crowds.clone())
+    });
+    runs.map(|it| it.sales).sum::<f64>() / 3.0
+}
+
 fn is_served_well(seen: &Seen) -> bool {
     seen.checked >= 0.999 && seen.p99 <= 2 * SECOND
 }

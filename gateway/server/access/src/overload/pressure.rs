@@ -67,9 +67,7 @@ impl Pressure {
         if wait >= limits::USUAL_WAIT_MAX {
             self.note_busy(now);
         }
-        // The newest connections get the handshakes, and open ones go first, so a call is quick however many terminals wait.
-        let has_overtaken = reads.handshakes_waiting >= limits::LATE_HANDSHAKES;
-        self.update_batching(wait >= limits::LATE_CALL_WAIT || has_overtaken, now);
+        self.update_batching(wait >= limits::LATE_CALL_WAIT, now);
 
         // A gateway with idle time lets calls wait for permits, and then rejects them. Unlike pauses, that leaves no permit unused.
         let mut lag = caller.unread;

@@ -108,3 +108,12 @@ fn a_site_that_ignores_rejections_keeps_no_other_from_selling_or_logging_in() {
         "{other:?} {logins:?}"
     );
 }
+
+#[test]
+fn deferred_connections_are_read_beside_a_flood_that_cannot_be_deferred() {
+    let mut flood = Crowd::new(SiteType::MART, 1, 4000, 3.5);
+    let mut small = Crowd::new(SiteType::MART, 200, 200, 0.3);
+    (flood.software, small.software) = (&[Software::Plain], &[Software::Library]);
+    let [_, small] = stage(Limit::Gateways, 15..30).play([flood, small]);
+    assert!(small.checked >= 0.99, "{small:?}");
+}

@@ -3,8 +3,9 @@
 use super::{
     SECOND,
     cluster::Limit,
-    is_served_well, pharmacies, post_offices, seconds, stage,
+    is_served_well, mean_sales, pharmacies, post_offices, seconds, stage,
     stage::{Crowd, Start},
+    terminal::Software,
 };
 use crate::admission::Kind;
 
@@ -40,4 +41,12 @@ fn new_terminals_take_few_sales_from_an_overloaded_core() {
         is_served_well(&own) && own.sales + late.sales >= 0.74,
         "{own:?} {late:?}"
     );
+}
+
+#[test]
+fn tills_that_open_on_an_overloaded_core_do_not_spend_it_on_handshakes() {
+    let mut tills = opening(4000, 0.9);
+    tills.software = &[Software::Till];
+    let sales = mean_sales(Limit::Together, 15..45, &[pharmacies(0.4), tills]);
+    assert!(sales >= 0.71, "{sales}");
 }

@@ -3,8 +3,8 @@
 use super::{
     SECOND,
     cluster::Limit,
-    is_served_well, pharmacies, post_offices, stage,
-    stage::{Crowd, Stage, Start},
+    is_served_well, mean_sales, pharmacies, post_offices, stage,
+    stage::{Crowd, Start},
 };
 
 const TERMINALS: usize = 2000;
@@ -47,14 +47,15 @@ fn the_slips_of_an_overload_take_few_sales() {
 
 #[test]
 fn slips_leave_an_overloaded_core_to_sales() {
-    // The difference that they make is about as large as that between two seeds.
-    let sales = [1, 2, 3].map(|seed| {
-        let stage = Stage {
-            seed,
-            ..stage(Limit::Crowded, 15..45)
-        };
-        let [own, flood] = stage.play([pharmacies(0.4), post_offices(1600, 1.6)]);
-        own.sales + flood.sales
-    });
-    assert!(sales.iter().sum::<f64>() / 3.0 >= 0.95, "{sales:?}");
+    let crowds = [pharmacies(0.4), post_offices(1600, 1.6)];
+    let sales = mean_sales(Limit::Crowded, 15..45, &crowds);
+    assert!(sales >= 0.95, "{sales}");
+}
+
+#[test]
+fn the_uploads_of_very_many_terminals_hardly_slow_customers() {
+    let mut returning = post_offices(6000, 0.4);
+    returning.start = Start::AfterOutage(20);
+    let [_, seen] = stage(Limit::Nodes, 15..50).play([pharmacies(0.3), returning]);
+    assert!(seen.checked >= 0.999 && seen.p99 <= SECOND, "{seen:?}");
 }

@@ -106,3 +106,11 @@ fn calls_that_cannot_end_in_time_take_no_permits() {
     let [_, others] = stage(Limit::Nodes, 15..30).play([hasty, post_offices(1000, 1.0)]);
     assert!(others.sales >= 0.68, "{others:?}");
 }
+
+#[test]
+fn servers_with_many_counters_sell_in_a_mild_overload_of_a_shared_core() {
+    let mut crowd = Crowd::new(SiteType::MART, 100, 100, 1.3);
+    crowd.software = &[Software::Library];
+    let [seen] = stage(Limit::Crowded, 20..35).play([crowd]);
+    assert!(seen.sales >= 0.78, "{seen:?}");
+}

@@ -119,9 +119,6 @@ pub(crate) const LANE_HALF_LIFE: Duration = Duration::from_millis(500);
 pub(crate) const CALLS_PER_REJECTION: u64 = 12;
 /// The rate of answers is that of the best among so many seconds with answers.
 pub(crate) const ANSWER_RATE_SECONDS: usize = 5;
-/// A rejection during a terminal's delay lengthens it as so many other rejected terminals would. With less, a few busy terminals keep a
-/// gateway rejecting; with more, they leave it idle.
-pub(crate) const REPEATED_REJECTION_WEIGHT: u32 = 2;
 
 /// While a lane sends no terminal away, its next delay halves in this time. A lasting overload has such gaps of a few seconds.
 pub(crate) const DELAY_HALF_LIFE: Duration = Duration::from_secs(5);

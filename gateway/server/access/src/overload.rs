@@ -92,13 +92,12 @@ impl<T> Policy<T> {
 
     /// Notes that a call got no permit. `jitter` is random, from 0 to 1: terminals that were rejected together must not return together.
     pub(crate) fn reject(&mut self, caller: Caller, now: Duration, jitter: f64) -> Rejection {
-        let spacing = self.pressure.spacing(caller, now);
         let left = self.terminals.delay_left(caller, now);
-        let delay = match left {
-            None => self.send_away(caller, spacing, limits::RETRY_AFTER_MAX, now, jitter),
-            // This terminal ignores delays or has many calls at once, which must not lengthen the delays of the others.
-            Some(left) => left + limits::REPEATED_REJECTION_WEIGHT * spacing,
-        };
+        // A terminal that ignores delays, or has many calls at once, must lengthen neither its own delay nor those of the others.
+        let delay = left.unwrap_or_else(|| {
+            let spacing = self.pressure.spacing(caller, now);
+            self.send_away(caller, spacing, limits::RETRY_AFTER_MAX, now, jitter)
+        });
         let delay = delay.min(limits::RETRY_AFTER_MAX);
         self.pressure.note_busy(now);
         self.terminals.send_away(caller, now + delay);

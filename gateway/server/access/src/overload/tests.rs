@@ -225,7 +225,7 @@ fn a_terminal_that_returns_early_is_served_only_while_nobody_waits() {
     ));
     let second = it.policy.reject(early, NOW, 0.0);
     assert!(second.is_repeated && !first.is_repeated);
-    assert!(second.delay > first.delay);
+    assert_eq!(second.delay, first.delay);
     let in_time = it
         .policy
         .arrive(early, reads(second.delay), second.delay, || 'c');
@@ -258,7 +258,7 @@ fn a_late_sale_gets_a_pause_which_counts_as_a_delay() {
     let early = policy.arrive(late(Kind::Check), reads(later), later, || ());
     assert!(matches!(early, Decision::Reject));
     let rejection = policy.reject(late(Kind::Check), later, 0.0);
-    assert!(rejection.is_repeated && rejection.delay > pause / 2);
+    assert!(rejection.is_repeated && now + pause == later + rejection.delay);
 }
 
 #[test]

@@ -42,7 +42,7 @@ fn slips_hardly_slow_the_customers_of_small_nodes() {
 #[test]
 fn the_slips_of_an_overload_take_few_sales() {
     let [seen] = stage(Limit::Gateways, 15..45).play([post_offices(TERMINALS, 1.15)]);
-    assert!(seen.sales >= 0.88, "{seen:?}");
+    assert!(seen.sales >= 0.92, "{seen:?}");
 }
 
 #[test]

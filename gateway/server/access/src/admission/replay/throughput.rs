@@ -3,21 +3,31 @@
 use quorate_proto::ids::SiteType;
 
 use super::{
-    SECOND, cluster::Limit, is_served_well, pharmacies, post_offices, stage, stage::Crowd,
+    SECOND,
+    cluster::Limit,
+    is_served_well, pharmacies, post_offices, stage,
+    stage::{Crowd, Stage},
     terminal::Software,
 };
 use crate::admission::Kind;
 
+/// As in `make morning-curves`, the sales are the median of three runs.
 fn sales_stay_level(limit: Limit) {
     for (load, least) in [(2.0, 0.9), (5.0, 0.8)] {
-        let [own, flood] =
-            stage(limit, 15..35).play([pharmacies(0.4), post_offices(1600, load - 0.4)]);
-        let run = format!("at {load}: {own:?} {flood:?}");
-        assert!(
-            own.sales + flood.sales >= least && is_served_well(&own),
-            "{run}"
-        );
-        assert!(flood.connections <= 1.2, "{run}");
+        let mut sales = [1, 2, 3].map(|seed| {
+            let stage = Stage {
+                seed,
+                ..stage(limit, 15..35)
+            };
+            let [own, flood] = stage.play([pharmacies(0.4), post_offices(1600, load - 0.4)]);
+            assert!(
+                is_served_well(&own) && flood.connections <= 1.2,
+                "seed {seed} at {load}: {own:?} {flood:?}"
+            );
+            own.sales + flood.sales
+        });
+        sales.sort_by(f64::total_cmp);
+        assert!(sales[1] >= least, "at {load}: {sales:?}");
     }
 }
 
@@ -80,13 +90,18 @@ fn a_sudden_crowd_of_tills_sells_a_little_although_not_all_can_be_read() {
 
 #[test]
 fn a_few_busy_terminals_that_obey_their_delays_keep_the_cluster_busy() {
-    for (terminals, load, least) in [(32, 3.0, 0.92), (128, 3.0, 0.75), (128, 10.0, 0.45)] {
+    for (limit, terminals, load, least) in [
+        (Limit::Nodes, 16, 8.0, 0.92),
+        (Limit::Together, 32, 3.0, 0.92),
+        (Limit::Together, 128, 3.0, 0.75),
+        (Limit::Together, 128, 10.0, 0.55),
+    ] {
         let mut crowd = Crowd::new(SiteType::MART, terminals, terminals, load);
         (crowd.calls, crowd.time_limit) = (&[Kind::Sale], 2 * SECOND);
         crowd.software = &[Software::Library];
-        let [seen] = stage(Limit::Together, 20..40).play([crowd]);
+        let [seen] = stage(limit, 20..40).play([crowd]);
         // Without checks, the cluster has twice its capacity. Such terminals have sent many calls before the first is rejected, so the
-        // higher load misses the aim of 0.8. Its bound only guards against a collapse.
+        // highest load misses the aim of 0.8. Its bound only guards against a collapse.
         assert!(seen.sales >= 2.0 * least, "at {load}: {seen:?}");
     }
 }

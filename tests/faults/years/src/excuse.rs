@@ -30,7 +30,7 @@ const PERCENTS_MAX: &[(Check, Excuse, f64)] = &[
     (Check::Unsettled, Excuse::RepairedList, 11.0),
     (Check::Feed, Excuse::UnknownFlag, 1.5),
     (Check::Feed, Excuse::BeforeGap, 22.0),
-    (Check::KeptTooLong, Excuse::UntrustedClock, 42.0),
+    (Check::KeptTooLong, Excuse::UntrustedClock, 17.0),
 ];
 
 /// The same for the time before the upgrade, in which some seeds begin. It concerns all checks alike.

@@ -15,6 +15,7 @@ mod imports;
 mod nights;
 mod policy;
 mod portal;
+mod probation;
 mod register;
 mod repair;
 mod restore;
@@ -61,8 +62,8 @@ pub(crate) struct World {
     imports: BTreeMap<usize, Vec<imports::Numbered>>,
     /// Set while a shard's writes are going to be lost.
     loss: Option<repair::Loss>,
-    /// From this instant on, every shard trusts its clock, and erases on time.
-    on_time_from_ms: i64,
+    /// Once they are over, every shard trusts its clock, and erases on time.
+    probations: probation::Probations,
     /// The daily counts of days up to this instant have lost or gained sales.
     counts_known_from_ms: i64,
     /// Sales that a repair has lost and that only their sites know, each with the time of the repair.
@@ -108,7 +109,7 @@ impl World {
             files: BTreeMap::new(),
             imports: BTreeMap::new(),
             loss: None,
-            on_time_from_ms: now_ms + housekeeping::PROBATION_MS,
+            probations: probation::Probations::OF_NEW_SHARDS,
             counts_known_from_ms: 0,
             orphans: BTreeMap::new(),
             removals: Vec::new(),

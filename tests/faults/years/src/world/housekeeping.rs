@@ -22,9 +22,6 @@ use crate::{
     translate::{self, program_id},
 };
 
-/// How long a shard may take to trust its clock, with waits of up to ten days between its sweeps.
-pub(super) const PROBATION_MS: i64 = 40 * DAY_MS;
-
 const SHARDS_MAX: usize = 6;
 
 impl World {
@@ -65,6 +62,9 @@ impl World {
             .iter_mut()
             .for_each(|it| it.grow_older(at_ms + DAY_MS, is_early));
         self.erasing(|world| world.cluster.sweep(steps_max))?;
+        if steps_max > 0 {
+            self.probations.note_sweep(at_ms);
+        }
         self.pay()
     }
 

@@ -64,7 +64,7 @@ impl World {
             self.upload_list(program, since_ms)?;
         }
         // Nothing that an undo leaves behind may keep a record or a lapsed row from being erased.
-        if self.now_ms() > self.on_time_from_ms {
+        if self.probations.are_over() {
             return self.audit();
         }
         Ok(())

@@ -14,7 +14,7 @@ use quorate_proto::{
 };
 use rand::seq::IndexedRandom as _;
 
-use super::{SITES, World, housekeeping::PROBATION_MS};
+use super::{SITES, World, probation::Probations};
 use crate::{
     cluster::{Rows, Who, failed, write},
     excuse::Excuse,
@@ -128,7 +128,11 @@ impl World {
         self.statements
             .note_loss(self.model.zone.day(loss.began_ms));
         self.resume_feed_after_repair()?;
-        self.on_time_from_ms = now_ms + PROBATION_MS;
+        self.probations.restart(if in_place {
+            Probations::OF_STALE_REPLICA
+        } else {
+            Probations::OF_NEW_SHARDS
+        });
         for program in &loss.changed_programs {
             self.model.programs[*program]
                 .unknown_spans

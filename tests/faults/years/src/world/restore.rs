@@ -3,7 +3,7 @@
 
 use rand::RngExt as _;
 
-use super::{SITES, World, housekeeping::PROBATION_MS};
+use super::{SITES, World, probation::Probations};
 use crate::{failure::Checked, model::DAY_MS};
 
 impl World {
@@ -15,7 +15,7 @@ impl World {
         if !self.expects_seventh() {
             self.forgive_hidden_gap();
         }
-        self.on_time_from_ms = self.now_ms() + PROBATION_MS;
+        self.probations = Probations::OF_NEW_SHARDS;
         self.recounting(|world| {
             world.cluster = world.cluster.restored(world.random.random_range(1..=4))?;
             world.send_zone_rules()

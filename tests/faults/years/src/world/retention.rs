@@ -25,7 +25,7 @@ const SLACK_MS: i64 = 3 * DAY_MS;
 impl World {
     pub(super) fn compare_retention(&mut self) -> Checked {
         let stored = self.stored_requests();
-        let is_on_time = self.now_ms() > self.on_time_from_ms;
+        let is_on_time = self.probations.are_over();
         for (program, model) in self.model.programs.clone().iter().enumerate() {
             let removed_ms = self
                 .removals

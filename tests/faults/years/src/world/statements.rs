@@ -123,7 +123,7 @@ impl World {
         let overdue = rows
             .filter_map(|key| keys::day_of_totals(key))
             .find(|day| *day < due);
-        let is_on_time = self.now_ms() > self.on_time_from_ms;
+        let is_on_time = self.probations.are_over();
         self.expect(
             Check::KeptTooLong,
             "totals of a day",

@@ -73,7 +73,14 @@ impl Portal {
         cli.run(0, &["admin", "program", "apply", &file, "--now"])?;
         let allow = "admin portal allow registration --program pass --classes car,van";
         cli.run(0, &Vec::from_iter(allow.split(' ')))?;
+        Self::connect(cluster).await
+    }
 
+    /// Connects with the certificate of the system `registration`.
+    ///
+    /// # Errors
+    /// The first gateway cannot be reached.
+    pub async fn connect(cluster: &Cluster) -> Result<Self> {
         let context = Context::read(cluster.integration(IntegrationRole::Registration)?)?;
         let tls = TlsClient::new(&context.operator()?, &cluster.env)?;
         let (gateway, options) = (&context.value.gateways[0], ChannelOptions::default());
@@ -167,7 +174,10 @@ impl Portal {
     }
 
     /// Repeats a call as the contract says.
-    async fn repeat(
+    ///
+    /// # Errors
+    /// See [`Self::register`].
+    pub async fn repeat(
         &self,
         call: impl AsyncFn(
             RegistrationClient<Channel>,

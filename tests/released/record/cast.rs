@@ -196,6 +196,9 @@ pub(crate) struct Issued {
     /// Both are those of [`Vehicle::WithNewCard`].
     pub(crate) blocked_card: String,
     pub(crate) card: String,
+    /// Both are cards of [`Household::Registered`].
+    pub(crate) lost_at_portal: String,
+    pub(crate) from_portal: String,
 }
 
 /// A holder of the program `fuel`, named by what happens to it. Displays as a plate, with the program.
@@ -303,6 +306,45 @@ pub(crate) fn grant(number: u8) -> String {
     let (holder, request) = (Vehicle::Helped, Vehicle::Helped.request(number));
     format!("admin grant {holder} --line petrol=5 --reason theft --case 19 --request-id {request}")
 }
+
+/// A holder of the program `rice`, named by what happens to it. Displays as the number of its book, with the program.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Household {
+    /// Must buy at the post office, and has a slip from elsewhere.
+    Tied,
+    /// Has a next permit, with a larger ration and an own site.
+    Growing,
+    /// Has registered at a portal, and replaced its card there.
+    Registered,
+}
+
+impl Household {
+    pub(crate) const ALL: [Self; 3] = [Self::Tied, Self::Growing, Self::Registered];
+
+    pub(crate) fn book(self) -> String {
+        format!("1000000{}", self as u8)
+    }
+
+    /// `sell`, as the request with this number.
+    pub(crate) fn buys(self, kilograms: u32, number: u8) -> String {
+        self.shows(&self.book(), kilograms, number)
+    }
+
+    /// The same with a card, or another text in place of the ID.
+    pub(crate) fn shows(self, text: &str, kilograms: u32, number: u8) -> String {
+        let request = request(0xc0 + self as u8, number);
+        format!("sell {text} --program rice --qty {kilograms} --request-id {request}")
+    }
+}
+
+impl fmt::Display for Household {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} --program rice", self.book())
+    }
+}
+
+pub(crate) const IMPORT_HOUSEHOLDS: &str =
+    "admin register import $DIR/terminals/households.csv --program rice --dated 2020-06-02";
 
 /// The terminal at the pharmacy that reads vouchers.
 pub(crate) const VOUCHER_DESK: &str = "voucher-desk";

@@ -1,6 +1,7 @@
 //! What happens to a cluster until its files become a fixture. Only the released program acts, through its commands, its
 //! till and its Python package.
 
+mod eighth;
 mod seventh;
 mod sixth;
 
@@ -79,6 +80,7 @@ impl History {
         let [blocked_card, card] = self.at_fifth_version().await?;
         self.at_sixth_version().await?;
         self.at_seventh_version().await?;
+        let [lost_at_portal, from_portal] = self.at_eighth_version().await?;
         self.run(PYTHON, OK, "fill").await?;
         browser::run(&self.scene, "released/record.mjs")?;
         self.administer().await?;
@@ -93,6 +95,8 @@ impl History {
             unused_voucher,
             blocked_card,
             card,
+            lost_at_portal,
+            from_portal,
         })
     }
 

@@ -2,7 +2,7 @@
 
 use quorate_released::scene::{FEED_READER, OPERATOR, PUBLIC, Setup};
 
-use crate::cast::{Person::*, Vehicle::*, *};
+use crate::cast::{Household::*, Person::*, Vehicle::*, *};
 
 /// The customers of `tests/clients/web/released/scene.mjs`, but for the one who buys during the test.
 const TILL_CUSTOMERS: std::ops::RangeInclusive<u32> = 1..=8;
@@ -118,6 +118,9 @@ impl List {
         self.shows = "operations and proposed changes are kept";
         self.ask(OPERATOR, OK, "admin operations list");
         self.ask(OPERATOR, OK, "admin program changes");
+        self.shows = "the placement goal and the permission of a portal are kept";
+        self.ask(OPERATOR, OK, "admin placement");
+        self.ask(OPERATOR, OK, "admin portal list");
         self.shows = "a session keeps its place";
         self.ask(SECOND_POST, REFUSED, "stock show");
         self.shows = "a reader of the feed goes on at its cursor";
@@ -158,6 +161,7 @@ impl List {
         self.register();
         self.covered_import();
         self.help_desk();
+        self.households(issued);
     }
 
     fn contents(&mut self, issued: &Issued) {
@@ -170,6 +174,7 @@ impl List {
         self.register();
         self.covered_import();
         self.help_desk();
+        self.households(issued);
         self.open_sale();
         self.pump();
     }
@@ -340,6 +345,24 @@ impl List {
         self.shows = "the guards of the help desk are kept, and its budget stays used up";
         self.ask(OPERATOR, OK, "admin help-desk guards");
         self.ask(OPERATOR, REFUSED, grant(5));
+    }
+
+    fn households(&mut self, issued: &Issued) {
+        self.shows = "own sites, next permits and the rows of a portal are kept";
+        self.ask(OPERATOR, OK, "admin program show rice");
+        for household in Household::ALL {
+            self.ask(OPERATOR, OK, format!("admin register show {household}"));
+            self.ask(OPERATOR, OK, format!("admin history {household}"));
+        }
+        self.ask(OPERATOR, OK, format!("{IMPORT_HOUSEHOLDS} --dry-run"));
+        self.shows = "a holder must still buy at their own site";
+        self.ask(PHARMACY, DENIED, Tied.buys(1, 4));
+        self.ask(POST, OK, Tied.buys(1, 5));
+        self.shows = "a next permit does not apply yet";
+        self.ask(POST, DENIED, Growing.buys(1, 2));
+        self.shows = "a card that a portal has replaced stays blocked";
+        self.ask(POST, DENIED, Registered.shows(&issued.lost_at_portal, 1, 1));
+        self.ask(POST, OK, Registered.shows(&issued.from_portal, 1, 2));
     }
 
     fn open_sale(&mut self) {

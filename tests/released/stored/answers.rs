@@ -271,6 +271,39 @@ async fn i_disks_notice_an_older_ca_file() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn j_disks_after_a_clean_stop() -> anyhow::Result<()> {
+    check("j", "stopped.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn j_disks_after_a_crash() -> anyhow::Result<()> {
+    check("j", "crashed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn j_backup_in_a_new_cluster() -> anyhow::Result<()> {
+    check("j", "restored.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn j_archive_in_a_new_cluster() -> anyhow::Result<()> {
+    check("j", "replayed.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn j_journal_of_the_python_package() -> anyhow::Result<()> {
+    check("j", "python.jsonl", |_| Ok(())).await
+}
+
+#[tokio::test]
+async fn j_till_in_a_browser() -> anyhow::Result<()> {
+    check("j", "till.jsonl", |scene| {
+        browser::run(scene, browser::PUMP_TEST)
+    })
+    .await
+}
+
+#[tokio::test]
 async fn lost_slips_are_noticed() -> anyhow::Result<()> {
     let (mut transcript, scene) = open("b", "stopped.jsonl").await?;
     let exchanges = &mut transcript.exchanges;

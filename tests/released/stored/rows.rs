@@ -63,11 +63,11 @@ fn h_has_every_kind_of_state() -> anyhow::Result<()> {
 }
 
 #[test]
-fn i_has_every_kind_of_state() -> anyhow::Result<()> {
+fn i_and_j_have_every_kind_of_state() -> anyhow::Result<()> {
     use StateKind::*;
 
     for archive in ["stopped.tar.gz", "crashed.tar.gz"] {
-        for disk in disks("i", archive)? {
+        for disk in disks("i", archive)?.into_iter().chain(disks("j", archive)?) {
             let state = kinds(&disk.state, StateKind::of)?;
             // Two kinds are absent for the same reasons as in `h`.
             ensure_kinds!(state, present: [
@@ -102,7 +102,7 @@ fn has_every_kind(disk: &Disk) -> anyhow::Result<()> {
 
 #[test]
 fn the_releases_have_acknowledged_sales_only_in_their_logs() -> anyhow::Result<()> {
-    ["b", "g", "h", "i"]
+    ["b", "g", "h", "i", "j"]
         .into_iter()
         .try_for_each(has_sales_only_in_its_logs)
 }
@@ -130,7 +130,7 @@ fn has_sales_only_in_its_logs(release: &str) -> anyhow::Result<()> {
 /// Otherwise the answers would depend on which node wins the first election.
 #[test]
 fn the_releases_crashed_with_every_log_entry_on_a_majority() -> anyhow::Result<()> {
-    ["b", "g", "h", "i"]
+    ["b", "g", "h", "i", "j"]
         .into_iter()
         .try_for_each(has_every_entry_on_a_majority)
 }

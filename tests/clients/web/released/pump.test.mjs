@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { launch, quorate, until } from "../browser.mjs";
 import { openReleased, released, upgrade } from "./opened.mjs";
-import { authorise, choose, customers, handOver, plates, reconnect, shown } from "./scene.mjs";
+import { authorise, choose, customers, handOver, plates, reconnect, shiftsShown, shown } from "./scene.mjs";
 
 const browser = await launch();
 after(() => browser.close());
@@ -19,6 +19,8 @@ test("today's page settles the open grant of the release, and hands in its slips
   const { line, page } = await openReleased(browser);
   await upgrade(page, line);
   assert.deepEqual(await shown(page), released.shown);
+  // Tills have shifts from format 5 on.
+  if (released.shifts) assert.deepEqual(await shiftsShown(page), released.shifts);
   assert.deepEqual([litres(plates.granted), litres(plates.onSlip)], [["15"], []]);
 
   await choose(page, "Petrol");

@@ -12,6 +12,7 @@ import {
   openPage,
   plates,
   reconnect,
+  shiftsShown,
   shown,
   slipsFile,
   startLine,
@@ -61,6 +62,13 @@ async function recordStorage() {
   await sell(page, customers.undone);
   await undoLast(page);
   await reconnect(page, line);
+  await page.keyboard.press("Shift+F9");
+  // The till ignores a button that has only just appeared.
+  await until(async () => {
+    await page.locator(".closes").dispatchEvent("click");
+    return page.evaluate(async () => Boolean((await import("/store.js")).till.value.task?.isClosed));
+  }, "the shift was not closed");
+  await page.keyboard.press("Escape");
 
   line.isUp = false;
   await sell(page, customers.settled, "paper");
@@ -87,7 +95,8 @@ async function recordStorage() {
   const keys = await page.evaluate(() => globalThis.keptKeys);
   await Promise.all([page.waitForEvent("load"), page.locator("footer > button").click()]);
   await page.evaluate((keys) => Object.assign(globalThis.keptKeys, keys), keys);
-  const till = { shown: await shown(page), storage: await page.evaluate(readStorage), files: await filesOf(page) };
+  const onScreen = { shown: await shown(page), shifts: await shiftsShown(page) };
+  const till = { ...onScreen, storage: await page.evaluate(readStorage), files: await filesOf(page) };
   mkdirSync(dirname(tillFile));
   writeFileSync(tillFile, JSON.stringify(till));
 }

@@ -103,6 +103,15 @@ export async function handOver(page, litres) {
   await page.locator(".settle").waitFor({ state: "detached" });
 }
 
+/** The numbers in the report of the open shift, and in that of the closed one. */
+export async function shiftsShown(page) {
+  await page.keyboard.press("Shift+F9");
+  await page.locator(".shift").first().waitFor();
+  const reports = await page.locator(".shift").allInnerTexts();
+  await page.keyboard.press("Escape");
+  return reports.map((text) => text.match(/\d+/g));
+}
+
 /** What a till without a connection shows of its storage, without the words around it. */
 export async function shown(page) {
   await page.locator(".state.paper").waitFor();

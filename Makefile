@@ -26,7 +26,7 @@ $(if $(filter yes no,$(PGO)),,$(error PGO must be yes or no))
 BINARY = $(or $(PROGRAM),$(if $(filter yes,$(PGO)),$(OPTIMISED_DIR)/quorate,$(QUORATE)))
 BUILD_BINARY = $(if $(PROGRAM),,$(if $(filter yes,$(PGO)),optimised,build))
 
-RESULTS := docs/internals/results
+REPORTS := $(CURDIR)/dist/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
 .PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning morning-curves chaos chaos-mutants chaos-clean build deps clean-demo
@@ -163,30 +163,30 @@ test-browsers: $(if $(PROGRAM),,build) ## run the till's main path in Debian's F
 
 ##@ Measure
 
-bench: build ## run the benchmarks; writes docs/internals/results/
+.PHONY: measure
+# The optimised binary differs from build to build, and an interrupted run continues only with the same one.
+measure: deps ## as root: measure all that the manual publishes, and write its pages; resumable, 90 minutes; MEASURE_FLAGS=--help
+	@test -x $(or $(PROGRAM),$(OPTIMISED_DIR)/quorate) $(if $(PROGRAM),,|| $(MAKE) --no-print-directory optimised)
+	@exec python3 -B tests/load/measure/main.py $(or $(PROGRAM),$(OPTIMISED_DIR)/quorate) $(MEASURE_FLAGS)
+
+bench: build ## run the benchmarks at their full size, and compare them with our aims; like the targets below, it writes dist/results/
 	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
 	@cargo bench --locked --profile release --workspace --bench growth
-	@cargo bench --locked --profile release --workspace --bench history
 	@cargo bench --locked --profile release --workspace --bench lockout
 	@cargo bench --locked --profile release --workspace --bench population
 	@cargo bench --locked --profile release --workspace --bench recovery -- sizes
 	@cargo bench --locked --profile release --workspace --bench recovery -- archiver
 	@cargo bench --locked --profile release --workspace --bench register
-	@cargo bench --locked --profile release --workspace --bench replicas
 	@cargo bench --locked --profile release --workspace --bench scaling
 	@cargo bench --locked --profile release --workspace --bench sites
 	@cargo bench --locked --profile release --workspace --bench statements
 	@cargo bench --locked --profile release --workspace --bench terminals
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(RESULTS) && tests/load/bench/stamp.sh $(RESULTS)/pages.md
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(REPORTS) && tests/load/bench/stamp.sh $(REPORTS)/pages.md
 
 bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
 	@cargo bench --locked --profile release --workspace --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
-
-.PHONY: bench-history
-bench-history: build ## measure the cost of a sale and of a denial by the holder's history
-	@cargo bench --locked --profile release --workspace --bench history
 
 bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
 	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
@@ -212,7 +212,7 @@ endif
 	@exec $(CARGO_TARGET_DIR)/peers/release/quorate-peers --program $(abspath $(BINARY)) \
 		$(if $(PROGRAM),,--counted-program $(QUORATE)-counted) $(PEERS_FLAGS)
 
-storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission; writes docs/internals/results/
+storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
 	@control=$(if $(CONTROL),$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
 		$${control:+--control $$control} $(STORM_FLAGS)
@@ -313,8 +313,8 @@ test-released-clients: deps ## run the binaries of the releases as clients of to
 		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
 			-- commands_keep listeners_keep || exit; done
 
-fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=i
-	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=i))
+fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=k
+	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=k))
 	@cargo build --release --locked --workspace --bin quorate-record
 	@program=$$(tests/released/build.sh $(COMMIT)) && sources=$$(mktemp -d) && trap 'rm -rf "$$sources"' EXIT \
 		&& git archive $(COMMIT) gateway/python proto/quorate | tar -xf - -C "$$sources" \

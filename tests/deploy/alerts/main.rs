@@ -57,7 +57,7 @@ struct Options {
     faults: Vec<String>,
 
     /// The page of results
-    #[arg(long, default_value = "docs/internals/results/alerts.md")]
+    #[arg(long, default_value = "dist/results/alerts.md")]
     report: PathBuf,
 }
 
@@ -92,6 +92,7 @@ fn run(options: &Options) -> anyhow::Result<()> {
     let rows = rows?;
     println!("\n{}", report::table(&rows));
     if options.faults.is_empty() {
+        options.report.parent().map_or(Ok(()), fs::create_dir_all)?;
         quorate_harness::results::write_page(&options.report, &report::page(&rows)?)?;
     }
     Ok(())

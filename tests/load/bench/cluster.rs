@@ -2,7 +2,7 @@
 //!
 //! The history of each load is checked, because the figures of an incorrect cluster are worthless. Nodes, gateway and load
 //! share the machine's cores. Each figure is the median of several rounds, because single runs vary. The report is printed
-//! and written to `docs/internals/results/` as Markdown and JSON.
+//! and written to `dist/results/` as Markdown and JSON.
 
 #[path = "cluster/failover.rs"]
 mod failover;
@@ -27,8 +27,6 @@ use quorate_proto::program::Program;
 
 use judge::Judge;
 use report::Report;
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// Measure a cluster on this machine.
 #[derive(Parser, Debug)]
@@ -55,29 +53,33 @@ struct Options {
 
 fn main() {
     let options = Options::parse();
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let machine = machine::describe();
-        println!("{machine}");
-        let scheme = Scheme::install(cluster, options.scheme.as_ref()).await?;
-        let mut judge = Judge::new(cluster, &scheme);
-        judge.play_first(cluster)?;
-        let loads = throughput::measure(cluster, &options, &mut judge).await?;
-        let failovers = failover::measure(cluster, &scheme, options.rounds).await?;
-        let freshness = freshness::measure(cluster, options.seconds.max(10), &mut judge).await?;
-        let filled = throughput::fill(cluster, &scheme, options.citizens).await?;
-        let report = Report {
-            machine,
-            program: options.scheme.as_ref().map(|it| it.id().to_string()),
-            rounds: options.rounds,
-            seconds: options.seconds,
-            loads,
-            failovers,
-            freshness,
-            filled,
-            judged_calls: judge.calls,
-        };
-        options
-            .output
-            .write("cluster", &report.to_markdown(), &report)
-    });
+    with_cluster(
+        ClusterOptions::new(&options.output.program),
+        async |cluster| {
+            let machine = machine::describe();
+            println!("{machine}");
+            let scheme = Scheme::install(cluster, options.scheme.as_ref()).await?;
+            let mut judge = Judge::new(cluster, &scheme);
+            judge.play_first(cluster)?;
+            let loads = throughput::measure(cluster, &options, &mut judge).await?;
+            let failovers = failover::measure(cluster, &scheme, options.rounds).await?;
+            let freshness =
+                freshness::measure(cluster, options.seconds.max(10), &mut judge).await?;
+            let filled = throughput::fill(cluster, &scheme, options.citizens).await?;
+            let report = Report {
+                machine,
+                program: options.scheme.as_ref().map(|it| it.id().to_string()),
+                rounds: options.rounds,
+                seconds: options.seconds,
+                loads,
+                failovers,
+                freshness,
+                filled,
+                judged_calls: judge.calls,
+            };
+            options
+                .output
+                .write("cluster", &report.to_markdown(), &report)
+        },
+    );
 }

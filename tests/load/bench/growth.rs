@@ -54,10 +54,6 @@ struct Options {
     #[arg(long, default_value_t = 10)]
     seconds: u64,
 
-    /// The binary to measure
-    #[arg(long, default_value = env!("CARGO_BIN_EXE_quorate"))]
-    program: String,
-
     #[command(flatten)]
     output: output::Output,
 }
@@ -142,7 +138,7 @@ impl Options {
             nodes,
             shards,
             serves_metrics: true,
-            ..ClusterOptions::new(&self.program)
+            ..ClusterOptions::new(&self.output.program)
         }
     }
 }

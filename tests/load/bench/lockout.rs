@@ -19,8 +19,6 @@ use quorate_proto::{
 };
 use serde::Serialize;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
-
 /// The guarantee.
 const LOCKED_OUT_MS_MAX: u128 = 5_000;
 
@@ -50,22 +48,25 @@ struct Report {
 
 fn main() {
     let options = Options::parse();
-    with_cluster(ClusterOptions::new(PROGRAM).gateways(2), async |cluster| {
-        let mut times = Vec::new();
-        for number in 0..options.devices {
-            times.push(time_to_lock_out(cluster, number).await?.as_millis());
-        }
-        times.sort_unstable();
-        let report = Report {
-            machine: machine::describe(),
-            devices: options.devices,
-            median_ms: times[times.len() / 2],
-            longest_ms: times[times.len() - 1],
-        };
-        options
-            .output
-            .write("lockout", &report.to_markdown(), &report)
-    });
+    with_cluster(
+        ClusterOptions::new(&options.output.program).gateways(2),
+        async |cluster| {
+            let mut times = Vec::new();
+            for number in 0..options.devices {
+                times.push(time_to_lock_out(cluster, number).await?.as_millis());
+            }
+            times.sort_unstable();
+            let report = Report {
+                machine: machine::describe(),
+                devices: options.devices,
+                median_ms: times[times.len() / 2],
+                longest_ms: times[times.len() - 1],
+            };
+            options
+                .output
+                .write("lockout", &report.to_markdown(), &report)
+        },
+    );
 }
 
 /// Enrols a new device, and revokes it.

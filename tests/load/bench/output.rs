@@ -1,4 +1,4 @@
-//! Where a benchmark's report goes.
+//! What every benchmark is told: which binary it measures, and where its report goes.
 
 use std::{fs, path::PathBuf};
 
@@ -7,8 +7,12 @@ use serde::Serialize;
 
 #[derive(Args, Debug)]
 pub(crate) struct Output {
+    /// The binary to measure
+    #[arg(long, value_name = "FILE", default_value = env!("CARGO_BIN_EXE_quorate"))]
+    pub(crate) program: String,
+
     /// Where the report is written
-    #[arg(long, default_value = "docs/internals/results")]
+    #[arg(long, default_value = "dist/results")]
     pub(crate) report_dir: PathBuf,
 
     /// Passed by `cargo bench`; ignored
@@ -17,7 +21,7 @@ pub(crate) struct Output {
 }
 
 impl Output {
-    /// Prints a report, and writes its page to `<name>.md` and its raw data, which git ignores, to `<name>.json`.
+    /// Prints a report, and writes its page to `<name>.md` and its raw data to `<name>.json`.
     pub(crate) fn write(
         &self,
         name: &str,
@@ -27,8 +31,9 @@ impl Output {
         println!("\n{markdown}");
         fs::create_dir_all(&self.report_dir)?;
         let path = self.report_dir.join(name);
-        let page =
-            format!("{markdown}\nWritten by `make bench`; see [the method](../benchmarks.md).\n");
+        let page = format!(
+            "{markdown}\nWritten by `make bench`; `docs/internals/benchmarks.md` describes the method.\n"
+        );
         quorate_harness::results::write_page(&path.with_extension("md"), &page)?;
         let json = serde_json::to_string_pretty(report)?;
         fs::write(path.with_extension("json"), json + "\n")?;

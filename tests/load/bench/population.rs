@@ -6,7 +6,7 @@
 //!
 //! With `--compare`, two binaries take turns as the nodes of one cluster instead, without the cache, and no page is written.
 //!
-//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! The report is printed and written to `dist/results/` as Markdown and JSON.
 
 mod output;
 
@@ -37,8 +37,6 @@ use quorate_proto::{
 use rustix::fs::{Advice, fadvise};
 use serde::Serialize;
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
-
 const ROUNDS: u32 = 5;
 /// Target: the rate with any population, divided by that with the smallest.
 const RATIO_MIN: f64 = 0.85;
@@ -61,10 +59,6 @@ struct Options {
     /// Numbers of citizens, millions
     #[arg(long, value_delimiter = ',', default_value = "1,10,50")]
     millions: Vec<u32>,
-
-    /// The binary of the clusters and of the load
-    #[arg(long, value_name = "FILE", default_value = PROGRAM)]
-    program: String,
 
     /// Compare two binaries as nodes, with the last number of citizens and without the cache
     #[arg(long, num_args = 2, value_names = ["BEFORE", "AFTER"])]
@@ -96,7 +90,7 @@ async fn main() -> anyhow::Result<()> {
         println!("starting the cluster for {millions} million");
         let cluster = match clusters.first() {
             Some((first, _)) => first.twin(&format!("millions-{millions}")).await?,
-            None => Cluster::start(ClusterOptions::new(&options.program)).await?,
+            None => Cluster::start(ClusterOptions::new(&options.output.program)).await?,
         };
         sell(&cluster, 0, 2 * ROUNDS * CUSTOMERS)?;
         let population = Population {

@@ -24,8 +24,6 @@ use serde::Serialize;
 
 use crate::seller::{Sales, Seller};
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
-
 const ROUNDS: usize = 3;
 
 /// A flood has so many calls under way, and ignores every delay that it is given.
@@ -70,7 +68,7 @@ struct Report {
 #[tokio::main]
 async fn main() -> Result<()> {
     let options = Options::parse();
-    let mut cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let mut cluster = Cluster::start(ClusterOptions::new(&options.output.program)).await?;
     // The gateway restarts when the portal is opened.
     let settings = cluster.path("gateway-1/gateway.toml");
     let unlimited = "\n[holders]\nregistrations_per_second = 1000000\n";

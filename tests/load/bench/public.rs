@@ -3,7 +3,7 @@
 //! The gateway, its nodes and the clients share this machine. Scripted nodes feed the gateway with a real list of
 //! sites, filled up with synthetic ones. Measured are the memory that the sites take, the rate of `storesByGeo?m=1000`
 //! answers, and how many sites are found by the first parts of their own address. The report is printed and written to
-//! `docs/internals/results/` as Markdown and JSON.
+//! `dist/results/` as Markdown and JSON.
 
 #[path = "public/load.rs"]
 mod load;
@@ -93,11 +93,9 @@ fn main() {
     let report = runtime.expect("a runtime").block_on(measure(&path));
     let text = report.to_markdown();
     println!("{text}");
-    let directory = Path::new(concat!(
-        env!("CARGO_MANIFEST_DIR"),
-        "/../../docs/internals/results"
-    ));
+    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../dist/results"));
     let json = serde_json::to_string_pretty(&report).expect("numbers can be written as JSON");
+    std::fs::create_dir_all(directory).expect("make the report's directory");
     results::write_page(&directory.join("public.md"), &text).expect("write the report");
     fs::write(directory.join("public.json"), json + "\n").expect("write the report");
 }
@@ -231,7 +229,7 @@ impl Report {
              | time to load and index all sites | {} ms | | |\n\
              | sites found by province and district | {:.2} % | | |\n\
              | sites found by province, district and quarter | {:.2} % | | |\n\n\
-             Written by `make bench`; see [the method](../benchmarks.md).\n",
+             Written by `make bench`; `docs/internals/benchmarks.md` describes the method.\n",
             machine::describe(),
             self.sites,
             self.memory_mib,

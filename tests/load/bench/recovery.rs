@@ -1,6 +1,6 @@
 //! Measures what it costs to be able to recover: `make bench-recovery`.
 //!
-//! The reports are printed and written to `docs/internals/results/` as Markdown and JSON.
+//! The reports are printed and written to `dist/results/` as Markdown and JSON.
 
 #[path = "recovery/archiver.rs"]
 mod archiver;
@@ -22,8 +22,6 @@ use clap::{Parser, Subcommand};
 use data_encoding::HEXLOWER;
 use quorate_harness::cluster::{Cluster, ClusterOptions};
 use serde_json::Value;
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// The key of all archives, and its file in the cluster's directory.
 const KEY: [u8; 32] = [0x5a; 32];
@@ -53,11 +51,11 @@ async fn main() -> anyhow::Result<()> {
 }
 
 /// Starts a cluster that copies its shards at the default rate, and writes [`KEY_FILE`].
-async fn start_cluster(shards: u32) -> anyhow::Result<Cluster> {
+async fn start_cluster(program: &str, shards: u32) -> anyhow::Result<Cluster> {
     let options = ClusterOptions {
         shards,
         snapshot_mib_per_second: None,
-        ..ClusterOptions::new(PROGRAM)
+        ..ClusterOptions::new(program)
     };
     let cluster = Cluster::start(options).await?;
     let key = cluster.path(KEY_FILE);

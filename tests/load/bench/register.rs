@@ -2,7 +2,7 @@
 //!
 //! Sales are measured before, during and after these steps, each to another holder of a small register of the same program.
 //!
-//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! The report is printed and written to `dist/results/` as Markdown and JSON.
 
 mod output;
 mod seller;
@@ -28,8 +28,6 @@ use serde::Serialize;
 use serde_json::Value;
 
 use crate::seller::{Sales, Seller};
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 const GRAIN: &str = r#"
 id: grain
@@ -119,7 +117,7 @@ struct Memory {
 #[tokio::main]
 async fn main() -> Result<()> {
     let options = Options::parse();
-    let cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let cluster = Cluster::start(ClusterOptions::new(&options.output.program)).await?;
     let (env, program) = (&cluster.env, cluster.path("grain.yaml"));
     fs::write(&program, GRAIN)?;
     let apply = [

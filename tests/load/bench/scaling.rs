@@ -3,7 +3,7 @@
 //! Clients call at a steady rate through all changes, and their history is checked at the end. Another cluster is loaded fully
 //! with more and more shards, and a last one loses a disk.
 //!
-//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! The report is printed and written to `dist/results/` as Markdown and JSON.
 
 mod output;
 
@@ -32,8 +32,6 @@ use quorate_link::Env;
 use quorate_proto::program::Program;
 use quorate_storm::seen::Times;
 use serde::Serialize;
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 // Targets.
 const P99_RATIO_MAX: f64 = 2.0;
@@ -139,7 +137,7 @@ fn main() -> anyhow::Result<()> {
     let one_shard = || ClusterOptions {
         shards: 1,
         joining: 2,
-        ..ClusterOptions::new(PROGRAM)
+        ..ClusterOptions::new(&options.output.program)
     };
     for clients in options.clients {
         let paced = ClusterOptions {
@@ -164,7 +162,7 @@ fn main() -> anyhow::Result<()> {
     let short_logs = ClusterOptions {
         log_keep_seconds: Some(0),
         snapshot_mib_per_second: None,
-        ..ClusterOptions::new(PROGRAM)
+        ..ClusterOptions::new(&options.output.program)
     };
     with_cluster(short_logs, async |cluster| {
         report.refill = refill(cluster).await?;

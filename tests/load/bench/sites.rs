@@ -1,7 +1,7 @@
 //! Measures sales and public requests beside all work that grows with the number of sites: `make bench-sites`.
 //!
 //! Each size runs on a cluster of its own, once with gateways that serve everybody, and once with one for terminals and one for the
-//! public. The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! public. The report is printed and written to `dist/results/` as Markdown and JSON.
 
 #[path = "sites/country.rs"]
 mod country;
@@ -31,7 +31,6 @@ use crate::{
     report::{Report, Run},
 };
 
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 const POLL: Duration = Duration::from_millis(50);
 const WAIT_MAX: Duration = Duration::from_secs(600);
 
@@ -49,10 +48,6 @@ struct Options {
     /// In the month of statements, each site sells on one day of so many; 0 leaves statements out
     #[arg(long, default_value_t = 10)]
     step_days: usize,
-
-    /// Another binary than this build's
-    #[arg(long, default_value = PROGRAM)]
-    program: String,
 
     #[command(flatten)]
     output: output::Output,
@@ -89,7 +84,7 @@ async fn run(options: &Options, roles: Roles, sites: u64) -> Result<Run> {
         serves_metrics: true,
         settles_in: WAIT_MAX,
         variables: vec![("QUORATE_THREADS".to_owned(), "1".to_owned())],
-        ..ClusterOptions::new(&options.program)
+        ..ClusterOptions::new(&options.output.program)
     })
     .await?;
     let (mut steps, mut load) = (Steps::new(), roles.prepare(&mut cluster, sites).await?);

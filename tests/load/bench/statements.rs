@@ -3,7 +3,7 @@
 //! The month is written into a backup and restored. The feed is measured in rounds on the same cluster: off, on, and on with a
 //! reader, in an order that changes with each round.
 //!
-//! The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! The report is printed and written to `dist/results/` as Markdown and JSON.
 
 #[path = "statements/month.rs"]
 mod month;
@@ -27,8 +27,6 @@ use quorate_proto::admin::Site;
 use serde::Serialize;
 
 use crate::seller::{Sales, Seller};
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// Target for a month of 27,000 sites.
 const SECONDS_MAX: f64 = 30.0;
@@ -84,7 +82,7 @@ struct Statement {
 #[tokio::main]
 async fn main() -> Result<()> {
     let options = Options::parse();
-    let mut empty = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let mut empty = Cluster::start(ClusterOptions::new(&options.output.program)).await?;
     println!("writing a month of {} sites", options.sites);
     let sites: Vec<Site> = (0..options.sites).map(site).collect();
     let operator = empty.operator()?;
@@ -122,7 +120,7 @@ async fn main() -> Result<()> {
 
     println!("the feed");
     let reader = Cli::new(
-        PROGRAM.as_ref(),
+        options.output.program.as_ref(),
         &cluster.integration(IntegrationRole::Feed)?,
     );
     let mut throughput: [Vec<f64>; 3] = Default::default();

@@ -3,7 +3,7 @@
 //! Each terminal has a TLS connection of its own, over which it asks for one check. Then it is idle for longer than the
 //! time after which the gateway pings it. Afterwards all connections are closed and opened again, this time by resuming
 //! their TLS sessions. Measured are the memory of an idle connection, and the CPU time of the gateway for each
-//! connection with its check. The report is printed and written to `docs/internals/results/` as Markdown and JSON.
+//! connection with its check. The report is printed and written to `dist/results/` as Markdown and JSON.
 
 mod output;
 
@@ -21,8 +21,6 @@ use quorate_harness::{
 use quorate_link::{Role, TlsClient};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
-
-const PROGRAM: &str = env!("CARGO_BIN_EXE_quorate");
 
 /// Connections that are opened at the same time.
 const OPENED_AT_ONCE: usize = 64;
@@ -64,12 +62,15 @@ struct Report {
 fn main() {
     let options = Options::parse();
     raise_open_files();
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let report = measure(cluster, &options).await?;
-        options
-            .output
-            .write("terminals", &report.to_markdown(), &report)
-    });
+    with_cluster(
+        ClusterOptions::new(&options.output.program),
+        async |cluster| {
+            let report = measure(cluster, &options).await?;
+            options
+                .output
+                .write("terminals", &report.to_markdown(), &report)
+        },
+    );
 }
 
 /// Each terminal is an open file here, too.

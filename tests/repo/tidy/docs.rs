@@ -63,21 +63,8 @@ fn the_summary_lists_every_page_once() {
 
 #[test]
 fn results_name_their_date_and_version() {
-    let mut pages = files(&[RESULTS], &["md"]);
-    assert!(pages.len() > 10, "found only {} pages", pages.len());
-    let new = tempfile::NamedTempFile::new().expect("a temporary file");
-    quorate_harness::results::write_page(new.path(), "# Title\n\nText.\n")
-        .expect("the page is written");
-    let text = fs::read_to_string(&new).expect("the page can be read");
-    assert!(
-        text.contains(env!("CARGO_PKG_VERSION")) && text.ends_with(".\n\nText.\n"),
-        "{text}"
-    );
-    pages.push(SourceFile {
-        path: "a new page".to_owned(),
-        text,
-    });
-
+    let pages = files(&[RESULTS], &["md"]);
+    assert!(pages.len() >= 5, "found only {} pages", pages.len());
     let date = |page: &SourceFile| {
         let stamp = page.text.lines().nth(2)?.strip_prefix("Measured on ")?;
         let (date, _) = stamp.split_once(" with version ")?;
@@ -88,7 +75,7 @@ fn results_name_their_date_and_version() {
         unstamped
             .map(|page| page.at(3, "no date and version"))
             .collect(),
-        "Write the page with `quorate_harness::results::write_page`.",
+        "Write the page with `make measure`.",
     );
 }
 
@@ -219,7 +206,7 @@ fn missing_paths(file: &SourceFile) -> Vec<Finding> {
     found
 }
 
-/// An ADR may be named by its number, and raw results, which git ignores, exist if their page does.
+/// An ADR may be named by its number.
 fn exists(path: &Path) -> bool {
     let Some((directory, name)) = path.parent().zip(path.file_name()) else {
         return false;
@@ -233,7 +220,7 @@ fn exists(path: &Path) -> bool {
                 .starts_with(name.as_encoded_bytes())
         });
     }
-    path.exists() || directory.ends_with(RESULTS) && path.with_extension("md").exists()
+    path.exists()
 }
 
 /// The numbers in a text, without separators of thousands.

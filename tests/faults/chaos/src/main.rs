@@ -131,8 +131,8 @@ struct Options {
     /// The report to which the run is added; zones.json in zones
     #[arg(
         long,
-        default_value = "docs/internals/results/chaos.json",
-        default_value_if("profile", "zones", "docs/internals/results/zones.json")
+        default_value = "dist/results/chaos.json",
+        default_value_if("profile", "zones", "dist/results/zones.json")
     )]
     report: PathBuf,
 

@@ -2,7 +2,7 @@
 //!
 //! `tests/faults/mutants` builds the program with the bugs. Each run is a process of its own, whose nodes and gateways inherit the
 //! name of the bug in an environment variable. A run with a bug must break a guarantee, and a run without one, with as
-//! many steps, must succeed. Nothing is added to `docs/internals/results/chaos.json`. Bugs that a fault does not always
+//! many steps, must succeed. Nothing is added to `dist/results/chaos.json`. Bugs that a fault does not always
 //! reveal are left to the simulation, see `docs/internals/testing.md`.
 
 use std::{

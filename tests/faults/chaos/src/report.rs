@@ -222,7 +222,7 @@ impl Report {
             .collect();
         let mut text = format!(
             "# Chaos on real processes\n\n\
-             Written by `make chaos`; see [the method](../testing.md#chaos-on-real-processes). {}.\n\n\
+             Written by `make chaos`; `docs/internals/testing.md` describes the method. {}.\n\n\
              {}{schemes}, {}, {}, {} calls checked ({} operations), {} power cuts of one node and {} of all at once,\n\
              {} attempts with unknown outcome, all resolved. {}.\n\n\
              {}\n\

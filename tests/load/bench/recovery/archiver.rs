@@ -13,7 +13,7 @@ use clap::Args;
 use quorate_harness::{cluster::Cluster, http, machine, median, targets::Targets};
 use serde::Serialize;
 
-use crate::{KEY_FILE, PROGRAM, Running, output::Output, run_observed, start_cluster};
+use crate::{KEY_FILE, Running, output::Output, run_observed, start_cluster};
 
 /// Targets: the rate with an archiver divided by that without, and the lag.
 const RATIO_MIN: f64 = 0.95;
@@ -61,7 +61,7 @@ struct Archiver {
 }
 
 pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
-    let cluster = start_cluster(SHARDS).await?;
+    let cluster = start_cluster(&options.output.program, SHARDS).await?;
     let mut report = Report {
         machine: machine::describe(),
         clients: options.clients,
@@ -123,7 +123,7 @@ impl Archiver {
         );
         fs::write(&config, text)?;
         let log = cluster.path("logs/archiver.log");
-        let mut command = Command::new(PROGRAM);
+        let mut command = Command::new(cluster.program());
         command.args([
             "archiver",
             "--parent",

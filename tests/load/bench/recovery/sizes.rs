@@ -66,7 +66,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<()> {
     };
     for &people in &options.people {
         println!("writing a backup of {people} people");
-        let mut old = start_cluster(options.shards).await?;
+        let mut old = start_cluster(&options.output.program, options.shards).await?;
         let [seed, filled, again, key] =
             ["seed", "filled", "again", KEY_FILE].map(|name| old.path(name).display().to_string());
         let sites = import_sites(&old, people.div_ceil(PEOPLE_PER_SITE).max(1)).await?;

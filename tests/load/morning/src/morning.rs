@@ -30,7 +30,7 @@ pub(crate) struct Options {
     control: Option<PathBuf>,
 
     /// Where the report is written
-    #[arg(long, default_value = "docs/internals/results")]
+    #[arg(long, default_value = "dist/results")]
     report_dir: PathBuf,
 
     /// Where the cluster has its files [default: the temporary directory]

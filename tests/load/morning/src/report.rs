@@ -215,7 +215,7 @@ impl Report {
                 let _ = write!(text, "\n### {name}\n\n{limit}\n\n{table}");
             }
         }
-        text + "\nWritten by `make morning`; see [the method](../benchmarks.md#the-morning).\n"
+        text + "\nWritten by `make morning`; `docs/internals/benchmarks.md` describes the method.\n"
     }
 
     /// Of the smallest run with a control, or else of the largest run. Far beyond the machine's capacity, the generators

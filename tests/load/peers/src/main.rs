@@ -67,7 +67,7 @@ struct Options {
     peers: Vec<System>,
 
     /// Where the report is written
-    #[arg(long, value_name = "DIR", default_value = "docs/internals/results")]
+    #[arg(long, value_name = "DIR", default_value = "dist/results")]
     report_dir: PathBuf,
 
     /// The binary `quorate`, such as that of a package

@@ -90,7 +90,7 @@ impl Report {
         let mut text = format!(
             "# Comparison with other systems\n\n\
              May this citizen buy one more this week? If so, record it, synced in two copies before the answer. \
-             Written by `make bench-peers`; see [how each system is set up](../benchmarks.md#comparison-with-other-systems).\n\n\
+             Written by `make bench-peers`; `docs/internals/benchmarks.md` describes how each system is set up.\n\n\
              {}. Servers and load generator share the cores. {}. Medians of {} × {} s.\n\n",
             self.machine.text(),
             self.versions.join(", "),

@@ -61,7 +61,7 @@ struct Options {
     holders: u64,
 
     /// Where the report is written
-    #[arg(long, default_value = "docs/internals/results")]
+    #[arg(long, default_value = "dist/results")]
     report_dir: PathBuf,
 
     /// The program under test [default: the one built together with this]

@@ -285,7 +285,7 @@ impl Report {
 
     fn to_markdown(&self) -> String {
         let mut text = String::from(
-            "# Storm\n\nWritten by `make storm`; see [the scenarios](../benchmarks.md#storm).\n\n\
+            "# Storm\n\nWritten by `make storm`; `docs/internals/benchmarks.md` describes the scenarios.\n\n\
              | target | limit | measured | |\n|---|---|---:|---|\n",
         );
         for bar in self.scenarios.values().flat_map(|outcome| &outcome.bars) {

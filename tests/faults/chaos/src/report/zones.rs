@@ -145,7 +145,7 @@ pub(super) fn page(report: &Report) -> String {
     }
     format!(
         "# Chaos across three zones\n\n\
-         Written by `make chaos CHAOS_FLAGS='--profile zones'`; see [the method](../testing.md#across-three-zones). {}.\n\n\
+         Written by `make chaos CHAOS_FLAGS='--profile zones'`; `docs/internals/testing.md` describes the method. {}.\n\n\
          {}, {}, {}, {} calls checked ({} operations), {} attempts with unknown outcome, all resolved.\n\n\
          {targets}\n\
          ## By kind of fault\n\n\

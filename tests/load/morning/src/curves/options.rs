@@ -112,7 +112,7 @@ pub(crate) struct Options {
     pub(crate) shared_network: bool,
 
     /// Where the report is written
-    #[arg(long, default_value = "docs/internals/results")]
+    #[arg(long, default_value = "dist/results")]
     pub(super) report_dir: PathBuf,
 
     /// Where the cluster has its files [default: the temporary directory]

@@ -119,7 +119,7 @@ pub(super) fn to_markdown(results: &Results) -> String {
             );
         }
     }
-    text + "\nWritten by `make morning-curves`; see [the method](../benchmarks.md#sales-against-load).\n"
+    text + "\nWritten by `make morning-curves`; `docs/internals/benchmarks.md` describes the method.\n"
 }
 
 /// It has a column for each binary and load.

@@ -63,8 +63,21 @@ fn the_summary_lists_every_page_once() {
 
 #[test]
 fn results_name_their_date_and_version() {
-    let pages = files(&[RESULTS], &["md"]);
-    assert!(pages.len() >= 5, "found only {} pages", pages.len());
+    let mut pages = files(&[RESULTS], &["md"]);
+    assert!(pages.len() > 10, "found only {} pages", pages.len());
+    let new = tempfile::NamedTempFile::new().expect("a temporary file");
+    quorate_harness::results::write_page(new.path(), "# Title\n\nText.\n")
+        .expect("the page is written");
+    let text = fs::read_to_string(&new).expect("the page can be read");
+    assert!(
+        text.contains(env!("CARGO_PKG_VERSION")) && text.ends_with(".\n\nText.\n"),
+        "{text}"
+    );
+    pages.push(SourceFile {
+        path: "a new page".to_owned(),
+        text,
+    });
+
     let date = |page: &SourceFile| {
         let stamp = page.text.lines().nth(2)?.strip_prefix("Measured on ")?;
         let (date, _) = stamp.split_once(" with version ")?;

@@ -1,4 +1,4 @@
-//! A node: replicas of many shards, on one database and one log committer.
+//! A node: replicas of many shards, on one storage engine and one log committer.
 //!
 //! A request passes through these modules: `transport` receives it, `serve` decodes it, `shard` queues it, `raft`
 //! replicates it, `quorate_core` decides it, and `storage` writes the result. Modules depend on each other only in this

@@ -1,4 +1,4 @@
-//! Consensus: one Raft group per shard, all on one log committer and one database.
+//! Consensus: one Raft group per shard, all on one log committer and one storage engine.
 //!
 //! The only module that uses openraft. Others use a group through [`Group`].
 //!

@@ -1,6 +1,6 @@
 //! Durable storage of a node, behind the [`Engine`] trait.
 //!
-//! A node has one database with two families of rows. [`Family::Log`] holds the votes and log entries of every group;
+//! A node has two families of rows, each in a database of its own. [`Family::Log`] holds the votes and log entries of every group;
 //! the log committer writes it and syncs. [`Family::State`] holds the applied state and is written without a
 //! write-ahead log; a flush makes it durable.
 //!

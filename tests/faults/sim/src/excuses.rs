@@ -11,7 +11,7 @@ pub(crate) const NEEDS_ARCHIVE: Excuse = Excuse("repairs are not made: they need
 /// With fewer seeds, the shares depend too much on the plans of single ones.
 pub const SEEDS_MIN: u64 = 200;
 
-/// In percent. `docs/internals/testing.md` explains each.
+/// In percent.
 pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (REPAIRED_STOCK, 20.0),
     (LOST_ANSWER, 1.2),

@@ -37,7 +37,7 @@ use super::count::{self, Counts};
 
 #[derive(Args, Debug)]
 pub(crate) struct ImportArgs {
-    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, first_day, until, then and own_site
+    /// CSV, .xlsx, .xls or .ods with the columns id and class, and optionally members, first_day, until, then, own_site and feed_reference
     file: PathBuf,
 
     /// The program [default: the context's]

@@ -68,6 +68,7 @@ impl Proxies {
     }
 
     /// Whether `peer` is a listed reverse proxy, which sends the requests of many clients over each connection.
+    #[doc(hidden)]
     pub fn is_reverse_proxy(&self, peer: IpAddr) -> bool {
         range::any_contains(&self.trusted.forwarded_for, peer)
     }

@@ -447,6 +447,7 @@ impl PeerInfo {
     }
 
     /// Whether the peer is a listed proxy that ends TLS.
+    #[doc(hidden)]
     pub fn is_reverse_proxy(&self) -> bool {
         self.address
             .is_some_and(|it| self.proxies.is_reverse_proxy(it.ip()))

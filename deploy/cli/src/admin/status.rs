@@ -352,11 +352,21 @@ fn bottlenecks(status: &GetStatusResponse, painter: Painter) -> Option<String> {
     let nodes = status.nodes.iter().filter_map(|it| it.processor_percent);
     let gateways = status.gateways.iter().filter(|it| !it.public);
     let gateways = gateways.filter_map(|it| it.processor_percent);
-    Some(format!(
-        "no bottleneck: the processors of nodes are up to {} % busy, and those of gateways up to {} %",
+    let processors = format!(
+        "the processors of nodes are up to {} % busy, and those of gateways up to {} %",
         nodes.max()?,
         gateways.max()?
-    ))
+    );
+    let mut problems = status.problems.iter();
+    Some(
+        if problems.any(|it| it.kind() == ProblemKind::CallsRejected) {
+            format!(
+                "bottleneck unknown: calls are rejected, although {processors}; `quorate admin admission` shows whose calls"
+            )
+        } else {
+            format!("no bottleneck: {processors}")
+        },
+    )
 }
 
 /// The slowest lines between zones; `None` if none has been measured.
@@ -405,7 +415,7 @@ fn programs(status: &GetStatusResponse) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_common::ui::output::{Format, Output};
-    use quorate_proto::admin::NodeStatus;
+    use quorate_proto::admin::{GatewayStatus, NodeStatus};
 
     use super::*;
 
@@ -463,6 +473,25 @@ mod tests {
         let expected = "\nfounding 00c0ffee\n\npeople can buy, but:\n- node 2 does not answer\n  next: start it\n  \
                         runbook: docs/operating/runbooks.md#quoratenodedown\n";
         assert!(text.contains(expected), "{text}");
+    }
+
+    #[test]
+    fn a_cluster_that_rejects_calls_is_not_said_to_have_no_bottleneck() {
+        let mut status = GetStatusResponse {
+            nodes: vec![NodeStatus::default()],
+            gateways: vec![GatewayStatus::default()],
+            ..GetStatusResponse::default()
+        };
+        status.nodes[0].processor_percent = Some(40);
+        status.gateways[0].processor_percent = Some(50);
+        let painter = Output::new(Format::Table, true).painter();
+        let line = |status: &_| bottlenecks(status, painter).expect("both were measured");
+        assert!(line(&status).starts_with("no bottleneck: "));
+        status.problems.push(Problem {
+            kind: ProblemKind::CallsRejected.into(),
+            ..Problem::default()
+        });
+        assert!(line(&status).starts_with("bottleneck unknown: "));
     }
 
     #[test]

@@ -41,8 +41,8 @@ def customer(run: Any) -> Customer:
 def text(run: Run) -> str:
     it = costs(run)
     processor = {
-        "at all three nodes together": lambda it: f"{1000 * it.node_seconds:.2f} ms",
-        "at the gateway": lambda it: f"{1000 * it.gateway_seconds:.2f} ms",
+        "time at all three nodes": lambda it: f"{1000 * it.node_seconds:.2f} ms",
+        "time at the gateway": lambda it: f"{1000 * it.gateway_seconds:.2f} ms",
     }
     space = [
         ["a holder on each node's disk, calculated for ten sales of fuel", f"{whole(it.holder_bytes)} bytes"],

@@ -10,8 +10,8 @@ from figures import GIB, columns, whole
 RESERVE = 2
 SECONDS_PER_CUSTOMER = 60
 TERMINALS_PER_GATEWAY = 12_000
-# The statements of a site with two products.
-SITE_DISK_BYTES = 70_000
+# The statements of one product at one site.
+STATEMENT_BYTES = 35_000
 LOG_GB = 10
 GATEWAY_PROCESS_BYTES = 100 << 20
 # Bloom filters stay in memory, and take about this much for each holder.
@@ -44,6 +44,7 @@ class Place:
     holders: int
     sites: int
     terminals: int
+    products: int
     sells_fuel: bool
 
 
@@ -60,15 +61,15 @@ class Machines:
 
 
 PLACES = [
-    Place("a town, with fuel", 300_000, 100, 600, sells_fuel=True),
-    Place("a country of 20 million, with fuel", 7_000_000, 1_500, 12_000, sells_fuel=True),
-    Place("Korea, with masks", 52_000_000, 27_000, 60_000, sells_fuel=False),
+    Place("a town, with fuel", 300_000, 100, 600, products=2, sells_fuel=True),
+    Place("a country of 20 million, with fuel", 7_000_000, 1_500, 12_000, products=2, sells_fuel=True),
+    Place("Korea, with masks", 52_000_000, 27_000, 60_000, products=1, sells_fuel=False),
 ]
 
 
 def machines(place: Place, costs: Costs) -> dict[str, Machines]:
     peak, customer = place.terminals / SECONDS_PER_CUSTOMER, costs.fuel if place.sells_fuel else costs.masks
-    tables = place.holders * costs.holder_bytes + place.sites * SITE_DISK_BYTES
+    tables = place.holders * costs.holder_bytes + place.sites * place.products * STATEMENT_BYTES
     # One more gateway is a spare.
     gateways = ceil(place.terminals / TERMINALS_PER_GATEWAY)
     connections = place.terminals / gateways * costs.terminal_bytes
@@ -111,6 +112,7 @@ def with_table(page: str, costs: Costs) -> str:
     rows = {
         "holders": lambda it: whole(it.holders),
         "sites": lambda it: whole(it.sites),
+        "products": lambda it: whole(it.products),
         "terminals": lambda it: whole(it.terminals),
         "customers a second, at the peak": lambda it: whole(it.terminals / SECONDS_PER_CUSTOMER),
     }

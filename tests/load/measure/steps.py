@@ -102,7 +102,7 @@ STEPS = [
     Step("restore", 3, bench("recovery"), "sizes --people 1000000,5000000"),
     Step("chaos", 5, CHAOS, f"--kinds {FAULTS} --alone --steps 9 --seed 1 --allow-slow"),
     Step("zones", 5, CHAOS, "--profile zones --kinds far-zone,lossy-line,cut-zone,slow-disk --steps 4 --seed 1"),
-    Step("peers", 5, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks --seconds 3"),
+    Step("peers", 7, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
     Step("growth", 5, bench("growth"), "--seconds 3"),
     Step("population", 4, bench("population"), "--millions 1,20"),
     Step("register", 2, bench("register"), "--rows 1000000 --seconds 5"),

@@ -42,9 +42,15 @@ def peers(report: Any) -> str:
         return float(median(it[name] for it in rounds[load, system]))
 
     def cells(load: str) -> list[str]:
-        own, other = (figure(load, system, "per_second") for system in ("quorate", "postgres-front"))
+        own = figure(load, "quorate", "per_second")
         tail = p99(figure(load, "quorate", "p99_ms"), int(own * report["seconds"]))
-        return [load, whole(own), f"{figure(load, 'quorate', 'p50_ms'):.1f} ms", tail, whole(other), f"{own / other:.2f}"]
+        return [load, whole(own), f"{figure(load, 'quorate', 'p50_ms'):.1f} ms", tail, *compared(load, own)]
+
+    def compared(load: str, own: float) -> list[str]:
+        if (load, "postgres-front") not in rounds:
+            return ["not measured", ""]
+        other = figure(load, "postgres-front", "per_second")
+        return [whole(other), f"{own / other:.2f}"]
 
     heading = ["load", "Quorate, a second", "median", "p99", "PostgreSQL, a second", "ratio"]
     return table(heading, map(cells, dict.fromkeys(load for load, _ in rounds)))

@@ -29,9 +29,20 @@ quorate admin help-desk guards --grants | takes unlimited
 quorate admin help-desk guards --lookups | takes unlimited
 quorate admin help-desk guards --releases | takes unlimited
 quorate admin help-desk guards --rows | takes unlimited
+quorate admin placement --leader-zones | takes north,south
+quorate admin placement --replicas | takes 3
+quorate admin placement --replicas | takes 5
 quorate admin program explain --granted | takes 2020-03-09T10:00=rice=2.5
 quorate admin program explain --id-scheme | takes TW-NID
 quorate admin program explain --id-scheme | takes VOUCHER
+quorate admin register import --accept | takes cut-off
+quorate admin register import --accept | takes date-ids
+quorate admin register import --accept | takes full-sheet
+quorate admin register import --accept | takes hidden-rows
+quorate admin register import --accept | takes nameless-columns
+quorate admin register import --accept | takes odd-last-days
+quorate admin register import --accept | takes round-ids
+quorate admin register import --accept | takes short-rows
 quorate admin register import --calendar | takes buddhist
 quorate admin register import --calendar | takes gregorian
 quorate admin register import --calendar | takes hijri
@@ -65,11 +76,15 @@ quorate admin sites import --default-type | takes 01
 quorate archiver --parent
 quorate console --parent
 quorate demo --program | takes own.yaml
+quorate demo --replicas | takes 3
+quorate demo --replicas | takes 5
 quorate gateway --parent
 quorate load --qty | takes 2.5
 quorate man
 quorate node --parent
 quorate stock statement --month | takes 2020-03
+quorate terminal upload --yes-for | takes 7,12
+quorate terminal upload --yes-for | takes Lima:7
 ";
 
 /// One value of each syntax. The first that a flag accepts becomes a fact.

@@ -13,10 +13,13 @@ mod release_c;
 mod release_d;
 #[allow(warnings, clippy::all, reason = "frozen")]
 mod release_e;
+#[allow(warnings, clippy::all, reason = "frozen")]
+mod release_f;
 
 use quorate_harness::{
     citizens,
-    cluster::{self, ClusterOptions},
+    cluster::{self, Cluster, ClusterOptions},
+    scheme::give_card_keys,
     with_cluster,
 };
 use quorate_link::IntegrationRole;
@@ -45,16 +48,10 @@ fn programs_for_the_releases_sell() {
         })
         .await?;
 
-        let apply = |name: &str| {
-            let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/gates/files");
-            let program = format!("{files}/{name}");
-            let arguments = ["admin", "program", "apply", program.as_str(), "--now"];
-            cluster.cli().run(0, &arguments)
-        };
-        apply("pump.yaml")?;
+        apply(cluster, "pump.yaml")?;
         release_c::run(&cluster.context()).await?;
 
-        apply("with-a-register.yaml")?;
+        apply(cluster, "with-a-register.yaml")?;
         release_d::run(release_d::Setup {
             operator: cluster.context(),
             console: cluster.integration(IntegrationRole::Console)?,
@@ -68,6 +65,21 @@ fn programs_for_the_releases_sell() {
             console: cluster.integration(IntegrationRole::Console)?,
             feed: cluster.integration(IntegrationRole::Feed)?,
         })
+        .await?;
+
+        give_card_keys(cluster).await?;
+        apply(cluster, "own-shop.yaml")?;
+        release_f::run(release_f::Setup {
+            operator: cluster.context(),
+            portal: cluster.integration(IntegrationRole::Registration)?,
+        })
         .await
     });
+}
+
+fn apply(cluster: &Cluster, name: &str) -> anyhow::Result<()> {
+    let files = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/gates/files");
+    let program = format!("{files}/{name}");
+    let arguments = ["admin", "program", "apply", program.as_str(), "--now"];
+    cluster.cli().run(0, &arguments).map(drop)
 }

@@ -96,7 +96,7 @@ libraries: ## bundle the browser libraries of the till and the console again, af
 	@cp $(CARGO_TARGET_DIR)/libraries/vendor/{libraries,qr}.js gateway/web/vendor/
 	@sha256sum gateway/web/vendor/{libraries,qr}.js
 
-screenshots: build ## take the pictures of the README from a demo of its own, with Node 20 and Chromium
+screenshots: build ## take the pictures of the README from a demo of its own, with Node.js 26 and Chromium
 	@deploy/install-build-deps.sh --browser
 	@mkdir -p $(SCREENSHOTS)
 	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/screenshots.mjs $(SCREENSHOTS)

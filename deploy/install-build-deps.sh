@@ -21,7 +21,7 @@ for option in "$@"; do
 done
 
 if ! command -v cargo >/dev/null; then
-  echo "quorate: cargo was not found. Install Rust 1.95 or later (https://rustup.rs), open a new shell, and run this again." >&2
+  echo "quorate: cargo was not found. Install Rust 1.100 or later (https://rustup.rs), open a new shell, and run this again." >&2
   exit 1
 fi
 

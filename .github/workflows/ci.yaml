@@ -19,7 +19,7 @@ jobs:
     timeout-minutes: 180
     container:
       # The scripts install Debian's packages. Tests kill processes, which an init process must reap.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size 1g
     steps:
       - uses: actions/checkout@v5
@@ -29,7 +29,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba

@@ -15,7 +15,7 @@ jobs:
     timeout-minutes: 180
     container:
       # The packages need a C library that is not older than this one. Podman needs the privileges to build the image.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
     env:
       STORAGE_DRIVER: vfs

@@ -78,7 +78,7 @@ impl Budget {
         // Relaxed: the count orders no other memory access.
         let _full = self
             .tenths
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tenths| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |tenths| {
                 (tenths < Self::TENTHS_MAX).then_some(tenths + 1)
             });
     }
@@ -87,7 +87,7 @@ impl Budget {
     #[must_use]
     pub fn withdraw(&self) -> bool {
         self.tenths
-            .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |tenths| {
+            .try_update(Ordering::Relaxed, Ordering::Relaxed, |tenths| {
                 tenths.checked_sub(Self::RETRY_TENTHS)
             })
             .is_ok()

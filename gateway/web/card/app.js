@@ -79,7 +79,7 @@ async function startScan() {
     const [read, video] = [await reader(), find("video")];
     video.srcObject = stream;
     await video.play();
-    for (const endsAt = performance.now() + SCAN_MS_MAX; !card && scan === own && performance.now() < endsAt; ) {
+    for (const endsAt = performance.now() + SCAN_MS_MAX; !card && scan === own && performance.now() < endsAt;) {
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
       // A picture without a code is an error to the library.
       card = (await read(video).catch(() => "")) ?? "";

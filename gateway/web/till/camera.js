@@ -28,7 +28,7 @@ async function start() {
     if (!video || scan.value !== own) return;
     video.srcObject = stream;
     await video.play();
-    for (const endsAt = performance.now() + SCAN_MS_MAX; scan.value === own && !document.hidden && performance.now() < endsAt; ) {
+    for (const endsAt = performance.now() + SCAN_MS_MAX; scan.value === own && !document.hidden && performance.now() < endsAt;) {
       // A picture without a code is an error to the library.
       const text = await read(video).catch(() => undefined);
       if (text && scan.value === own) return dispatch(inserted, { text, field: "camera" });

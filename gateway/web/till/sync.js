@@ -43,7 +43,7 @@ let otherRules = Promise.resolve();
 
 /** Reads what changes in the journal while the page is open. */
 export async function readJournal() {
-  for (let version = -1; version !== journal.version; ) {
+  for (let version = -1; version !== journal.version;) {
     version = journal.version;
     const { books } = till.value;
     const site = siteFrom(await journal.fact("site"));

@@ -219,7 +219,7 @@ export function corrections(books, product, units) {
   /** @type {Change[]} */
   const changes = [];
   const measure = productOf(books, product);
-  for (let left = units - shelf(books, product).onHand; left !== 0; ) {
+  for (let left = units - shelf(books, product).onHand; left !== 0;) {
     const delta = Math.sign(left) * Math.min(Math.abs(left), stepsOf(String(UNITS_MAX), measure.decimals));
     changes.push({ method: "adjustStock", request: { product, ...field("delta", delta, measure), reason: COUNTED } });
     left -= delta;

@@ -81,7 +81,7 @@ fn successor(group: &Group, system: &System) -> Option<(Reason, NodeId)> {
     let here = system.health.condition().slowness;
     let slowness = |node: NodeId| {
         let known = system.contacts.condition(node)?.slowness_ms;
-        Some((here?, Duration::from_millis(known.into()))).filter(|_| known > 0)
+        (known > 0).then_some((here?, Duration::from_millis(known.into())))
     };
     let is_faster =
         |node: &NodeId| slowness(*node).is_some_and(|(here, it)| is_much_slower(here, it));

@@ -156,7 +156,13 @@ impl TlsMaterial {
 
 /// The cryptography provider. It is named explicitly, because rustls's process-wide default depends on what else
 /// is linked in.
-pub(crate) fn provider() -> Arc<CryptoProvider> {
+#[doc(hidden)]
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but that would add 2 KB to each handshake on a slow line"
+)]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

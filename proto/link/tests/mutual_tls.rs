@@ -243,7 +243,7 @@ async fn tls_1_2_is_rejected() {
         roots
             .add(CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap())
             .unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = quorate_link::tls::provider();
         let mut config = rustls::ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&[version])
             .unwrap()

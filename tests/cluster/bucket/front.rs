@@ -13,7 +13,6 @@ use std::{
 use quorate_link::{Role, certs::CertificateAuthority};
 use rustls::{
     ServerConfig, ServerConnection, StreamOwned,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
     version::TLS12,
 };
@@ -72,7 +71,7 @@ impl Front {
         let issued = authority.issue(&Role::Gateway("store".to_owned()), &[])?;
         let chain = vec![CertificateDer::from_pem_slice(issued.cert_pem.as_bytes())?];
         let key = PrivateKeyDer::from_pem_slice(issued.key_pem.as_bytes())?;
-        let tls = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let tls = ServerConfig::builder_with_provider(quorate_link::tls::provider())
             .with_protocol_versions(&[&TLS12])?
             .with_no_client_auth()
             .with_single_cert(chain, key)?;

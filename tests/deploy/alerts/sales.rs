@@ -38,7 +38,7 @@ pub(crate) fn start(cluster: &Cluster) -> anyhow::Result<Sales> {
 }
 
 async fn sell(terminal: Terminal, unknown: ProgramId, env: Env) {
-    for buyer in 0_u64.. {
+    for buyer in 0..u64::MAX {
         let is_mistake = buyer.is_multiple_of(SALES_PER_MISTAKE);
         let program = if is_mistake { unknown } else { program_id() };
         let sale = SaleRequest::new(citizens::national_id(buyer), program, 1);

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use quorate_link::{Env, Reloadable};
 use rustls::{
     ServerConfig,
-    crypto::ring,
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _},
 };
 use tokio_rustls::TlsAcceptor;
@@ -36,7 +35,7 @@ impl Identity {
         let chain = chain.ok_or("`cert` has no certificate in PEM")?;
         let key = PrivateKeyDer::from_pem_slice(&self.key_pem);
         let key = key.map_err(|_| "`key` has no private key in PEM")?;
-        let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let config = ServerConfig::builder_with_provider(quorate_link::tls::provider())
             .with_protocol_versions(&[&rustls::version::TLS13])
             .and_then(|it| it.with_no_client_auth().with_single_cert(chain, key))
             .map_err(|error| format!("`cert` and `key` cannot be used together: {error}"))?;

@@ -20,9 +20,11 @@ impl Lines {
         let (mut lines, mut open) = (BTreeMap::new(), Vec::new());
         for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
             let name = match &event {
-                Event::Scalar(name, ..) => name.as_ref(),
-                Event::Alias(..) | Event::SequenceStart(..) | Event::MappingStart(..) => "",
-                Event::SequenceEnd | Event::MappingEnd => {
+                Event::Scalar { value, .. } => value.as_ref(),
+                Event::Alias { .. } | Event::SequenceStart { .. } | Event::MappingStart { .. } => {
+                    ""
+                }
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => {
                     open.pop();
                     continue;
                 }
@@ -40,8 +42,8 @@ impl Lines {
             };
             lines.entry(path.clone()).or_insert(span.start.line());
             match event {
-                Event::SequenceStart(..) => open.push(Open::List { path, items: 0 }),
-                Event::MappingStart(..) => open.push(Open::Mapping { path, key: None }),
+                Event::SequenceStart { .. } => open.push(Open::List { path, items: 0 }),
+                Event::MappingStart { .. } => open.push(Open::Mapping { path, key: None }),
                 _ => {}
             }
         }

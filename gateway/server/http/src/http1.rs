@@ -129,7 +129,7 @@ async fn accept_loop<B>(
     options: Options,
     env: &Env,
     stopping: watch::Receiver<()>,
-) -> Infallible
+) -> !
 where
     B: Body<Data = Bytes> + Default + Send + 'static,
     B::Error: Into<Box<dyn Error + Send + Sync>>,

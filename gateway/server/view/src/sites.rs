@@ -260,7 +260,7 @@ impl Snapshot {
         });
         if was_closed != Some(state.closed) {
             // A closed site stays known, so that its terminals cannot sell, but is not listed.
-            let open = Some(site).filter(|_| !state.closed);
+            let open = (!state.closed).then_some(site);
             self.listing.add_edit(code, open);
         } else if shows_change {
             self.listing.add_changes([code]);

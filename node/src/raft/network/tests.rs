@@ -3,7 +3,6 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use openraft::network::NetSnapshot as _;
 use quorate_core::{codec, keys};
 use quorate_proto::internal::{SnapshotFrame, SnapshotReply};
 

@@ -70,7 +70,7 @@ export async function reconnect(page, line) {
   line.isUp = true;
   await page.evaluate(async () => {
     const { waiting, beingUndone } = await import("/journal.js");
-    for (const deadline = Date.now() + 120_000; (await waiting()).length + (await beingUndone()).length > 0; ) {
+    for (const deadline = Date.now() + 120_000; (await waiting()).length + (await beingUndone()).length > 0;) {
       if (Date.now() > deadline) throw new Error(`still waiting: ${document.querySelector("aside").textContent}`);
       dispatchEvent(new Event("online"));
       await new Promise((resolve) => setTimeout(resolve, 200));

@@ -6,7 +6,7 @@ mod archive;
 mod pepper;
 mod rules;
 
-use std::{collections::BTreeSet, convert::Infallible, fmt, time::Duration};
+use std::{collections::BTreeSet, fmt, time::Duration};
 
 use anyhow::Context as _;
 use clap::ValueEnum;
@@ -124,7 +124,7 @@ impl Events {
             while self.attempt().await.is_err() {
                 self.env.sleep(RETRY_PAUSE).await;
             }
-            std::future::pending::<Infallible>().await
+            std::future::pending::<!>().await
         };
         tokio::select! {
             biased;

@@ -3,7 +3,7 @@
 //!
 //! A call may fail meanwhile, and an operation may be refused or fail. But once the faults are healed, every operation must end.
 
-use std::{collections::BTreeSet, convert::Infallible, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::Context as _;
 use quorate_client::{AdminClient, Operator};
@@ -90,7 +90,7 @@ impl Operations {
         ))
     }
 
-    async fn keep_starting(&mut self) -> Infallible {
+    async fn keep_starting(&mut self) -> ! {
         loop {
             let _may_fail = self.start_next().await;
             self.env.sleep(PAUSE).await;

@@ -85,7 +85,7 @@ impl Parser {
 
     fn run(&self, command: &str, arguments: &[&str]) -> Result<Ended> {
         // `quorate` alone runs nothing, and its own `--log` is among the flags that are tried.
-        let stop = Some(INVALID_LOG_FILTER).filter(|_| command != "quorate");
+        let stop = (command != "quorate").then_some(INVALID_LOG_FILTER);
         let words = stop.into_iter().chain(command.split(' ').skip(1));
         let words = words.chain(arguments.iter().copied());
         program::run(program::command(self.directory.path(), words))

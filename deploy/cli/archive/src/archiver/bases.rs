@@ -1,7 +1,5 @@
 //! Makes a base backup at the start, after a gap, and on the schedule, and prunes the archive after each.
 
-use std::convert::Infallible;
-
 use indicatif::ProgressBar;
 use quorate_backup_format::{BackupError, LogStart};
 use quorate_common::exit::Failure;
@@ -13,7 +11,7 @@ use super::{
 };
 use crate::{copy, place};
 
-pub(super) async fn make_all(archiver: &Archiver, cluster: &Cluster) -> Infallible {
+pub(super) async fn make_all(archiver: &Archiver, cluster: &Cluster) -> ! {
     let (env, status) = (&archiver.context.env, &archiver.status);
     let mut retry = Retry::new("make a base backup", limits::BASE_RETRY_PAUSE_MAX);
     loop {

@@ -1,12 +1,12 @@
 //! Keeps proving that the archive can be restored, and has a new base made if it cannot.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use quorate_backup_format::{BackupError, Prover};
 
 use super::{Archiver, Inbox, Retry, limits};
 
-pub(super) async fn prove_all(archiver: &Archiver, inbox: &Inbox) -> Infallible {
+pub(super) async fn prove_all(archiver: &Archiver, inbox: &Inbox) -> ! {
     let (env, status) = (&archiver.context.env, &archiver.status);
     let mut retry = Retry::new("check the archive", limits::RETRY_PAUSE_MAX);
     let (mut prover, mut failures) = (Prover::default(), 0_u32);

@@ -1,6 +1,6 @@
 //! Tells the cluster how the archive is, and tells the archive which keys the cluster has.
 
-use std::{convert::Infallible, time::Duration};
+use std::time::Duration;
 
 use quorate_client::{AdminClient, Operator};
 use quorate_common::exit::Failure;
@@ -10,7 +10,7 @@ use super::{Archiver, Cluster, Retry, limits};
 use crate::key_names;
 
 /// It never waits for the store, whose faults it has to report.
-pub(super) async fn report_all(archiver: &Archiver) -> Infallible {
+pub(super) async fn report_all(archiver: &Archiver) -> ! {
     let env = &archiver.context.env;
     let mut retry = Retry::new("report to the cluster", limits::RETRY_PAUSE_MAX);
     loop {
@@ -53,7 +53,7 @@ async fn report(archiver: &Archiver, operator: &Operator) -> Result<String, Fail
 }
 
 /// Notes every change of the keys, and notes them again if their file is lost.
-pub(super) async fn note_all_keys(archiver: &Archiver, cluster: &Cluster) -> Infallible {
+pub(super) async fn note_all_keys(archiver: &Archiver, cluster: &Cluster) -> ! {
     let (env, context) = (&archiver.context.env, &archiver.context);
     let mut retry = Retry::new("note the names of the keys", limits::RETRY_PAUSE_MAX);
     let (mut noted, mut due) = (None, Duration::ZERO);

@@ -23,7 +23,7 @@ use parking_lot::Mutex;
 use quorate_common::exit::Failure;
 use quorate_link::{Env, client::cause_of};
 use reqwest::{Proxy, Url, redirect};
-use rustls::{ClientConfig, RootCertStore, crypto::ring};
+use rustls::{ClientConfig, RootCertStore};
 
 use super::{
     pace::{Allowance, Pace},
@@ -84,7 +84,7 @@ impl Connector {
         env: &Env,
     ) -> Result<Self, Failure> {
         // Unlike a cluster's own connections, these allow TLS 1.2: some of Amazon's endpoints have nothing newer.
-        let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let tls = ClientConfig::builder_with_provider(quorate_link::tls::provider())
             .with_safe_default_protocol_versions()
             .map_err(|error| {
                 Failure::unexpected(format!("cannot connect to object stores: {error}"))

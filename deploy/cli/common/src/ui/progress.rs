@@ -1,6 +1,6 @@
 //! Progress bars, on terminals only, and warnings about work that stands still.
 
-use std::{convert::Infallible, fmt, time::Duration};
+use std::{fmt, time::Duration};
 
 use indicatif::{ProgressBar, ProgressFinish, ProgressState, ProgressStyle};
 use quorate_link::Env;
@@ -34,7 +34,7 @@ pub async fn watch_stalls<Report: Future<Output = ()>>(
     interval: Duration,
     report: impl Fn() -> Report,
     env: &Env,
-) -> Infallible {
+) -> ! {
     let (mut before, mut reported) = (done(), None);
     loop {
         env.sleep(interval).await;

@@ -3,15 +3,12 @@
 //! Invariant: every request of the library passes through here. It has TLS, unless the issuer itself is on loopback without it.
 //! No redirect is followed, and no proxy is taken from the environment.
 
-use std::sync::Arc;
-
 use futures_util::{FutureExt as _, future::BoxFuture};
 use openidconnect::{AsyncHttpClient, HttpRequest, HttpResponse, url::Url};
 use quorate_link::client::cause_of;
 use reqwest::redirect;
 use rustls::{
     ClientConfig, RootCertStore,
-    crypto::ring,
     pki_types::{CertificateDer, pem::PemObject as _},
 };
 
@@ -48,7 +45,7 @@ impl Connection {
         if added == 0 && ca_pem.is_some() {
             return Err("`ca` has no certificate in PEM".to_owned());
         }
-        let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        let tls = ClientConfig::builder_with_provider(quorate_link::tls::provider())
             .with_safe_default_protocol_versions()
             .map_err(|error| error.to_string())?
             .with_root_certificates(roots)

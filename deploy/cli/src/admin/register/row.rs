@@ -248,9 +248,11 @@ impl RowArgs {
         let stored = row.entitlement.clone().unwrap_or_default();
         let is_same_class = stored.class == self.class;
         let kept = |text: String, is_removed: bool| {
-            Some(text)
-                .filter(|_| is_same_class && !is_removed)
-                .unwrap_or_default()
+            if is_same_class && !is_removed {
+                text
+            } else {
+                String::new()
+            }
         };
         let text = |date: Date| date.to_string();
         let first_day = kept(row.first_day.clone(), self.no_first_day);

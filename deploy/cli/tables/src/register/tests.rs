@@ -299,8 +299,8 @@ fn a_built_in_scheme_is_read_as_in_a_paper_list() {
     let text = b"id,class\n102031970011,small\n8.00122E+12,small\n\"8,00122E+12\",small\n";
     let (rows, findings) = read_as(&sample::program(&["9"], false), "KR-RRN", text).unwrap();
     assert_eq!(rows, ["2 0102031970011 small 1"]);
-    for bad in 0..2 {
-        assert!(findings.bad_lines[bad].message.contains("lost digits"));
+    for bad in &findings.bad_lines[..2] {
+        assert!(bad.message.contains("lost digits"));
     }
 }
 

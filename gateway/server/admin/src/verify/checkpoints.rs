@@ -1,6 +1,6 @@
 //! Writes the checkpoints of a verification, and tells the nodes how long they are needed.
 
-use std::{convert::Infallible, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::{join, join_all};
 use quorate_gateway_api::service::Shared;
@@ -61,7 +61,7 @@ pub(super) async fn write(
 }
 
 /// Lets the nodes keep these checkpoints for as long as it is polled, and for an hour after that.
-pub(super) async fn keep(shared: &Shared, checkpoints: Vec<ShardCheckpoint>) -> Infallible {
+pub(super) async fn keep(shared: &Shared, checkpoints: Vec<ShardCheckpoint>) -> ! {
     let request = KeepCheckpointsRequest {
         checkpoints,
         release: false,

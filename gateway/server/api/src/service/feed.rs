@@ -98,10 +98,7 @@ impl<'m> Reading<'m> {
         let events_max = share.clamp(1, PAGE_ROWS_MAX);
         let next = |info: &ShardInfo| {
             let query = self.query(info.shard, events_max);
-            (
-                info.shard,
-                Some(query).filter(|_| !view.lacks_majority(info)),
-            )
+            (info.shard, (!view.lacks_majority(info)).then_some(query))
         };
         let wanted: Vec<_> = shards.iter().map(next).collect();
         let read = |(shard, query): (ShardId, Option<Query>)| async move {

@@ -1,6 +1,6 @@
 //! The stream of this gateway's reports to one node. No sale depends on it.
 
-use std::{convert::Infallible, sync::Arc};
+use std::sync::Arc;
 
 use futures_util::{StreamExt as _, future::pending, stream::BoxStream};
 use quorate_proto::internal::GatewayReport;
@@ -21,10 +21,10 @@ pub trait Reporter: Send + Sync {
     fn reports(self: Arc<Self>) -> BoxStream<'static, GatewayReport>;
 }
 
-/// Never returns; dropped with the connection.
-pub(super) async fn send(context: &Context, connection: &dyn NodeConnection) -> Infallible {
+/// Is dropped with the connection.
+pub(super) async fn send(context: &Context, connection: &dyn NodeConnection) -> ! {
     let Some(activity) = &context.activity else {
-        return pending().await;
+        pending::<!>().await
     };
     loop {
         // The transport would go on sending after the call is dropped, and so keep the connection open.

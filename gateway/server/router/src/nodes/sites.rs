@@ -1,8 +1,6 @@
 //! The site feed of one node: every site of the shards it leads, then every change. A feed that ends or is silent is
 //! opened again after a pause; the connection stays open.
 
-use std::convert::Infallible;
-
 use futures_util::StreamExt as _;
 use quorate_link::client::cause_of;
 use quorate_proto::{ids::NodeId, internal::WatchSitesRequest};
@@ -26,11 +24,7 @@ enum FeedEnd {
 }
 
 /// Never returns; dropped with the connection.
-pub(super) async fn follow(
-    context: &Context,
-    node: NodeId,
-    connection: &dyn NodeConnection,
-) -> Infallible {
+pub(super) async fn follow(context: &Context, node: NodeId, connection: &dyn NodeConnection) -> ! {
     let mut backoff = Backoff::new();
     loop {
         let end = read(context, connection, &mut backoff).await;

@@ -12,7 +12,6 @@ use tokio_rustls::{
     client::TlsStream,
     rustls::{
         ClientConfig, RootCertStore,
-        crypto::ring,
         pki_types::{CertificateDer, pem::PemObject as _},
     },
 };
@@ -28,7 +27,7 @@ impl Connection {
         let mut roots = RootCertStore::empty();
         let authority = CertificateDer::from_pem_slice(cluster.authority.cert_pem().as_bytes());
         roots.add(authority.unwrap()).unwrap();
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+        let config = ClientConfig::builder_with_provider(quorate_link::tls::provider());
         let config = config.with_safe_default_protocol_versions().unwrap();
         let mut config = config.with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols = protocols.iter().map(|it| it.as_bytes().to_vec()).collect();

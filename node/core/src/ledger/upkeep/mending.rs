@@ -282,7 +282,7 @@ impl Comparison<'_, '_, '_> {
             }
             is_late = self.step.now_ms - recorded.recorded_at_ms > limits::SETTLE_MS_MAX;
         }
-        let original = Some((first.request_id, &first.by)).filter(|_| !is_late);
+        let original = (!is_late).then_some((first.request_id, &first.by));
         let (request_id, by) = self.request(original, *b"sett");
         let first_product = self.known.program.first_product();
         let lines = sale

@@ -47,7 +47,7 @@ impl World {
         let file = if self.chance(0.6) {
             let file = self.new_file(program);
             self.files.entry(program).or_default().push(file.clone());
-            Some(file).filter(|_| self.chance(0.85))
+            self.chance(0.85).then_some(file)
         } else {
             self.files
                 .entry(program)

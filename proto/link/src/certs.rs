@@ -87,11 +87,7 @@ impl CertificateAuthority {
     /// # Errors
     /// `cluster_id` is invalid.
     pub fn new(cluster_id: &str) -> Result<CertificateAuthority, CertificateError> {
-        Self::self_signed(
-            cluster_id,
-            authority_params(cluster_id)?,
-            KeyPair::generate()?,
-        )
+        Self::self_signed(cluster_id, authority_params(cluster_id)?, new_key()?)
     }
 
     /// Creates an authority with a new key, the given validity, and a name that no other one has.
@@ -102,7 +98,7 @@ impl CertificateAuthority {
         cluster_id: &str,
         validity: Validity,
     ) -> Result<CertificateAuthority, CertificateError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         // A revocation list names its authority only by this.
         let tag = HEXLOWER.encode(&Sha256::digest(key.public_key_raw())[..6]);
         let named = params(&format!("Quorate authority {tag}"), validity);
@@ -206,7 +202,7 @@ impl CertificateAuthority {
     }
 
     fn issue_with_new_key(&self, params: &CertificateParams) -> Result<Issued, CertificateError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Ok(Issued {
             cert_pem: params.signed_by(&key, &self.issuer)?.pem(),
             key_pem: Zeroizing::new(key.serialize_pem()),
@@ -300,6 +296,11 @@ fn params(common_name: &str, (from, until): Validity) -> CertificateParams {
         .distinguished_name
         .push(DnType::CommonName, common_name);
     params
+}
+
+/// Every handshake verifies signatures of these keys. With rcgen's default, P-384, that takes several times as long.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
 fn authority_params(cluster_id: &str) -> Result<CertificateParams, CertificateError> {
@@ -419,10 +420,7 @@ mod tests {
 
     #[test]
     fn an_authority_whose_name_would_be_shortened_is_refused() {
-        let (key, mut params) = (
-            KeyPair::generate().unwrap(),
-            authority_params("demo").unwrap(),
-        );
+        let (key, mut params) = (new_key().unwrap(), authority_params("demo").unwrap());
         let common_name = DnType::CustomDnType(vec![2, 5, 4, 3]);
         params.distinguished_name.push(common_name, "a second one");
         let ca_pem = params.self_signed(&key).unwrap().pem();

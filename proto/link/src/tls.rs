@@ -27,7 +27,10 @@ use std::{
 use futures_util::task::AtomicWaker;
 use rustls::{
     CertificateError, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
-    crypto::CryptoProvider,
+    crypto::{
+        CryptoProvider,
+        ring::{self, kx_group},
+    },
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
     server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
     time_provider::TimeProvider,
@@ -163,7 +166,11 @@ impl TlsMaterial {
     reason = "ring has no post-quantum key exchange, but that would add 2 KB to each handshake on a slow line"
 )]
 pub fn provider() -> Arc<CryptoProvider> {
-    Arc::new(rustls::crypto::ring::default_provider())
+    Arc::new(CryptoProvider {
+        // A client uses the first. By default that is P-384, which takes many times as long.
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        ..ring::default_provider()
+    })
 }
 
 /// Adapts a [`Clock`] to rustls. Certificates are issued by the machine's time, so a trial's clock does not apply to them.

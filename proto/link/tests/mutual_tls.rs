@@ -224,6 +224,58 @@ async fn foreign_and_expired_certificates_are_rejected() {
     }
 }
 
+async fn handshake(
+    authority: &CertificateAuthority,
+    address: &str,
+    version: &'static rustls::SupportedProtocolVersion,
+) -> std::io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
+    let mut roots = rustls::RootCertStore::empty();
+    use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+    roots
+        .add(CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap())
+        .unwrap();
+    let provider = quorate_link::tls::provider();
+    let mut config = rustls::ClientConfig::builder_with_provider(provider)
+        .with_protocol_versions(&[version])
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    let socket = TcpStream::connect(address).await.unwrap();
+    let name = ServerName::try_from(node_server_name(NodeId(1))).unwrap();
+    TlsConnector::from(Arc::new(config))
+        .connect(name, socket)
+        .await
+}
+
+/// With P-384, the handshakes of many small nodes take all their time.
+#[tokio::test]
+async fn a_handshake_uses_the_cheap_curves() {
+    let authority = authority();
+    let address = serve(
+        &authority,
+        ClientAuth::Optional,
+        ServerLimits::default(),
+        false,
+    )
+    .await;
+    let stream = handshake(&authority, &address, &rustls::version::TLS13)
+        .await
+        .unwrap();
+    let group = stream.get_ref().1.negotiated_key_exchange_group().unwrap();
+    let issued = authority.issue(&Role::Node(NodeId(1)), &[]).unwrap();
+    let algorithm = |pem: &str| rcgen::KeyPair::from_pem(pem).unwrap().algorithm();
+    let p256 = &rcgen::PKCS_ECDSA_P256_SHA256;
+    assert_eq!(
+        (
+            group.name(),
+            algorithm(&authority.key_pem()),
+            algorithm(&issued.key_pem)
+        ),
+        (rustls::NamedGroup::X25519, p256, p256)
+    );
+}
+
 #[tokio::test]
 async fn tls_1_2_is_rejected() {
     let authority = authority();
@@ -238,23 +290,7 @@ async fn tls_1_2_is_rejected() {
         (&rustls::version::TLS12, false),
         (&rustls::version::TLS13, true),
     ] {
-        let mut roots = rustls::RootCertStore::empty();
-        use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
-        roots
-            .add(CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap())
-            .unwrap();
-        let provider = quorate_link::tls::provider();
-        let mut config = rustls::ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[version])
-            .unwrap()
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        config.alpn_protocols = vec![b"h2".to_vec()];
-        let socket = TcpStream::connect(&address).await.unwrap();
-        let name = ServerName::try_from(node_server_name(NodeId(1))).unwrap();
-        let outcome = TlsConnector::from(Arc::new(config))
-            .connect(name, socket)
-            .await;
+        let outcome = handshake(&authority, &address, version).await;
         assert_eq!(outcome.is_ok(), accepted, "{version:?}");
     }
 }

@@ -11,6 +11,6 @@ pub fn operator_without_roles(ca_pem: &str, ca_key_pem: &str) -> anyhow::Result<
     params.subject_alt_names = vec![SanType::URI("quorate://demo/operator/demo".try_into()?)];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
     let issuer = Issuer::from_ca_cert_pem(ca_pem, KeyPair::from_pem(ca_key_pem)?)?;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     Ok((params.signed_by(&key, &issuer)?.pem(), key.serialize_pem()))
 }

@@ -98,9 +98,13 @@ impl<B: Backend> Peer for Front<B> {
 
     async fn start(directory: &Path) -> anyhow::Result<Self> {
         let (backend, backend_port) = B::start(directory).await?;
-        let issued = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()])?;
-        fs::write(directory.join(CERTIFICATE), issued.cert.pem())?;
-        fs::write(directory.join(KEY), issued.signing_key.serialize_pem())?;
+        // The same kind of key as Quorate has.
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let certificate = rcgen::CertificateParams::new([SERVER_NAME.to_owned()])?
+            .self_signed(&key)?
+            .pem();
+        fs::write(directory.join(CERTIFICATE), &certificate)?;
+        fs::write(directory.join(KEY), key.serialize_pem())?;
 
         let port = free_ports(&[0])?;
         let mut command = this_program(B::COMMAND, directory)?;
@@ -109,7 +113,7 @@ impl<B: Backend> Peer for Front<B> {
         front.await_port(port)?;
         let tls = ClientTlsConfig::new()
             .domain_name(SERVER_NAME)
-            .ca_certificate(Certificate::from_pem(issued.cert.pem()));
+            .ca_certificate(Certificate::from_pem(certificate));
         Ok(Self {
             _front: front,
             _backend: backend,

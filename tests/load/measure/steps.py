@@ -3,7 +3,9 @@
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 from figures import seconds
@@ -64,6 +66,15 @@ def check_curves(report: Any) -> str | None:
     return check_lateness([load["generator_delay_p99"] for it in series for loads in it["steps"].values() for load in loads])
 
 
+def check_growth(report: Any) -> str | None:
+    def rate(size: Any) -> float:
+        return float(median(size["sales_per_second"]))
+
+    confined = [size for size in report["sizes"] if size["share"]]
+    has_collapsed = any(a["share"] == b["share"] and rate(b) < rate(a) for a, b in pairwise(confined))
+    return "a cluster with more nodes has sold less" if has_collapsed else None
+
+
 def check_lateness(delays: list[Any]) -> str | None:
     return "invalid: the generators were starved" if max(map(seconds, delays)) > LATENESS_MAX_SECONDS else None
 
@@ -84,7 +95,7 @@ STEPS = [
     Step("fuel", 7, MORNING, f"--ration fuel --scale 0.3 --weeks 5 {ONE_CORE}", check_morning),
     Step(
         "outage",
-        20,
+        29,
         MORNING,
         "--ration fuel --scale 0.25 --holders 450000 --weeks 52 --tills-in-ten 8 --outage-seconds 300"
         " --limit together --together-share 0.6",
@@ -98,12 +109,12 @@ STEPS = [
         check_curves,
     ),
     Step("terminals", 1, bench("terminals"), ""),
-    Step("sites", 3, bench("sites"), "--sites 533000 --roles apart --step-days 0"),
+    Step("sites", 2, bench("sites"), "--sites 533000 --roles apart --step-days 0"),
     Step("restore", 3, bench("recovery"), "sizes --people 1000000,5000000"),
-    Step("chaos", 5, CHAOS, f"--kinds {FAULTS} --alone --steps 9 --seed 1 --allow-slow"),
-    Step("zones", 5, CHAOS, "--profile zones --kinds far-zone,lossy-line,cut-zone,slow-disk --steps 4 --seed 1"),
-    Step("peers", 7, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
-    Step("growth", 5, bench("growth"), "--seconds 3"),
+    Step("chaos", 3, CHAOS, f"--kinds {FAULTS} --alone --steps 9 --seed 1 --allow-slow"),
+    Step("zones", 3, CHAOS, "--profile zones --kinds far-zone,lossy-line,cut-zone,slow-disk --steps 4 --seed 1"),
+    Step("peers", 9, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
+    Step("growth", 5, bench("growth"), "--seconds 3", check_growth),
     Step("population", 4, bench("population"), "--millions 1,20"),
     Step("register", 2, bench("register"), "--rows 1000000 --seconds 5"),
     Step("portal", 1, bench("portal"), "--holders 20000 --seconds 4"),

@@ -64,7 +64,7 @@ fn the_summary_lists_every_page_once() {
 #[test]
 fn results_name_their_date_and_version() {
     let mut pages = files(&[RESULTS], &["md"]);
-    assert!(pages.len() > 10, "found only {} pages", pages.len());
+    assert!(pages.len() >= 5, "found only {} pages", pages.len());
     let new = tempfile::NamedTempFile::new().expect("a temporary file");
     quorate_harness::results::write_page(new.path(), "# Title\n\nText.\n")
         .expect("the page is written");

@@ -16,7 +16,7 @@ use tokio::{
     net::{TcpListener, TcpStream},
     sync::mpsc,
 };
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 
 use crate::{
     backlog::{Accepted, Backlog},
@@ -155,12 +155,9 @@ async fn tls_handshake(
     }
     // Frames are written whole, so Nagle's algorithm would only add delay.
     socket.set_nodelay(true)?;
-    let config = if offers_http1 {
-        settings.config_with_http1
-    } else {
-        settings.config
-    };
-    let mut stream = TlsAcceptor::from(config).accept(socket).await?;
+    let begun = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), socket).await?;
+    let config = settings.config_for(&begun.client_hello(), offers_http1);
+    let mut stream = begun.into_stream(config).await?;
     let checked = settings.resumed.check(stream.get_ref().1);
     checked.map_err(io::Error::other)?;
     // In HTTP, clients speak first. A client that stays silent would keep its connection without a time limit.

@@ -28,11 +28,13 @@ use futures_util::task::AtomicWaker;
 use rustls::{
     CertificateError, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
     crypto::{
-        CryptoProvider,
+        CryptoProvider, SupportedKxGroup,
         ring::{self, kx_group},
     },
     pki_types::{CertificateDer, PrivateKeyDer, UnixTime, pem::PemObject as _},
-    server::{NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier},
+    server::{
+        ClientHello, NoServerSessionStorage, WebPkiClientVerifier, danger::ClientCertVerifier,
+    },
     time_provider::TimeProvider,
 };
 use tokio::{
@@ -157,6 +159,9 @@ impl TlsMaterial {
     }
 }
 
+/// The groups for key exchange that we prefer. The default of rustls, P-384, takes many times as long.
+static CHEAP_GROUPS: [&dyn SupportedKxGroup; 2] = [kx_group::X25519, kx_group::SECP256R1];
+
 /// The cryptography provider. It is named explicitly, because rustls's process-wide default depends on what else
 /// is linked in.
 #[doc(hidden)]
@@ -167,8 +172,8 @@ impl TlsMaterial {
 )]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(CryptoProvider {
-        // A client uses the first. By default that is P-384, which takes many times as long.
-        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        // A client begins with the first.
+        kx_groups: [&CHEAP_GROUPS[..], &[kx_group::SECP384R1]].concat(),
         ..ring::default_provider()
     })
 }
@@ -222,9 +227,8 @@ impl Default for ServerLimits {
 /// What a handshake of a server needs.
 #[derive(Clone)]
 pub(crate) struct ServerSettings {
-    pub(crate) config: Arc<ServerConfig>,
-    /// The same, but it also offers HTTP/1.1.
-    pub(crate) config_with_http1: Arc<ServerConfig>,
+    cheap: Configs,
+    costly: Configs,
     pub(crate) resumed: ResumedClients,
 }
 
@@ -248,27 +252,68 @@ impl ServerSettings {
             history: History::in_pem(&material.ca_pem),
         });
         let time: Arc<dyn TimeProvider> = Arc::new(CertificateTime(env.clock.clone()));
-        let mut config = ServerConfig::builder_with_details(provider(), time.clone())
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .map_err(TlsError::Mismatch)?
-            .with_client_cert_verifier(verifier.clone())
-            .with_single_cert(material.chain()?, material.key()?)
-            .map_err(TlsError::Mismatch)?;
-        config.alpn_protocols = vec![ALPN_HTTP2.to_vec()];
-        config.session_storage = Arc::new(NoServerSessionStorage {});
-        config.send_tls13_tickets = 0;
-        if client_auth == ClientAuth::Optional {
-            config.ticketer = rustls::crypto::ring::Ticketer::new().map_err(TlsError::TicketKey)?;
+        let ticketer = (client_auth == ClientAuth::Optional).then(ring::Ticketer::new);
+        let ticketer = ticketer.transpose().map_err(TlsError::TicketKey)?;
+        let configs = |groups: &[&'static dyn SupportedKxGroup]| {
+            let provider = CryptoProvider {
+                kx_groups: groups.to_vec(),
+                ..Arc::unwrap_or_clone(provider())
+            };
+            let mut config = ServerConfig::builder_with_details(provider.into(), time.clone())
+                .with_protocol_versions(&[&rustls::version::TLS13])
+                .map_err(TlsError::Mismatch)?
+                .with_client_cert_verifier(verifier.clone())
+                .with_single_cert(material.chain()?, material.key()?)
+                .map_err(TlsError::Mismatch)?;
+            config.session_storage = Arc::new(NoServerSessionStorage {});
             // Each connection, resumed or not, pays for the next one.
-            config.send_tls13_tickets = 1;
-        }
-        let mut with_http1 = config.clone();
-        with_http1.alpn_protocols.push(ALPN_HTTP1.to_vec());
+            config.send_tls13_tickets = usize::from(ticketer.is_some());
+            if let Some(ticketer) = &ticketer {
+                config.ticketer = Arc::clone(ticketer);
+            }
+            Ok::<_, TlsError>(Configs::of(config))
+        };
         Ok(ServerSettings {
-            config: Arc::new(config),
-            config_with_http1: Arc::new(with_http1),
+            cheap: configs(&CHEAP_GROUPS)?,
+            costly: configs(&[kx_group::SECP384R1])?,
             resumed: ResumedClients { verifier, time },
         })
+    }
+
+    /// A server of rustls that knows P-384 chooses it for nearly every client, at the price of a second round trip. So ours knows it only
+    /// for a client that has no other group.
+    pub(crate) fn config_for(
+        &self,
+        hello: &ClientHello<'_>,
+        offers_http1: bool,
+    ) -> Arc<ServerConfig> {
+        let offered = hello.named_groups().unwrap_or_default();
+        let has_cheap = CHEAP_GROUPS.iter().any(|it| offered.contains(&it.name()));
+        let configs = if has_cheap { &self.cheap } else { &self.costly };
+        Arc::clone(if offers_http1 {
+            &configs.with_http1
+        } else {
+            &configs.http2
+        })
+    }
+}
+
+/// One configuration, without and with the offer of HTTP/1.1.
+#[derive(Clone)]
+struct Configs {
+    http2: Arc<ServerConfig>,
+    with_http1: Arc<ServerConfig>,
+}
+
+impl Configs {
+    fn of(mut config: ServerConfig) -> Configs {
+        config.alpn_protocols = vec![ALPN_HTTP2.to_vec()];
+        let http2 = Arc::new(config.clone());
+        config.alpn_protocols.push(ALPN_HTTP1.to_vec());
+        Configs {
+            http2,
+            with_http1: Arc::new(config),
+        }
     }
 }
 

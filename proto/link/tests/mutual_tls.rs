@@ -9,6 +9,7 @@ use quorate_link::{
     TlsServer, aging,
     certs::{CertificateAuthority, GATEWAY_SERVER_NAME, NODE_SERVER_NAME, node_server_name},
     peer_role,
+    tls::provider,
 };
 use quorate_proto::{
     ids::NodeId,
@@ -228,13 +229,13 @@ async fn handshake(
     authority: &CertificateAuthority,
     address: &str,
     version: &'static rustls::SupportedProtocolVersion,
+    provider: Arc<rustls::crypto::CryptoProvider>,
 ) -> std::io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
     let mut roots = rustls::RootCertStore::empty();
     use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
     roots
         .add(CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap())
         .unwrap();
-    let provider = quorate_link::tls::provider();
     let mut config = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])
         .unwrap()
@@ -259,9 +260,14 @@ async fn a_handshake_uses_the_cheap_curves() {
         false,
     )
     .await;
-    let stream = handshake(&authority, &address, &rustls::version::TLS13)
+    let stream = handshake(&authority, &address, &rustls::version::TLS13, provider())
         .await
         .unwrap();
+    assert_eq!(
+        stream.get_ref().1.handshake_kind(),
+        Some(rustls::HandshakeKind::Full),
+        "one round trip"
+    );
     let group = stream.get_ref().1.negotiated_key_exchange_group().unwrap();
     let issued = authority.issue(&Role::Node(NodeId(1)), &[]).unwrap();
     let algorithm = |pem: &str| rcgen::KeyPair::from_pem(pem).unwrap().algorithm();
@@ -274,6 +280,30 @@ async fn a_handshake_uses_the_cheap_curves() {
         ),
         (rustls::NamedGroup::X25519, p256, p256)
     );
+}
+
+#[tokio::test]
+async fn a_client_with_any_one_curve_is_accepted() {
+    let authority = authority();
+    let address = serve(
+        &authority,
+        ClientAuth::Optional,
+        ServerLimits::default(),
+        false,
+    )
+    .await;
+    for &group in rustls::crypto::ring::ALL_KX_GROUPS {
+        let mut provider = Arc::unwrap_or_clone(provider());
+        provider.kx_groups = vec![group];
+        let outcome = handshake(
+            &authority,
+            &address,
+            &rustls::version::TLS13,
+            provider.into(),
+        )
+        .await;
+        assert!(outcome.is_ok(), "{group:?}");
+    }
 }
 
 #[tokio::test]
@@ -290,7 +320,7 @@ async fn tls_1_2_is_rejected() {
         (&rustls::version::TLS12, false),
         (&rustls::version::TLS13, true),
     ] {
-        let outcome = handshake(&authority, &address, version).await;
+        let outcome = handshake(&authority, &address, version, provider()).await;
         assert_eq!(outcome.is_ok(), accepted, "{version:?}");
     }
 }

@@ -182,7 +182,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'An operation has finished no step for an hour.'
+          summary: 'An operation has made no progress for an hour.'
           runbook: docs/operating/runbooks.md#quorateoperationstalled
 
   - name: quorate-nodes

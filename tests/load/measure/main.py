@@ -28,7 +28,7 @@ PAGES = {"throughput": throughput, "overload": overload, "faults": faults, "reco
 
 def main() -> int:
     options = parse_options()
-    run = Run.of(options.program.resolve(), Path(os.environ["CARGO_TARGET_DIR"]) / "measure")
+    run = Run.of(options.program.resolve(), options.has_pgo, Path(os.environ["CARGO_TARGET_DIR"]) / "measure")
     for name in options.again:
         shutil.rmtree(run.directory / name, ignore_errors=True)
     due = [step for step in STEPS if not run.has(step.name) and step.name in (options.only or [step.name])]
@@ -47,6 +47,7 @@ def parse_options() -> argparse.Namespace:
     names = [step.name for step in STEPS]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("program", type=Path, help="the binary of a package")
+    parser.add_argument("--no-pgo", dest="has_pgo", action="store_false", help="note on the pages that it was built without PGO")
     parser.add_argument("--only", nargs="+", choices=names, metavar="STEP", help=f"run only these of: {', '.join(names)}")
     parser.add_argument("--again", nargs="+", choices=names, metavar="STEP", default=[], help="forget the results of these first")
     return parser.parse_args()

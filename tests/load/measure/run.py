@@ -13,20 +13,23 @@ from typing import Any
 
 # Marks a finished step, and holds its date.
 FINISHED = "finished"
+WITHOUT_PGO = "This binary was built without [profile-guided optimisation](../benchmarks.md#the-binary-of-a-package). "
 
 
 @dataclass(frozen=True)
 class Run:
     program: Path
+    # Whether the binary was built with profile-guided optimisation.
+    has_pgo: bool
     machine: str
     # Has a directory for each step.
     directory: Path
 
     @classmethod
-    def of(cls, program: Path, parent: Path) -> "Run":
+    def of(cls, program: Path, has_pgo: bool, parent: Path) -> "Run":
         machine = describe_machine()
         name = hashlib.sha256(program.read_bytes() + machine.encode()).hexdigest()[:12]
-        return cls(program, machine, parent / name)
+        return cls(program, has_pgo, machine, parent / name)
 
     def has(self, step: str) -> bool:
         return (self.directory / step / FINISHED).exists()
@@ -41,9 +44,10 @@ class Run:
         """Says when, what and where. The binary names its own commit, which need not be that of the checkout."""
         date = max((self.directory / step / FINISHED).read_text() for step in steps)
         binary = json.loads(subprocess.check_output([self.program, "version", "-o", "json"]))
+        caveat = "" if self.has_pgo else WITHOUT_PGO
         return (
             f"Measured on {date} with version {binary['version']} (commit {binary['commit']}), by `make measure`. "
-            f"The cluster and its load shared {self.machine}.\nSee [the methods](../benchmarks.md)."
+            f"The cluster and its load shared {self.machine}.\n{caveat}See [the methods](../benchmarks.md)."
         )
 
 

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU32;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, builder::TypedValueParser as _};
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
@@ -39,6 +39,7 @@ pub(crate) struct LimitArgs {
 
     /// Terminals of one site
     #[arg(long, value_name = "NUMBER", required_unless_present = "unlimited")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..).try_map(NonZeroU32::try_from))]
     terminals: Option<NonZeroU32>,
 
     /// Allow any number of terminals again

@@ -23,7 +23,7 @@ const ZONE_LINES_SHOWN: usize = 3;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 only if all is well, so that any one node, or one of three or more zones, may be stopped; with 6 if every shard sells, but a node, a link, a shard, its zones or the archive are not well, a certificate ends
+    /// Exit with 0 if any one node, or one of three or more zones, may be stopped, even while calls fail or are rejected; with 6 if every shard sells, but a node, a link, a shard, its zones or the archive are not well, a certificate ends
     /// within 30 days, or a server has older keys; with 5 if a shard does not sell, or no gateway that reaches most nodes answers
     #[arg(long)]
     check: bool,

@@ -12,7 +12,7 @@ NEAR = {
     "kill-node": "the node that leads most shards is killed",
     "pause-node": "it freezes",
     "partition-minority": "it is cut off from the other nodes",
-    "power-cut": "a node loses power three times",
+    "power-cut": "the busiest node loses power, three times in a row",
     "hung-disk": "a node's disk hangs",
     "lost-database": "a node loses its database",
     "kill-gateway": "one of two gateways is killed",
@@ -37,7 +37,7 @@ or exceeded a ration. Each fault was injected once, so expect other times in ano
 
 {table(["fault", "longest time without sales at a shard", "normal rate after the fault has ended"], rows(near, NEAR, near_cells))}
 
-Three nodes get about 1,000 calls a second. The first figure includes the half second that its client waits between two sales.
+Three nodes get about 1,000 calls a second. The first figure can include the half second that its client waits between two sales.
 
 ## Across three zones
 
@@ -53,7 +53,8 @@ def rows(report: Any, faults: dict[str, str], cells: Any) -> list[list[str]]:
 
 
 def near_cells(step: Any) -> list[str]:
-    gap_ms = step["progress"]["gap_ms"]
+    # Gaps are measured only at shards whose majority was never hit. If nodes are hit in turn, their failovers remain.
+    gap_ms = step["progress"]["gap_ms"] or max(step["silences_ms"], default=None)
     return ["until the nodes run again" if gap_ms is None else time(gap_ms), time(step["recovery_ms"])]
 
 

@@ -86,19 +86,18 @@ PEERS = Tool(
     (f"{TARGET}/peers/release/quorate-peers",),
 )
 
-# On a slow processor, all terminals of 11 March 2020 would starve the generators. Half of them join at that day's rate.
+# On a slow processor, even half the terminals of 11 March 2020 would starve the generators.
 ONE_CORE = "--arrival-seconds 150 --holders 300000 --shards 3 --limit together --together-share 0.98"
 FAULTS = "kill-node,pause-node,partition-minority,power-cut,hung-disk,lost-database,kill-gateway,rolling-restart,power-cut-all"
 
 STEPS = [
-    Step("masks", 6, MORNING, f"--ration masks --scale 0.5 --weeks 1 {ONE_CORE}", check_morning),
-    Step("fuel", 7, MORNING, f"--ration fuel --scale 0.3 --weeks 5 {ONE_CORE}", check_morning),
+    Step("masks", 5, MORNING, f"--ration masks --scale 0.3 --weeks 1 {ONE_CORE}", check_morning),
+    Step("fuel", 5, MORNING, f"--ration fuel --scale 0.3 --weeks 5 {ONE_CORE}", check_morning),
     Step(
         "outage",
-        29,
+        16,
         MORNING,
-        "--ration fuel --scale 0.25 --holders 450000 --weeks 52 --tills-in-ten 8 --outage-seconds 300"
-        " --limit together --together-share 0.6",
+        f"--ration fuel --scale 0.2 --weeks 52 --tills-in-ten 8 --outage-seconds 180 {ONE_CORE}",
         check_morning,
     ),
     Step(
@@ -110,13 +109,13 @@ STEPS = [
     ),
     Step("terminals", 1, bench("terminals"), ""),
     Step("sites", 2, bench("sites"), "--sites 533000 --roles apart --step-days 0"),
-    Step("restore", 3, bench("recovery"), "sizes --people 1000000,5000000"),
+    Step("restore", 7, bench("recovery"), "sizes --people 1000000,5000000"),
     Step("chaos", 3, CHAOS, f"--kinds {FAULTS} --alone --steps 9 --seed 1 --allow-slow"),
     Step("zones", 3, CHAOS, "--profile zones --kinds far-zone,lossy-line,cut-zone,slow-disk --steps 4 --seed 1"),
-    Step("peers", 9, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
-    Step("growth", 5, bench("growth"), "--seconds 3", check_growth),
-    Step("population", 4, bench("population"), "--millions 1,20"),
-    Step("register", 2, bench("register"), "--rows 1000000 --seconds 5"),
+    Step("peers", 12, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
+    Step("growth", 6, bench("growth"), "--seconds 3", check_growth),
+    Step("population", 5, bench("population"), "--millions 1,20"),
+    Step("register", 5, bench("register"), "--rows 1000000 --seconds 5"),
     Step("portal", 1, bench("portal"), "--holders 20000 --seconds 4"),
     Step("feed", 2, bench("statements"), "--rounds 3 --seconds 4"),
 ]

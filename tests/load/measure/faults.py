@@ -43,7 +43,7 @@ Three nodes get about 1,000 calls a second. The first figure can include the hal
 
 {table(["fault", "longest time without sales at a shard", "if a node stops too"], rows(far, FAR, far_cells))}
 
-The zones are 20, 50 and 80 ms apart, and each has a node and a gateway.
+The lines are simulated, with round trips of 20, 50 and 80 ms. Each zone has a node and a gateway.
 """
 
 

@@ -19,6 +19,7 @@ def text(run: Run) -> str:
 
 The servers are slowed down on purpose. The first load of each is the best rate that a search has found. Pharmacies always bring
 the same number of customers, and post offices bring the rest. A customer who is not checked within 5 s buys on paper.
+A sale counts when it ends, so a shrinking queue can give more sales than customers.
 
 ## Mornings
 

@@ -43,8 +43,8 @@ def restores(measurements: list[Any]) -> str:
 def before_outage(run: Any) -> str:
     size = run["size"]
     return (
-        f"The outage follows [a morning](overload.md#mornings) of fuel with {size['weeks']} weeks of history, on "
-        f"{run['shares']['cores']} cores. It had {whole(size['early_terminals'] + size['late_terminals'])} terminals, of which "
+        f"The outage follows [a morning](overload.md#mornings) of fuel on {run['shares']['cores']} cores, with about ten stored "
+        f"sales for each holder. It had {whole(size['early_terminals'] + size['late_terminals'])} terminals, of which "
         f"{10 * size['tills_in_ten']} % were tills, and checked {checked(run['morning']['all'])} of its customers."
     )
 

@@ -53,7 +53,7 @@ def rows(report: Any, faults: dict[str, str], cells: Any) -> list[list[str]]:
 
 
 def near_cells(step: Any) -> list[str]:
-    # Gaps are measured only at shards whose majority was never hit. If nodes are hit in turn, their failovers remain.
+    # A gap is measured only if the faults spare a majority. Otherwise the longest failover stands in for the gap.
     gap_ms = step["progress"]["gap_ms"] or max(step["silences_ms"], default=None)
     return ["until the nodes run again" if gap_ms is None else time(gap_ms), time(step["recovery_ms"])]
 

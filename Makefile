@@ -13,9 +13,9 @@ OPTIMISED_DIR := $(CARGO_TARGET_DIR)/optimised
 LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
 # The commit of the last release.
-RELEASED := dc7043bf
+RELEASED := c4f039ba
 # The releases that can run beside this build, newest first: the directory of their gates, and their commit.
-RELEASES := e:$(RELEASED) d:c8cce265 c:3403c516 b:990f90e0
+RELEASES := f:$(RELEASED) e:dc7043bf d:c8cce265 c:3403c516 b:990f90e0
 
 # PGO=yes builds with profile-guided optimisation, for `package`, `image` and `bench-peers`. PROGRAM=path builds nothing.
 # It is the default of `package` and `release-files` where LLVM is installed.

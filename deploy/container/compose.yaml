@@ -1,7 +1,7 @@
 # A trial cluster on one machine, with Prometheus. docs/operating/containers.md has the commands.
 
 x-quorate: &quorate
-  image: ${QUORATE_IMAGE:-localhost/quorate:1.2.0}
+  image: ${QUORATE_IMAGE:-localhost/quorate:2.0.0}
   # Only its owner can read a bundle. Group 0 may write to a new volume.
   user: "${QUORATE_UID:?set it to the owner of quorate-cluster, usually the output of id -u}:0"
   restart: unless-stopped

@@ -124,7 +124,9 @@ fn uploaded(sales: &[(u64, &str)], held_back: &[u64]) -> Value {
 /// The time in the program's zone.
 fn local_time(cluster: &Cluster) -> anyhow::Result<DateTime> {
     let now = Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    Ok(now.to_zoned(TimeZone::get("Asia/Seoul")?).datetime())
+    Ok(now
+        .to_zoned_datetime(TimeZone::get("Asia/Seoul")?)
+        .datetime())
 }
 
 /// Another terminal of the same site, with a journal of its own. `more` is added to its context.

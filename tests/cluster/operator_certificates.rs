@@ -22,7 +22,7 @@ use crate::PROGRAM;
 fn days(cluster: &Cluster, from: i64, until: i64) -> Result<Validity> {
     let now = Timestamp::from_millisecond(cluster.env.unix_ms())?;
     let day = |days: i64| {
-        let day = now.to_zoned(TimeZone::UTC).date() + days.days();
+        let day = now.to_zoned_datetime(TimeZone::UTC).date() + days.days();
         (day.year().into(), day.month() as u8, day.day() as u8)
     };
     Ok((day(from), day(until)))

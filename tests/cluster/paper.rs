@@ -96,7 +96,7 @@ async fn sold_on_paper_and_handed_in(cluster: &mut Cluster, cli: &Cli) -> anyhow
 fn yesterday(cluster: &Cluster) -> anyhow::Result<jiff::civil::Date> {
     let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
     let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    Ok(now.to_zoned(zone).date().yesterday()?)
+    Ok(now.to_zoned_datetime(zone).date().yesterday()?)
 }
 
 fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {

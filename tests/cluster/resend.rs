@@ -38,7 +38,7 @@ fn sell_on_paper(cli: &Cli, person: u64) -> anyhow::Result<String> {
 fn upload_list(cluster: &Cluster) -> anyhow::Result<String> {
     let now = Timestamp::from_millisecond(cluster.env.unix_ms())?;
     let day = now
-        .to_zoned(TimeZone::get("Asia/Seoul")?)
+        .to_zoned_datetime(TimeZone::get("Asia/Seoul")?)
         .date()
         .yesterday()?;
     let [first, second] = [LISTED, LISTED_AND_UNDONE].map(citizens::number);

@@ -103,7 +103,7 @@ fn yaml(second_from: Option<Timestamp>) -> String {
     text += &rule("before", "2020-03-01T00:00", 1);
     if let Some(from) = second_from {
         let zone = TimeZone::get("Asia/Seoul").expect("the time zones are built in");
-        let local = from.to_zoned(zone).datetime();
+        let local = from.to_zoned_datetime(zone).datetime();
         text += &rule("after", &local.to_string(), 2);
     }
     text

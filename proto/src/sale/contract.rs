@@ -195,6 +195,6 @@ impl Sale {
 /// When the day of an instant began, both Unix milliseconds. 0 for an instant outside the calendar, which no sale has.
 fn start_of_day(at_ms: i64, zone: &TimeZone) -> i64 {
     let at = Timestamp::from_millisecond(at_ms);
-    let start = at.and_then(|at| at.to_zoned(zone.clone()).start_of_day());
+    let start = at.and_then(|at| at.to_zoned_datetime(zone.clone()).start_of_day());
     start.map_or(0, |start| start.timestamp().as_millisecond())
 }

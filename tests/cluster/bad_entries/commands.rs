@@ -152,7 +152,7 @@ fn list_with_wrong_lines(cluster: &Cluster) -> anyhow::Result<()> {
     let path = file.to_string_lossy().into_owned();
     let zone = jiff::tz::TimeZone::get("Asia/Seoul")?;
     let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    let day = now.to_zoned(zone).date().yesterday()?;
+    let day = now.to_zoned_datetime(zone).date().yesterday()?;
     let old = day.checked_sub(jiff::Span::new().days(40))?;
     let good = citizens::number(94_003);
     fs::write(

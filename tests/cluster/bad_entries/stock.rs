@@ -234,7 +234,7 @@ pub(crate) async fn wrong_dates(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
     };
     let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
     let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    let today = now.to_zoned(zone).date();
+    let today = now.to_zoned_datetime(zone).date();
     // Two days from the retained ones: the test may run over midnight.
     let gone = today.checked_sub(jiff::Span::new().days(3))?.to_string();
     let to_come = today.checked_add(jiff::Span::new().days(3))?.to_string();

@@ -7,7 +7,7 @@ mod names;
 
 use std::ops::RangeInclusive;
 
-use jiff::{Timestamp, Zoned};
+use jiff::{Timestamp, ZonedDateTime};
 use quorate_proto::{
     id_scheme::IdScheme,
     ids::{ProductId, SiteType},
@@ -230,9 +230,9 @@ fn skipped(
 }
 
 /// When a rule begins, in the program's time zone.
-fn start(program: &Program, rule: &Rule) -> Zoned {
+fn start(program: &Program, rule: &Rule) -> ZonedDateTime {
     let start = Timestamp::from_millisecond(rule.effective_from_ms);
     start
         .unwrap_or(Timestamp::MAX)
-        .to_zoned(program.zone().clone())
+        .to_zoned_datetime(program.zone().clone())
 }

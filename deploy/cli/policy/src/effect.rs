@@ -272,7 +272,7 @@ fn spans<'p>(programs: impl Iterator<Item = &'p Program>, now_ms: i64) -> Vec<Sp
 
 /// The first instant of a local day, Unix milliseconds; `None`: it is outside the calendar.
 fn start_ms(date: Date, zone: &TimeZone) -> Option<i64> {
-    let start = date.to_zoned(zone.clone()).ok()?;
+    let start = date.to_zoned_datetime(zone.clone()).ok()?;
     Some(start.timestamp().as_millisecond())
 }
 

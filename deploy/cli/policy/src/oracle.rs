@@ -133,7 +133,8 @@ fn check(program: &Program, case: &Case) {
     let next = denied.and_then(|_| next_day(case));
     let shown = explained.next_eligible_ms.map(|at_ms| {
         let at = jiff::Timestamp::from_millisecond(at_ms).unwrap();
-        at.to_zoned(TimeZone::get("Asia/Seoul").unwrap()).datetime()
+        at.to_zoned_datetime(TimeZone::get("Asia/Seoul").unwrap())
+            .datetime()
     });
     assert_eq!(shown, next.map(|date| date.at(0, 0, 0, 0)), "{at}");
 }

@@ -192,7 +192,7 @@ fn instant(program: &Program, at_ms: i64) -> String {
     Timestamp::from_millisecond(at_ms).map_or_else(
         |_| at_ms.to_string(),
         |at| {
-            let local = at.to_zoned(program.zone().clone());
+            let local = at.to_zoned_datetime(program.zone().clone());
             local.strftime("%Y-%m-%d %H:%M:%S %:z").to_string()
         },
     )

@@ -173,7 +173,7 @@ fn own_site(own: &OwnSite) -> String {
 /// With its offset only if the local time occurs twice.
 fn start(program: &Program, at_ms: i64) -> String {
     let at = Timestamp::from_millisecond(at_ms).unwrap_or_default();
-    let at = at.to_zoned(program.zone().clone());
+    let at = at.to_zoned_datetime(program.zone().clone());
     let local = at.datetime().to_string();
     let local = local.strip_suffix(":00").unwrap_or(&local);
     let reading = program.zone().to_ambiguous_timestamp(at.datetime());

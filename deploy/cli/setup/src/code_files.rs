@@ -159,7 +159,9 @@ impl CodeFiles {
             let tills = site.codes.iter().map(|code| {
                 let expires = code.expires_at.as_ref().and_then(unix_ms);
                 let expires = expires.and_then(|it| Timestamp::from_millisecond(it).ok());
-                let expires = expires.unwrap_or_default().to_zoned(self.zone.clone());
+                let expires = expires
+                    .unwrap_or_default()
+                    .to_zoned_datetime(self.zone.clone());
                 Ok(Till {
                     code,
                     qr_code: qr_code(&link(code))?,

@@ -109,7 +109,7 @@ fn note_time(layout: &Layout, checklist: &Checklist, env: &Env) {
         return;
     };
     let local = |at: Timestamp| {
-        let at = at.to_zoned(program.zone().clone());
+        let at = at.to_zoned_datetime(program.zone().clone());
         at.strftime("%Y-%m-%dT%H:%M%:z").to_string()
     };
     let (id, now_ms) = (program.id(), layout.shape.time_ms(env.unix_ms()));

@@ -143,7 +143,7 @@ fn clock_start(transitions: &[Transition], speed: u32) -> Result<Timestamp, Fail
     let first = transitions.first().expect("a record holds something");
     let first = first
         .at
-        .to_zoned(zone())
+        .to_zoned_datetime(zone())
         .map_err(|error| Failure::usage(format!("the first level's time: {error}")))?;
     Ok(first.timestamp() - FOUNDING_TIME * speed)
 }

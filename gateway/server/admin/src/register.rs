@@ -49,7 +49,7 @@ pub(super) fn numbered_program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Pr
 
 /// The start of the file's day. A date in the future would make every file until then outdated.
 fn start_ms(date: Option<Date>, program: &Program, now_ms: i64) -> Result<i64, Status> {
-    let start = date.and_then(|date| date.to_zoned(program.zone().clone()).ok());
+    let start = date.and_then(|date| date.to_zoned_datetime(program.zone().clone()).ok());
     let start_ms = start.map(|start| start.timestamp().as_millisecond());
     let why = match start_ms {
         Some(start_ms) if (0..=now_ms).contains(&start_ms) => return Ok(start_ms),

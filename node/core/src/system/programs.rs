@@ -259,7 +259,7 @@ fn in_force(program: &Program, before_ms: i64) -> Vec<&Rule> {
 fn local(program: &Program, at_ms: i64) -> String {
     match Timestamp::from_millisecond(at_ms) {
         Ok(at) => at
-            .to_zoned(program.zone().clone())
+            .to_zoned_datetime(program.zone().clone())
             .strftime("%Y-%m-%dT%H:%M:%S%:z")
             .to_string(),
         Err(_) => format!("{at_ms} ms"),

@@ -149,7 +149,9 @@ fn a_denial_names_the_first_day_of_a_permit_at_this_site() {
     let mut shard = shard_with(program_with(OwnSite::default()));
     let moved_ms = MONDAY_MS + 3 * DAY_MS;
     let moved = jiff::Timestamp::from_millisecond(moved_ms).unwrap();
-    let first_day = moved.to_zoned(extended::program().zone().clone()).date();
+    let first_day = moved
+        .to_zoned_datetime(extended::program().zone().clone())
+        .date();
     let mut next = NextPermit::new(first_day, "large".parse().unwrap(), 2);
     next.site = Some(site_code(1));
     let mut command = assign(2, "large", 2);

@@ -11,7 +11,7 @@ use prometheus_client::{
 use super::Distribution;
 use crate::rotation::{CertificateMetrics, CertificateState};
 
-/// The labels of one series. Values are not escaped, so they must be numbers or names from the source.
+/// The labels of one series. Values must be numbers or names from the source, so that the series are few.
 pub type Labels = Vec<(&'static str, String)>;
 
 /// A single label.
@@ -121,6 +121,7 @@ impl Page {
     /// The page in Prometheus's older text format, which describes a counter by the name of its series.
     #[must_use]
     pub fn prometheus_text(&self) -> String {
+        // The library's encoder for this format writes `le="1"` for `le="1.0"`, which a scraper may take for another series.
         let mut text = self.openmetrics();
         let counter = |line: &str| {
             let name = line.strip_prefix("# TYPE ")?.strip_suffix(" counter")?;
@@ -246,6 +247,7 @@ impl<T: Into<Value>> From<Option<T>> for Value {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::monitoring::Histogram;
 
     fn page() -> Page {
         let mut page = Page::new("test", Duration::ZERO, None);
@@ -259,6 +261,46 @@ mod tests {
         let text = page().openmetrics();
         assert!(text.contains("# TYPE test_free_bytes gauge\n"), "{text}");
         assert!(!text.contains("\ntest_free_bytes"), "{text}");
+    }
+
+    /// Dashboards and alerts select series by this text, including the spelling of a bucket's bound.
+    #[test]
+    fn series_are_written_alike_in_both_formats() {
+        let waits = Histogram::new(&[0.0005, 1.0]);
+        waits.observe(Duration::from_millis(250));
+        let mut page = Page(Registry::with_prefix("test"));
+        page.counter("calls_total", "Calls", 3);
+        page.counters("errors_total", "Errors", []);
+        page.gauge("lag_seconds", "Lag", Duration::from_secs(2));
+        page.gauges("zones", "Zones", [(label("name", r#"a"b\c"#), true)]);
+        page.histograms("wait_seconds", "Waits", [(label("lane", 1), waits.read())]);
+        let expected = r#"# HELP test_calls Calls.
+# TYPE test_calls counter
+test_calls_total 3
+# HELP test_errors Errors.
+# TYPE test_errors counter
+# HELP test_lag_seconds Lag.
+# TYPE test_lag_seconds gauge
+test_lag_seconds 2.0
+# HELP test_zones Zones.
+# TYPE test_zones gauge
+test_zones{name="a\"b\\c"} 1
+# HELP test_wait_seconds Waits.
+# TYPE test_wait_seconds histogram
+# UNIT test_wait_seconds seconds
+test_wait_seconds_sum{lane="1"} 0.25
+test_wait_seconds_count{lane="1"} 1
+test_wait_seconds_bucket{le="0.0005",lane="1"} 0
+test_wait_seconds_bucket{le="1.0",lane="1"} 1
+test_wait_seconds_bucket{le="+Inf",lane="1"} 1
+# EOF
+"#;
+        assert_eq!(page.openmetrics(), expected);
+        let series = |text: &str| -> Vec<String> {
+            let lines = text.lines().filter(|line| !line.starts_with('#'));
+            lines.map(str::to_owned).collect()
+        };
+        assert_eq!(series(&page.prometheus_text()), series(expected));
     }
 
     #[test]

@@ -100,7 +100,9 @@ impl<'p> Terms<'p> {
 
     /// The last instant of a local day, Unix milliseconds.
     pub(super) fn last_ms_of(&self, day: Date) -> i64 {
-        let next = day.tomorrow().and_then(|it| it.to_zoned(self.zone.clone()));
+        let next = day
+            .tomorrow()
+            .and_then(|it| it.to_zoned_datetime(self.zone.clone()));
         next.map_or(i64::MAX, |it| it.timestamp().as_millisecond() - 1)
     }
 

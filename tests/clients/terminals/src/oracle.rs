@@ -140,6 +140,6 @@ impl Offer<'_> {
 
     fn date(&self, at_ms: i64) -> Date {
         let at = Timestamp::from_millisecond(at_ms).expect("a time of this century");
-        at.to_zoned(self.program.zone().clone()).date()
+        at.to_zoned_datetime(self.program.zone().clone()).date()
     }
 }

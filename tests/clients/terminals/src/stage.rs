@@ -150,12 +150,12 @@ impl Stage {
     /// Moves the clock to the next Monday morning in Asia. In no program's time zone is midnight near.
     pub(crate) fn begin_week(&mut self) -> anyhow::Result<()> {
         let now_ms = self.now_ms();
-        let today = Timestamp::from_millisecond(now_ms)?.to_zoned(TimeZone::UTC);
+        let today = Timestamp::from_millisecond(now_ms)?.to_zoned_datetime(TimeZone::UTC);
         let monday = today
             .date()
             .nth_weekday(1, Weekday::Monday)?
             .at(2, 30, 0, 0);
-        let monday = monday.to_zoned(TimeZone::UTC)?.timestamp();
+        let monday = monday.to_zoned_datetime(TimeZone::UTC)?.timestamp();
         self.move_clock(monday.as_millisecond() - now_ms)
     }
 

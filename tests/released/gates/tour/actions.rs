@@ -119,7 +119,7 @@ impl Tour {
         let started_ms: i64 = self.cluster.variables["started-ms"].parse()?;
         let passed = Duration::from_millis((Env::system().unix_ms() - started_ms).try_into()?);
         let due = STARTS_AT.parse::<Timestamp>()? + passed + lead;
-        let due = due.to_zoned(TimeZone::get("Asia/Seoul")?);
+        let due = due.to_zoned_datetime(TimeZone::get("Asia/Seoul")?);
         let head =
             "site_code,date,stock_at_previous_day,plenty_at,some_at,few_at,empty_at,break_at";
         let record = format!("{head}\n11000001,{},,,,\n", due.strftime("%F,,%T"));

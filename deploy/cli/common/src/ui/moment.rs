@@ -56,7 +56,7 @@ impl Moment {
     /// A warning if clocks skip this time or show it twice. It says how [`Self::instant`] reads it.
     pub fn ambiguity(&self, zone: &TimeZone) -> Option<String> {
         let zone = self.zone.as_ref().unwrap_or(zone);
-        let read = self.instant(zone).ok()?.to_zoned(zone.clone());
+        let read = self.instant(zone).ok()?.to_zoned_datetime(zone.clone());
         let written = self.clock.strftime("%Y-%m-%dT%H:%M");
         let name = zone.iana_name().unwrap_or_default();
         match zone.to_ambiguous_timestamp(self.clock).offset() {

@@ -102,7 +102,9 @@ pub fn day(at: impl Into<Option<Instant>>, zone: &TimeZone) -> String {
 /// An instant in this format of `strftime`; empty if it is not set.
 pub fn format(at: impl Into<Option<Instant>>, zone: &TimeZone, format: &str) -> String {
     instant(at.into()).map_or_else(String::new, |at| {
-        at.to_zoned(zone.clone()).strftime(format).to_string()
+        at.to_zoned_datetime(zone.clone())
+            .strftime(format)
+            .to_string()
     })
 }
 

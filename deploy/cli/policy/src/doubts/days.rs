@@ -82,7 +82,7 @@ fn dates(program: &Program, rule: &Rule) -> Option<String> {
             "its `dates` end on {last}, before it begins on {from}, so it sells nothing"
         ));
     }
-    let opening = first.to_zoned(program.zone().clone()).ok()?;
+    let opening = first.to_zoned_datetime(program.zone().clone()).ok()?;
     let next = program.rule_at(opening.timestamp().as_millisecond())?;
     let is_replaced =
         rule.state == RuleState::Active && next.effective_from_ms > rule.effective_from_ms;

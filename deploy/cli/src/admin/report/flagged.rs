@@ -60,7 +60,7 @@ pub(super) async fn catch_up(operator: &Operator, context: &CliContext) -> Resul
 
 fn midnight(date: Date, zone: &TimeZone) -> Result<Timestamp, Failure> {
     let start = date
-        .to_zoned(zone.clone())
+        .to_zoned_datetime(zone.clone())
         .map_err(|_| out_of_range(date))?;
     Ok(timestamp(start.timestamp().as_millisecond()))
 }

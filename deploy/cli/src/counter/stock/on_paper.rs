@@ -124,7 +124,7 @@ async fn listed(
         .and_then(|it| TimeZone::get(&it.time_zone).ok());
     let zone = zone.unwrap_or_else(|| context.time_zone.clone());
     let yesterday =
-        instant(stock.read_at).and_then(|now| now.to_zoned(zone).date().yesterday().ok());
+        instant(stock.read_at).and_then(|now| now.to_zoned_datetime(zone).date().yesterday().ok());
     let mut listed = Listed::new();
     for date in yesterday
         .map(|date| date.to_string())

@@ -78,7 +78,7 @@ pub(crate) fn time_to_try(program: &Program, now_ms: i64) -> Option<Timestamp> {
         .collect();
     let next = starts.iter().find(|at_ms| **at_ms > now_ms);
     let start = Timestamp::from_millisecond(*next.or(starts.last())?).ok()?;
-    let local = start.to_zoned(program.zone().clone());
+    let local = start.to_zoned_datetime(program.zone().clone());
     let later = local.checked_add(i64::from((OPENING_HOUR - local.hour()).max(0)).hours());
     let later = later.ok().map(|it| it.timestamp());
     let is_open = |at: &Timestamp| open_rule(program, at.as_millisecond()).is_some();

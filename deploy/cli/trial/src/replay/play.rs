@@ -121,7 +121,7 @@ impl Player {
 
     /// The real time since the start of the replay at which the cluster's clock shows this local time.
     pub(super) fn due(&self, at: DateTime) -> Option<Duration> {
-        let at = at.to_zoned(self.zone.clone()).ok()?;
+        let at = at.to_zoned_datetime(self.zone.clone()).ok()?;
         self.clock.due(at.timestamp())
     }
 

@@ -97,7 +97,7 @@ fn single_limit(rule: &Rule) -> rules::Rule {
 fn changes_ms(program: &Program) -> BTreeSet<i64> {
     let start_ms = |day: Date| {
         Some(
-            day.to_zoned(program.zone().clone())
+            day.to_zoned_datetime(program.zone().clone())
                 .ok()?
                 .timestamp()
                 .as_millisecond(),

@@ -23,13 +23,13 @@ pub fn date(field: &str, text: &str) -> Result<Date, Status> {
 #[must_use]
 pub fn date_at(unix_ms: i64, zone: &TimeZone) -> Option<Date> {
     let at = Timestamp::from_millisecond(unix_ms).ok()?;
-    Some(at.to_zoned(zone.clone()).date())
+    Some(at.to_zoned_datetime(zone.clone()).date())
 }
 
 /// The first instant of a date and that of the next one, Unix milliseconds. `None`: beyond the calendar.
 pub(crate) fn bounds_ms(date: Date, zone: &TimeZone) -> Option<(i64, i64)> {
     let start = |date: Date| {
-        let start = date.to_zoned(zone.clone()).ok()?;
+        let start = date.to_zoned_datetime(zone.clone()).ok()?;
         Some(start.timestamp().as_millisecond())
     };
     Some((start(date)?, start(date.tomorrow().ok()?)?))

@@ -84,7 +84,7 @@ pub(crate) struct ProductRow {
 /// RFC 3339 with milliseconds; `None`: beyond the calendar.
 pub(super) fn time(unix_ms: i64, zone: &TimeZone) -> Option<String> {
     let time = Timestamp::from_millisecond(unix_ms).ok()?;
-    let local = time.to_zoned(zone.clone());
+    let local = time.to_zoned_datetime(zone.clone());
     Some(local.strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string())
 }
 

@@ -217,6 +217,28 @@ mod tests {
         );
     }
 
+    /// Replicas of different releases must agree on these days, whichever version of `jiff` they have. The zones' files give
+    /// these changes as recurring rules, which the library evaluates.
+    #[test]
+    fn days_on_which_clocks_change_have_the_same_bounds_in_every_release() {
+        let days = "\
+            America/Havana 2025-03-09T01:00-04:00 2025-03-10T00:00-04:00
+            America/Havana 2025-11-02T00:00-04:00 2025-11-03T00:00-05:00
+            America/Santiago 2025-04-05T00:00-03:00 2025-04-06T00:00-04:00
+            America/Santiago 2025-09-07T01:00-03:00 2025-09-08T00:00-03:00
+            America/Nuuk 2025-03-29T00:00-02:00 2025-03-30T00:00-01:00
+            Europe/Dublin 2025-10-26T00:00+01:00 2025-10-27T00:00+00:00
+            Australia/Lord_Howe 2025-10-05T00:00+10:30 2025-10-06T00:00+11:00";
+        for line in days.lines() {
+            let words: Vec<_> = line.split_whitespace().collect();
+            let (zone, start_ms, end_ms) = (words[0], ms(words[1]), ms(words[2]));
+            for at_ms in [start_ms, end_ms - 1] {
+                let span = calendar(zone).day(at_ms).unwrap().span;
+                assert_eq!(span, Window { start_ms, end_ms }, "{line}");
+            }
+        }
+    }
+
     #[test]
     fn the_cache_is_correct_and_bounded() {
         let used = calendar("Asia/Seoul");
@@ -232,6 +254,7 @@ mod tests {
     fn instants_outside_the_calendar_are_errors() {
         let calendar = calendar("Pacific/Kiritimati");
         assert!(calendar.week(limits::TIME_MS_MAX).is_ok());
+        assert!(calendar.week(Timestamp::MAX.as_millisecond()).is_err());
         assert!(calendar.week(i64::MAX).is_err());
         assert!(calendar.week(i64::MIN).is_err());
     }

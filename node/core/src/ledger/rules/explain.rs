@@ -350,7 +350,7 @@ fn years(born: BirthYears) -> String {
 fn during(program: &Program, window: Window) -> String {
     let date = |at_ms: i64| {
         let at = Timestamp::from_millisecond(at_ms).ok()?;
-        Some(at.to_zoned(program.zone().clone()).date())
+        Some(at.to_zoned_datetime(program.zone().clone()).date())
     };
     let dates = date(window.start_ms).zip(date(window.end_ms - 1));
     dates.map_or_else(String::new, |(first, last)| {

@@ -261,7 +261,10 @@ pub enum RevocationOutcome {
 
 /// The result of a change of a site's stock or notice, or of its suspension.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[expect(clippy::large_enum_variant, reason = "it is released as `Copy`")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "the large variant is the usual one"
+)]
 pub enum StockOutcome {
     /// There is no such site; nothing was written.
     #[n(0)]

@@ -13,11 +13,12 @@ use std::{
     collections::BTreeMap,
     fmt,
     future::poll_fn,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     task::{Context, Poll, Wake, Waker, ready},
     time::Duration,
 };
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::{net::TcpStream, sync::Notify};
 
 use crate::{env::Env, limits};
@@ -172,7 +173,7 @@ impl Intake {
             self.exhausted.notified().await;
             let began_at = self.env.monotonic();
             round().await;
-            let (mut state, now) = (lock(&self.state), self.env.monotonic());
+            let (mut state, now) = (self.state.lock(), self.env.monotonic());
             let reads = if now > began_at + limits::ROUND_TIME_TARGET {
                 state.slow_round_at = Some(now);
                 limits::READS_PER_ROUND_MIN.max(state.reads * 3 / 4)
@@ -190,7 +191,7 @@ impl Intake {
     /// The longest time for which a connection has been waiting to be read.
     #[must_use]
     pub fn longest_wait(&self) -> Duration {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         let waits = state.queues.values().map(|it| it.wait(state.last_round_at));
         waits.max().unwrap_or_default()
     }
@@ -198,7 +199,7 @@ impl Intake {
     /// Sets the shares of some classes, in relation to the others. `None` is the class of new connections.
     #[doc(hidden)]
     pub fn set_weights(&self, weights: impl IntoIterator<Item = (Option<u64>, f64)>) {
-        let mut state = lock(&self.state);
+        let mut state = self.state.lock();
         for (class, weight) in weights {
             state.queue(class).weight = weight;
         }
@@ -208,14 +209,14 @@ impl Intake {
     #[doc(hidden)]
     pub async fn turn(self: &Arc<Self>, class: Option<u64>, reads: u32) {
         let inlet = self.inlet();
-        lock(&inlet.reader).class = class;
+        inlet.reader.lock().class = class;
         poll_fn(|cx| inlet.poll_turn(reads, cx)).await;
     }
 
     /// What it has to do at this moment.
     #[must_use]
     pub fn activity(&self) -> Activity {
-        let state = lock(&self.state);
+        let state = self.state.lock();
         Activity {
             reads_total: state.reads_total(),
             is_exhausted: state.credit == 0,
@@ -227,19 +228,19 @@ impl Intake {
     /// Until this monotonic time, gives handshakes only their least share, even if no reader waits. The time that they would take is
     /// then left for calls, also in other processes of this machine.
     pub fn slow_handshakes(&self, until: Duration) {
-        lock(&self.state).handshakes_slow_until = until;
+        self.state.lock().handshakes_slow_until = until;
     }
 
     #[doc(hidden)]
     pub fn set_handshakes_waiting(&self, count: usize) {
-        lock(&self.state).handshakes_waiting = count;
+        self.state.lock().handshakes_waiting = count;
     }
 
     /// Waits until TLS handshakes may begin, and returns how many.
     #[doc(hidden)]
     pub async fn handshake_turn(self: &Arc<Self>) -> u32 {
-        let reads = || lock(&self.state).reads_total();
-        let is_slowed = || self.env.monotonic() < lock(&self.state).handshakes_slow_until;
+        let reads = || self.state.lock().reads_total();
+        let is_slowed = || self.env.monotonic() < self.state.lock().handshakes_slow_until;
         let due = reads() + limits::READS_PER_SLOWED_HANDSHAKE;
         while is_slowed() && reads() < due {
             self.env.sleep(limits::ROUND_TIME_TARGET).await;
@@ -247,7 +248,7 @@ impl Intake {
         let handshakes = if is_slowed() {
             1
         } else {
-            lock(&self.state).handshakes_at_once()
+            self.state.lock().handshakes_at_once()
         };
         self.turn(None, handshakes * limits::READS_PER_HANDSHAKE)
             .await;
@@ -257,7 +258,7 @@ impl Intake {
     /// Gives a connection its turn, or puts it into its queue, unless it has asked already.
     fn ask<'a>(&self, connection: &'a Arc<Mutex<Reader>>, cost: u32) -> MutexGuard<'a, Reader> {
         // In the same order as a round locks them.
-        let (mut state, mut reader) = (lock(&self.state), lock(connection));
+        let (mut state, mut reader) = (self.state.lock(), connection.lock());
         if reader.turn != Turn::Idle {
             return reader;
         }
@@ -302,7 +303,7 @@ impl Inlet {
     /// Call it before each read, and read with the context that it returns. Ready at once if nothing has arrived on the socket.
     pub fn poll_read_turn(&self, socket: &TcpStream, cx: &Context<'_>) -> Poll<Context<'_>> {
         // First, because bytes can arrive on another thread.
-        lock(&self.reader).set_task(cx);
+        self.reader.lock().set_task(cx);
         let mut arrival = Context::from_waker(&self.arrival);
         if socket.poll_read_ready(&mut arrival).is_ready() {
             ready!(self.poll_turn(1, cx));
@@ -312,30 +313,30 @@ impl Inlet {
 
     /// From now on, it shares its reads with the other connections of this class. Classes are never forgotten, so they must be few.
     pub fn set_class(&self, class: u64) {
-        lock(&self.reader).class = Some(class);
+        self.reader.lock().class = Some(class);
     }
 
     /// Lets its next read go ahead of the others of its class, because it continues work that has begun. Only a few reads in a row do.
     pub fn go_first(&self) {
-        let mut reader = lock(&self.reader);
+        let mut reader = self.reader.lock();
         reader.goes_first = reader.reads_ahead < limits::READS_AHEAD_MAX;
     }
 
     /// Notes that its client understands [deferrals](crate::deferral). Only for HTTP/2.
     pub fn allow_deferral(&self) {
-        lock(&self.reader).is_deferrable = true;
+        self.reader.lock().is_deferrable = true;
     }
 
     #[doc(hidden)]
     #[must_use]
     pub fn is_deferred(&self) -> bool {
-        lock(&self.reader).is_deferred
+        self.reader.lock().is_deferred
     }
 
     /// How long the bytes that were just read have waited for their turn.
     #[must_use]
     pub fn waited(&self) -> ReadWait {
-        let (ended_at, waited) = lock(&self.reader).last_wait;
+        let (ended_at, waited) = self.reader.lock().last_wait;
         if self.intake.env.monotonic() > ended_at + limits::READ_WAIT_KEPT {
             return ReadWait::default();
         }
@@ -393,7 +394,7 @@ impl State {
         self.credit = self.credit.saturating_sub(next.cost);
         self.level = queue.served;
         queue.served += f64::from(next.cost) / queue.weight;
-        let mut reader = lock(&next.reader);
+        let mut reader = next.reader.lock();
         reader.is_deferred = false;
         reader.last_wait = (now, ReadWait { own, class });
         reader.turn = Turn::Granted;
@@ -425,9 +426,4 @@ impl fmt::Debug for Inlet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Inlet").finish_non_exhaustive()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // No code panics while it holds one of these locks.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -7,9 +7,10 @@ use std::{
     collections::VecDeque,
     io::{self, Write},
     mem,
-    sync::{Arc, Condvar, LazyLock, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, LazyLock},
 };
 
+use parking_lot::{Condvar, Mutex, MutexGuard};
 use prometheus_client::{metrics::counter::Counter, registry::Registry};
 
 use crate::{env::Env, limits};
@@ -88,10 +89,10 @@ impl LogQueue {
     pub fn drain(&self) {
         let is_busy =
             |state: &mut State| !state.is_stalled && (state.is_writing || !state.lines.is_empty());
-        let (mut state, wait) = self
+        let mut state = self.state();
+        let wait = self
             .drained
-            .wait_timeout_while(self.state(), limits::LOG_FLUSH_TIMEOUT, is_busy)
-            .unwrap_or_else(PoisonError::into_inner);
+            .wait_while_for(&mut state, is_busy, limits::LOG_FLUSH_TIMEOUT);
         state.is_stalled |= wait.timed_out();
     }
 
@@ -129,13 +130,12 @@ impl LogQueue {
                 state.is_writing = true;
                 return (line, mem::take(&mut state.unreported));
             }
-            state = (self.queued.wait(state)).unwrap_or_else(PoisonError::into_inner);
+            self.queued.wait(&mut state);
         }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // No code panics while it holds the lock.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 }
 

@@ -11,12 +11,9 @@ pub(crate) mod header;
 mod listener;
 mod range;
 
-use std::{
-    collections::BTreeMap,
-    net::IpAddr,
-    sync::{Arc, Mutex, PoisonError},
-};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
+use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tonic::codegen::http::HeaderMap;
 
@@ -110,8 +107,7 @@ impl Proxies {
     }
 
     fn is_news(&self, mistake: Mistake, peer: IpAddr) -> bool {
-        // No code panics while it holds the lock.
-        let mut logged = self.logged.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut logged = self.logged.lock();
         let peers = logged.entry(mistake).or_default();
         let is_news = peers.len() < limits::PROXY_WARNINGS_MAX && !peers.contains(&peer);
         if is_news {

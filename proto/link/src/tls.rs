@@ -17,7 +17,7 @@ use std::{
     net::{IpAddr, SocketAddr},
     pin::Pin,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     task::{Context, Poll, ready},
@@ -25,6 +25,7 @@ use std::{
 };
 
 use futures_util::task::AtomicWaker;
+use parking_lot::{Mutex, MutexGuard};
 use rustls::{
     CertificateError, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
     crypto::{
@@ -459,8 +460,7 @@ impl Reading {
     }
 
     fn pause(&self) -> MutexGuard<'_, Option<(Duration, BoxFuture<'static, ()>)>> {
-        // No code panics while it holds the lock.
-        self.pause.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pause.lock()
     }
 }
 

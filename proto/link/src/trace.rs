@@ -13,12 +13,13 @@ use std::{
     fmt,
     num::NonZeroU32,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 pub use parent::{InvalidTraceParent, TraceParent};
@@ -118,11 +119,7 @@ impl Recorder {
     }
 
     fn grants_request(&self) -> bool {
-        // No code panics while it holds the lock.
-        let mut requested = self
-            .requested
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut requested = self.requested.lock();
         let (second, calls) = &mut *requested;
         let now = self.env.monotonic().as_secs();
         if *second != now {

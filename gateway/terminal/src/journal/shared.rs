@@ -1,10 +1,8 @@
 //! Shares a journal between the tasks of a program, and between programs.
 
-use std::{
-    future::poll_fn,
-    pin::pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-};
+use std::{future::poll_fn, pin::pin, sync::Arc};
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Journal, JournalError};
 
@@ -25,7 +23,7 @@ impl SharedJournal {
 
     /// Do not hold the lock across an `await`.
     pub fn lock(&self) -> MutexGuard<'_, Journal> {
-        let mut journal = self.journal.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut journal = self.journal.lock();
         if !journal.broken
             && let Err(error) = journal.reclaim()
         {
@@ -42,11 +40,7 @@ impl SharedJournal {
         let polled = poll_fn(|context| {
             let progress = work.as_mut().poll(context);
             if progress.is_pending() {
-                self.journal
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .file
-                    .release();
+                self.journal.lock().file.release();
             }
             progress
         });

@@ -8,10 +8,11 @@ use std::{
     collections::BTreeMap,
     io,
     net::{SocketAddr, ToSocketAddrs as _},
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::{env::Env, limits};
@@ -85,8 +86,7 @@ impl Names {
     }
 
     pub(super) fn get(&self, text: &str) -> Arc<Name> {
-        // No code panics while it holds the lock.
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.known.lock();
         let name = known.entry(text.to_owned()).or_insert_with(|| {
             Arc::new(Name {
                 text: text.to_owned(),

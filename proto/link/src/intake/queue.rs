@@ -3,13 +3,11 @@
 //! They are read in the order of arrival. One that waits for too long is [deferred](crate::deferral), if its client allows that. If the
 //! others fall so far behind that their clients give up, the newest go first: they still wait for an answer, and can be told to stay away.
 
-use std::{
-    collections::VecDeque,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-use super::{Reader, lock};
+use parking_lot::Mutex;
+
+use super::Reader;
 use crate::limits;
 
 /// Each list has its oldest reader first. All times are monotonic.
@@ -84,7 +82,7 @@ impl Queue {
             .deferrable
             .pop_front_if(|it| now >= it.since + limits::READ_WAIT_BEFORE_DEFERRAL)
         {
-            lock(&late.reader).defer();
+            late.reader.lock().defer();
             self.deferred.push_back(late);
         }
     }

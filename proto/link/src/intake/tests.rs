@@ -22,10 +22,10 @@ fn has_turn(inlet: &Inlet) -> bool {
 
 /// So many connections that wait for a turn.
 fn waiting(intake: &Arc<Intake>, class: Class, count: usize) -> Vec<Inlet> {
-    lock(&intake.state).credit = 0;
+    intake.state.lock().credit = 0;
     let inlets = Vec::from_iter((0..count).map(|_| intake.inlet()));
     for inlet in &inlets {
-        lock(&inlet.reader).class = class;
+        inlet.reader.lock().class = class;
         assert!(!has_turn(inlet));
     }
     inlets
@@ -40,7 +40,7 @@ fn classes_share_the_reads_however_many_connections_they_have() {
     let intake = Intake::new(Env::system());
     let classes = [(Some(1), 1000), (Some(2), 30), (None, 1000)];
     let classes = classes.map(|(class, count)| waiting(&intake, class, count));
-    lock(&intake.state).begin_round(45, Duration::ZERO);
+    intake.state.lock().begin_round(45, Duration::ZERO);
     assert_eq!(classes.map(|it| turns(&it)), [20, 20, 5]);
 }
 
@@ -49,7 +49,7 @@ fn classes_share_the_reads_by_the_weights_that_are_set() {
     let intake = Intake::new(Env::system());
     intake.set_weights([(Some(2), 1.0), (None, 0.125)]);
     let classes = [Some(1), Some(2), None].map(|class| waiting(&intake, class, 100));
-    lock(&intake.state).begin_round(50, Duration::ZERO);
+    intake.state.lock().begin_round(50, Duration::ZERO);
     assert_eq!(classes.map(|it| turns(&it)), [32, 16, 2]);
 }
 
@@ -65,7 +65,7 @@ fn reads_are_counted_whether_or_not_they_have_waited() {
     let inlets = [(); 20].map(|()| intake.inlet());
     let at_once = turns(&inlets) as u64;
     assert_eq!(seen(), (at_once, true));
-    lock(&intake.state).begin_round(100, Duration::ZERO);
+    intake.state.lock().begin_round(100, Duration::ZERO);
     assert_eq!(seen(), (20, false));
 }
 
@@ -73,9 +73,9 @@ fn reads_are_counted_whether_or_not_they_have_waited() {
 fn a_class_saves_no_turns_while_it_is_idle() {
     let intake = Intake::new(Env::system());
     let _busy = waiting(&intake, Some(1), 1000);
-    lock(&intake.state).begin_round(500, Duration::ZERO);
+    intake.state.lock().begin_round(500, Duration::ZERO);
     let late = waiting(&intake, Some(2), 100);
-    lock(&intake.state).begin_round(20, Duration::ZERO);
+    intake.state.lock().begin_round(20, Duration::ZERO);
     assert_eq!((turns(&late[..10]), turns(&late[10..])), (10, 0));
 }
 
@@ -83,10 +83,16 @@ fn a_class_saves_no_turns_while_it_is_idle() {
 fn a_class_that_is_far_behind_is_read_newest_first() {
     let (intake, hour) = (Intake::new(Env::system()), Duration::from_secs(3600));
     let inlets = waiting(&intake, None, 2);
-    lock(&intake.state).begin_round(1, intake.env.monotonic() + hour);
+    intake
+        .state
+        .lock()
+        .begin_round(1, intake.env.monotonic() + hour);
     assert!(has_turn(&inlets[1]) && inlets[1].waited().own.is_zero());
     assert!(intake.longest_wait() >= hour);
-    lock(&intake.state).begin_round(1, intake.env.monotonic() + hour);
+    intake
+        .state
+        .lock()
+        .begin_round(1, intake.env.monotonic() + hour);
     assert!(has_turn(&inlets[0]) && inlets[0].waited().own >= hour);
 }
 
@@ -96,14 +102,14 @@ fn a_deferred_connection_is_read_when_no_other_waits_or_when_it_is_overdue() {
         let intake = Intake::new(Env::system());
         let inlets = [intake.inlet(), intake.inlet()];
         inlets[0].allow_deferral();
-        lock(&intake.state).credit = 0;
+        intake.state.lock().credit = 0;
         assert_eq!(turns(&inlets), 0);
         let late = intake.env.monotonic() + limits::READ_WAIT_BEFORE_DEFERRAL;
-        lock(&intake.state).begin_round(0, late);
-        lock(&intake.state).begin_round(1, late + later);
+        intake.state.lock().begin_round(0, late);
+        intake.state.lock().begin_round(1, late + later);
         assert_eq!(inlets[0].is_deferred(), !is_read_first);
         assert_eq!(has_turn(&inlets[1]), !is_read_first);
-        lock(&intake.state).begin_round(1, late + later);
+        intake.state.lock().begin_round(1, late + later);
         assert!(has_turn(&inlets[0]) && !inlets.iter().any(Inlet::is_deferred));
     }
 }
@@ -113,14 +119,14 @@ fn a_class_is_behind_for_as_long_as_any_connection_is_deferred() {
     let (intake, hour) = (Intake::new(Env::system()), Duration::from_secs(3600));
     let (deferred, timely) = (intake.inlet(), intake.inlet());
     deferred.allow_deferral();
-    let mut state = lock(&intake.state);
+    let mut state = intake.state.lock();
     for (inlet, since) in [(&deferred, hour - limits::READ_WAIT_MAX), (&timely, hour)] {
         let waiting = Waiting {
             reader: inlet.reader.clone(),
             cost: 1,
             since,
         };
-        state.queue(Some(1)).push(waiting, &lock(&inlet.reader));
+        state.queue(Some(1)).push(waiting, &inlet.reader.lock());
     }
     state.begin_round(0, hour);
     state.begin_round(1, hour);
@@ -134,7 +140,7 @@ fn a_read_may_go_ahead_but_not_three_times_in_a_row() {
     for is_first in [true, true, false] {
         inlet.go_first();
         assert!(!has_turn(&inlet));
-        lock(&intake.state).begin_round(1, Duration::ZERO);
+        intake.state.lock().begin_round(1, Duration::ZERO);
         assert_eq!(has_turn(&inlet), is_first);
     }
 }
@@ -146,7 +152,7 @@ fn handshakes_wait_behind_the_connections_that_they_have_made() {
     let mut handshake = intake.handshake_turn().boxed();
     for _ in 0..2 {
         assert_eq!((&mut handshake).now_or_never(), None);
-        lock(&intake.state).begin_round(10, Duration::ZERO);
+        intake.state.lock().begin_round(10, Duration::ZERO);
     }
     assert_eq!(handshake.now_or_never(), Some(1));
 }
@@ -185,15 +191,15 @@ async fn bytes_that_arrive_wake_their_task_only_in_its_turn() {
             let cx = Context::from_waker(&waker);
             inlet.poll_read_turn(&socket, &cx).is_ready()
         };
-        lock(&intake.state).credit = credit;
+        intake.state.lock().credit = credit;
         assert!(may_read(), "nothing has arrived");
 
         client.write_all(b"a call").await.unwrap();
         socket.readable().await.unwrap();
         assert_eq!(task.0.load(Relaxed), credit > 0);
-        lock(&intake.state).begin_round(1, Duration::ZERO);
+        intake.state.lock().begin_round(1, Duration::ZERO);
         assert!(task.0.load(Relaxed) && may_read());
-        assert_eq!(lock(&intake.state).credit, credit, "it has had one turn");
+        assert_eq!(intake.state.lock().credit, credit, "it has had one turn");
     }
 }
 
@@ -202,7 +208,7 @@ async fn slowed_handshakes_wait_for_their_share_although_no_reader_waits() {
     let (env, intake) = (Env::system(), Intake::new(Env::system()));
     let share = limits::READS_PER_SLOWED_HANDSHAKE as u32;
     for (reads, slow_until) in [(share, Duration::MAX), (0, Duration::ZERO)] {
-        lock(&intake.state).begin_round(2 * share, Duration::ZERO);
+        intake.state.lock().begin_round(2 * share, Duration::ZERO);
         intake.slow_handshakes(Duration::MAX);
         let mut handshake = intake.handshake_turn().boxed();
         let early = env.timeout(3 * limits::ROUND_TIME_TARGET, &mut handshake);
@@ -264,8 +270,13 @@ async fn a_client_learns_of_a_deferral_and_of_its_end_and_its_call_goes_on() {
             .connect_lazy(&address, GATEWAY_SERVER_NAME, options)
             .unwrap(),
     );
-    let round = |reads| lock(&intake.state).begin_round(reads, env.monotonic() + minute);
-    lock(&intake.state).begin_round(1000, Duration::ZERO);
+    let round = |reads| {
+        intake
+            .state
+            .lock()
+            .begin_round(reads, env.monotonic() + minute)
+    };
+    intake.state.lock().begin_round(1000, Duration::ZERO);
     health.check(HealthCheckRequest::default()).await.unwrap();
 
     round(0);

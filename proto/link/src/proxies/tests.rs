@@ -42,7 +42,7 @@ fn proxies(proxy_protocol: &[&str], forwarded_for: &[&str]) -> Arc<Proxies> {
 }
 
 fn mistakes(proxies: &Proxies) -> Vec<Mistake> {
-    proxies.logged.lock().unwrap().keys().copied().collect()
+    proxies.logged.lock().keys().copied().collect()
 }
 
 #[test]

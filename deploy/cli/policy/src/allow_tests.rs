@@ -66,6 +66,26 @@ fn as_successor(text: &str, day: &str) -> Vec<String> {
 }
 
 #[test]
+fn numbers_and_booleans_may_be_in_quotes() {
+    let rules = "\
+- {id: b, from: 2027-02-01T00:00, largest_sale: <20>,
+   allow: [{of: [rice], amount: <5>, per: {days: <14>}}, {sales: <2>, per: week}],
+   rotation: {digit: id, holidays_open: <true>, days: {mon: [<1>, <6>]}}}
+- {id: c, from: 2027-03-01T00:00, closed: <true>}";
+    let older = "\
+id: mask
+time_zone: Asia/Seoul
+erase_after_days: <100>
+rules:
+- {id: a, from: 2027-01-01T00:00, largest_sale: <2>, limit: <2>, window: {rolling_days: <7>}}";
+    for template in [with(rules).as_str(), older] {
+        let read = |quote: &str| file(&template.replace(['<', '>'], quote)).program().clone();
+        assert_eq!(read("\""), read(""));
+        assert_eq!(read("'"), read(""));
+    }
+}
+
+#[test]
 fn amounts_are_read_from_their_text() {
     for (written, millionths) in [
         ("0.1", 100_000),
@@ -134,6 +154,7 @@ fn each_mistake_is_named_with_its_line() {
             14,
             "a whole number",
         ),
+        ("sale: 20", "sale: \"20 kg\"", 14, "a whole number"),
         ("9{8}", "99-99", 3, "so leave them out"),
         ("9{8}", "9{25}", 3, "1 to 24 characters"),
         ("\"9{8}\"", "9{8}", 3, "a shape needs quotes"),

@@ -45,8 +45,10 @@ impl ProgramInFile {
     /// # Errors
     /// Names the file, the line and the rule.
     pub fn parse(path: &Path, text: &str) -> Result<Self, ConfigError> {
-        let file: ProgramFile =
-            serde_saphyr::from_str(text).map_err(|error| syntax::error(path, text, &error))?;
+        // Files from templates and forms often quote every value, so "10" is also a number.
+        let options = serde_saphyr::options! { coerce_quoted_scalars: true };
+        let file: ProgramFile = serde_saphyr::from_str_with_options(text, options)
+            .map_err(|error| syntax::error(path, text, &error))?;
         let lines = Lines::of(text);
         let refuse = |fault: Remark| ConfigError::Syntax {
             path: path.to_owned(),

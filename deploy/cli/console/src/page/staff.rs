@@ -243,6 +243,8 @@ impl Routes {
     fn attempts<'h>(&self, headers: &'h HeaderMap) -> Vec<&'h str> {
         let all = ATTEMPT.read(headers, self.is_secure).unwrap_or("");
         all.split_terminator(BETWEEN_ATTEMPTS)
+            // They are sent back in a header, which must be ASCII. Any other attempt is damaged.
+            .filter(|attempt| attempt.is_ascii())
             .take(limits::SIGN_IN_ATTEMPTS_MAX)
             .collect()
     }
@@ -305,6 +307,46 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
+
+    /// Begins the attempt "new", and fails every attempt that it is asked to finish.
+    struct Failing;
+
+    impl SignIn for Failing {
+        fn begin(&self) -> BoxFuture<'_, Result<Begun, Refusal>> {
+            let (attempt, address) = ("new".to_owned(), "/authorize".to_owned());
+            async { Ok(Begun { attempt, address }) }.boxed()
+        }
+
+        fn finish<'a>(&'a self, _: &'a str, _: &'a str) -> BoxFuture<'a, Result<String, Refusal>> {
+            async { Err(Refusal::Failed) }.boxed()
+        }
+
+        fn person(&self, _: &str, _: bool) -> Option<Staff> {
+            None
+        }
+
+        fn sign_out(&self, _: &str) {}
+    }
+
+    #[tokio::test]
+    async fn a_damaged_attempt_is_dropped_and_the_others_are_kept() {
+        let routes = Routes {
+            origin: "http://localhost".to_owned(),
+            is_secure: false,
+            sign_in: Arc::new(Failing),
+            calls: Arc::new(|_, _| async { String::new() }.boxed()),
+        };
+        let line = "quorate-attempt=one~damagéd~two".as_bytes();
+        let headers = HeaderMap::from_iter([(COOKIE, HeaderValue::from_bytes(line).unwrap())]);
+        for (answer, kept) in [
+            (routes.begin(&headers).await, "new~one~two"),
+            (routes.finish(&headers, None).await, "two"),
+        ] {
+            let cookie = answer.headers[SET_COOKIE].to_str().unwrap();
+            let expected = format!("quorate-attempt={kept};");
+            assert!(cookie.starts_with(&expected), "{cookie}");
+        }
+    }
 
     #[test]
     fn a_cookie_is_found_among_others_and_only_by_its_full_name() {

@@ -463,6 +463,32 @@ async fn an_upload_needs_a_session_and_small_messages() {
 }
 
 #[tokio::test]
+async fn the_content_of_a_refused_message_is_not_read_as_further_slips() {
+    let cluster = TestCluster::start().await;
+    let message = |slip| UploadSlipsRequest { slip: Some(slip) };
+    // An authentic slip in a gRPC frame, inside a message that is too large.
+    let inner = prost::Message::encode_to_vec(&message(slip(&cluster, 1)));
+    let length = u32::try_from(inner.len()).unwrap().to_be_bytes();
+    let mut content = [&[0][..], &length[..], &inner[..]].concat();
+    content.resize(70_000, 0xff);
+    let large = Slip {
+        sealed_citizen: content.into(),
+        ..Slip::default()
+    };
+    let messages = vec![message(large), message(slip(&cluster, 2))];
+    let mut terminal = cluster.slips().await;
+    let request = terminal.request_without_deadline(stream::iter(messages));
+    let answers = terminal.client.upload_slips(request).await.unwrap();
+    let status = answers.into_inner().next().await.unwrap().unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::MessageTooLarge));
+
+    // A slip of the first upload would reach the node before this one is answered.
+    upload(&cluster, vec![slip(&cluster, 3)]).await;
+    let sequences: Vec<_> = recorded(&cluster).iter().map(|it| it.sequence).collect();
+    assert_eq!(sequences, [3]);
+}
+
+#[tokio::test]
 async fn the_login_response_contains_the_keys_for_paper_sales() {
     let cluster = TestCluster::start().await;
     let mut sessions = SessionsClient::new(cluster.channel().await);

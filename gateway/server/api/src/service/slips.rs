@@ -120,7 +120,14 @@ impl Services {
         let permit = self.shared.admission.admit_slip_stream()?;
         let recorder = Arc::new(Recorder::new(self.shared.clone(), session, deadline));
         recorder.check_access().await?;
-        let admitted = slips.and_then(move |slip| recorder.clone().admit(slip));
+        // Ends at the first error. So does the call, and a later slip would be recorded without an answer.
+        let admitted = stream::try_unfold((slips, recorder), |(mut slips, recorder)| async move {
+            let Some(slip) = slips.try_next().await? else {
+                return Ok::<_, Status>(None);
+            };
+            let recording = recorder.clone().admit(slip).await?;
+            Ok(Some((recording, (slips, recorder))))
+        });
         let jobs = admitted.map(async |recording| Ok(recording?.await));
         let answers = run_ahead(jobs, limits::SLIPS_AT_ONCE, self.shared.env());
         // Holds the permit until the stream ends.

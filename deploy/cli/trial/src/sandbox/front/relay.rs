@@ -302,7 +302,10 @@ impl Exchange {
         path: PathAndQuery,
         messages: Streaming<Bytes>,
     ) -> Result<Messages, Status> {
-        let messages = messages.filter_map(|message| future::ready(message.ok()));
+        // Nothing that follows an error is passed on: it may be the rest of a broken message.
+        let messages = messages
+            .take_while(|message| future::ready(message.is_ok()))
+            .filter_map(|message| future::ready(message.ok()));
         let answers = self.upstream.stream(path, messages).await;
         let answers = answers.map_err(|status| self.failed(status))?;
         self.answered(Answer::Done);

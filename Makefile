@@ -14,8 +14,6 @@ LAST_CLONE := $(CARGO_TARGET_DIR)/last-clone
 DEMO_DIR ?= quorate-demo
 # The commit of the last release.
 RELEASED := c4f039ba
-# The releases that can run beside this build, newest first: the directory of their gates, and their commit.
-RELEASES := f:$(RELEASED) e:dc7043bf d:c8cce265 c:3403c516 b:990f90e0
 
 # PGO=yes builds with profile-guided optimisation, for `package`, `image` and `bench-peers`. PROGRAM=path builds nothing.
 # It is the default of `package` and `release-files` where LLVM is installed.
@@ -301,17 +299,11 @@ test-alerts: $(if $(PROGRAM),,build) ## inject faults under a real Prometheus an
 test-upgrade-page: $(if $(PROGRAM),,build)
 	@RELEASED=$(RELEASED) python3 -B tests/deploy/packaging/upgrade.py $(or $(PROGRAM),$(QUORATE))
 
-.PHONY: test-upgrade test-released-clients fixture
-test-upgrade: deps $(if $(OLD),,test-released-clients) ## upgrade clusters of the releases under load, and return to them; OLD=PATH names one binary
+.PHONY: test-upgrade fixture
+test-upgrade: deps ## upgrade clusters of the last release under load, and return to it; OLD=PATH names its binary
 	@cargo build --release --locked --workspace --bin quorate --bin quorate-upgrade
-	@for release in $(or $(OLD),$(RELEASES)); do echo "== from $$release" \
-		&& old=$(or $(OLD),$$(tests/released/build.sh $${release#*:})) \
-		&& $(CARGO_TARGET_DIR)/release/quorate-upgrade --old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS) || exit; done
-
-test-released-clients: deps ## run the binaries of the releases as clients of today's cluster, through the tours of the gates
-	@for release in $(RELEASES); do echo "== the client $$release" && client=$$(tests/released/build.sh $${release#*:}) \
-		&& GATES_CLIENT=$$client GATES_RELEASE=$${release%:*} cargo test --release --locked --workspace --test gates \
-			-- commands_keep listeners_keep || exit; done
+	@old=$(or $(OLD),$$(tests/released/build.sh $(RELEASED))) \
+		&& exec $(CARGO_TARGET_DIR)/release/quorate-upgrade --old "$$old" --new $(QUORATE) $(UPGRADE_FLAGS)
 
 fixture: deps ## record what a release stores and answers: make fixture COMMIT=HEAD FIXTURE=k
 	$(if $(and $(COMMIT),$(FIXTURE)),,$(error name the release and its fixture: COMMIT=HEAD FIXTURE=k))
@@ -321,11 +313,11 @@ fixture: deps ## record what a release stores and answers: make fixture COMMIT=H
 		&& $(CARGO_TARGET_DIR)/release/quorate-record --program "$$program" --sources "$$sources" tests/released/$(FIXTURE)
 
 .PHONY: planted-breaks record-release
-planted-breaks: deps ## show that each gate of the releases fails on deliberate breaks
-	@tests/released/gates/plant.sh
+planted-breaks: deps ## show that the baseline fails on deliberate breaks
+	@tests/released/baseline/plant.sh
 
-record-release: deps ## record what this build offers to other programs, for the gates: make record-release RELEASE=e
-	@facts=$(CARGO_TARGET_DIR)/facts release=tests/released/gates/releases/$(or $(RELEASE),$(error name it with RELEASE=e)) \
-		&& { test ! -e $$release || { echo "$$release is recorded already" >&2; false; }; } \
-		&& rm -rf $$facts && mkdir -p $$facts \
-		&& GATES_RECORD_INTO=$$facts cargo test --release --locked --workspace --test gates && mv $$facts $$release
+record-release: deps ## make this build the baseline, if it keeps the last one, and empty the list of accepted breaks
+	@facts=$$(mktemp -d) && trap 'rm -rf "$$facts"' EXIT && mkdir -p "$$facts"/{baseline/record,stored} \
+		&& RECORD_RELEASE_INTO="$$facts" RUSTC_WRAPPER=$(CURDIR)/.ci/rustc cargo test --locked --release --workspace \
+			--bin quorate --test cluster -- reference::the_ baseline:: stored::protos:: \
+		&& cp -r "$$facts"/* tests/released && sed -i '/^#/!d' tests/released/baseline/accepted.txt

@@ -117,7 +117,7 @@ fn is_correction(command: &str, difference: &str) -> bool {
         .any(|(corrected, start)| command == *corrected && difference.starts_with(start))
 }
 
-/// Releases B and C told the public the time of a change to the millisecond, and with it that of a sale.
+/// Early releases told the public the time of a change to the millisecond, and with it that of a sale.
 fn forget_seconds_of_changes(answer: &mut Value) {
     match answer {
         Value::Object(fields) => {

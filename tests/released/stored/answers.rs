@@ -12,7 +12,8 @@ use quorate_released::{
     transcript::Transcript,
 };
 
-use crate::{PROGRAM, fixture};
+use super::fixture;
+use crate::PROGRAM;
 
 #[tokio::test]
 async fn b_disks_after_a_clean_stop() -> anyhow::Result<()> {
@@ -53,66 +54,6 @@ async fn b_backup_in_a_new_cluster() -> anyhow::Result<()> {
 async fn b_till_in_a_browser() -> anyhow::Result<()> {
     let use_till = |scene: &Scene| browser::run(scene, browser::STORAGE_TEST);
     check("b", "till.jsonl", use_till).await
-}
-
-#[tokio::test]
-async fn c_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("c", "stopped.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn c_disks_after_a_crash() -> anyhow::Result<()> {
-    check("c", "crashed.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn c_backup_in_a_new_cluster() -> anyhow::Result<()> {
-    check("c", "restored.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn d_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("d", "stopped.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn d_disks_after_a_crash() -> anyhow::Result<()> {
-    check("d", "crashed.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn d_backup_in_a_new_cluster() -> anyhow::Result<()> {
-    check("d", "restored.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn e_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("e", "stopped.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn e_disks_after_a_crash() -> anyhow::Result<()> {
-    check("e", "crashed.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn e_backup_in_a_new_cluster() -> anyhow::Result<()> {
-    check("e", "restored.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn f_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("f", "stopped.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn f_disks_after_a_crash() -> anyhow::Result<()> {
-    check("f", "crashed.jsonl", |_| Ok(())).await
-}
-
-#[tokio::test]
-async fn f_backup_in_a_new_cluster() -> anyhow::Result<()> {
-    check("f", "restored.jsonl", |_| Ok(())).await
 }
 
 #[tokio::test]

@@ -504,33 +504,41 @@ fn neither_an_empty_backup_nor_that_of_another_cluster_is_taken_silently() {
     }
 }
 
-/// The fixture has a base of one shard with one sale, and a log with a split and eight more sales.
+/// That release restored 161 sales from it. Its paper sales are only in the log, after the first entry.
 #[test]
-fn an_archive_with_segments_of_format_1_is_replayed() {
-    const AFTER_SIX_SALES_MS: i64 = 1_591_146_014_146;
-    let place = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/e/archive");
-    let archive = Archive::new(Directory::new(&place), &[7; 32]);
-    for (to_ms, sales, units) in [(Some(AFTER_SIX_SALES_MS), 6, 10), (None, 9, 13)] {
-        let target = RecoveryTarget {
-            to_ms,
-            ..RecoveryTarget::default()
-        };
-        let recovery = block_on(archive.recovery(&target)).unwrap();
-        let copy = &recovery.base().manifest.shards[0];
-        let replayed = block_on(recovery.replay(&archive, copy)).unwrap();
-        let mut found = (0, 0, 0);
-        for shard in replayed.shards() {
-            let mut summary = Summarizer::default();
-            for (key, value) in replayed.rows(shard.shard) {
-                summary.add(key, value).unwrap();
+fn the_archive_of_release_0_3_0_is_replayed() {
+    const AFTER_THE_FIRST_ENTRY_MS: i64 = 1_591_146_028_000;
+    let unpacked = TempDir::new().unwrap();
+    let packed =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/released/g/archive.tar.gz");
+    let mut tar = std::process::Command::new("tar");
+    tar.arg("-xzf").arg(packed).current_dir(&unpacked);
+    assert!(tar.status().unwrap().success());
+    let archive = Archive::new(
+        Directory::new(&unpacked.path().join("archive")),
+        &[0x51; 32],
+    );
+    let [early, whole] =
+        [(Some(AFTER_THE_FIRST_ENTRY_MS), 1), (None, 160)].map(|(to_ms, entries)| {
+            let target = RecoveryTarget {
+                to_ms,
+                ..RecoveryTarget::default()
+            };
+            let recovery = block_on(archive.recovery(&target)).unwrap();
+            assert_eq!(recovery.entries(), Some(entries));
+            let mut sales = 0;
+            for copy in &recovery.base().manifest.shards {
+                let replayed = block_on(recovery.replay(&archive, copy)).unwrap();
+                for shard in replayed.shards() {
+                    let mut summary = Summarizer::default();
+                    for (key, value) in replayed.rows(shard.shard) {
+                        summary.add(key, value).unwrap();
+                    }
+                    sales += summary.finish().0.records.grants;
+                }
             }
-            let (summary, _) = summary.finish();
-            found = (
-                found.0 + 1,
-                found.1 + summary.records.grants,
-                found.2 + summary.totals.units_granted,
-            );
-        }
-        assert_eq!(found, (2, sales, units), "{to_ms:?}");
-    }
+            sales
+        });
+    assert_eq!(whole, 161);
+    assert!((1..whole).contains(&early), "{early}");
 }

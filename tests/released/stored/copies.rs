@@ -1,4 +1,4 @@
-//! Each release gets the copy for a backup that it can use. `make test-upgrade` shows the same with their binaries.
+//! Each release gets the copy for a backup that it can use.
 
 use quorate_released::copies::{DEFAULT_PROGRAM, SHARDS, aged_cluster, copy};
 

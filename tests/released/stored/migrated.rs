@@ -11,7 +11,8 @@ use quorate_released::{
 };
 use serde_json::Value;
 
-use crate::{PROGRAM, fixture};
+use super::fixture;
+use crate::PROGRAM;
 
 #[tokio::test]
 async fn a_disks_converted_together() -> anyhow::Result<()> {

@@ -17,7 +17,7 @@ use quorate_released::{
     transcript::Transcript,
 };
 
-use crate::fixture;
+use super::fixture;
 
 /// Checks that some of `$found` has each kind `$present`. A new kind does not compile until it is listed: as present, or, since
 /// older releases cannot have it, as absent. Then `tests/released/record` has to write it for the next release.

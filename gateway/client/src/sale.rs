@@ -1,7 +1,7 @@
 //! The sale that a caller asks for, and the messages that carry it.
 //!
-//! [`sale_message`] fills the fields that a check, a record and a slip share. Callers can write [`SaleRequest`] as a literal, so it
-//! gets no new fields: those belong to [`Order`](crate::Order).
+//! [`sale_message`] fills the fields that a check, a record and a slip share. [`SaleRequest`] is the older form of an
+//! [`Order`](crate::Order).
 
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId},

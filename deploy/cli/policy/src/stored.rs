@@ -116,8 +116,10 @@ pub async fn put(
             .change(request, AdminClient::put_program, time_limit)
             .await?);
     }
-    let mut supplemented = PutSupplementedProgramRequest::default();
-    (supplemented.request, supplemented.supplement) = (Some(request), wanted.supplement());
+    let supplemented = PutSupplementedProgramRequest {
+        request: Some(request),
+        supplement: wanted.supplement(),
+    };
     let method = AdminClient::put_supplemented_program;
     Ok(operator.change(supplemented, method, time_limit).await?)
 }

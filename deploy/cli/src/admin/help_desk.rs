@@ -70,8 +70,9 @@ pub(crate) async fn run(command: HelpDeskCommand, context: &CliContext) -> Resul
         guards.registrars_only = args
             .registrars_only
             .map_or(guards.registrars_only, |it| it == Switch::On);
-        let mut request = SetHelpDeskGuardsRequest::default();
-        request.guards = Some(guards);
+        let request = SetHelpDeskGuardsRequest {
+            guards: Some(guards),
+        };
         context
             .change(request, AdminClient::set_help_desk_guards)
             .await?;

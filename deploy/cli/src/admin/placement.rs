@@ -55,11 +55,12 @@ pub(crate) async fn run(args: PlacementArgs, context: &CliContext) -> Result<Exi
         }
         return show(context).await;
     }
-    let mut request = SetPlacementRequest::default();
-    request.replicas = args.replicas.unwrap_or(0);
-    request.leader_zones = args.leader_zones;
-    request.all_zones_lead = args.all_zones_lead;
-    request.dry_run = dry_run;
+    let request = SetPlacementRequest {
+        replicas: args.replicas.unwrap_or(0),
+        leader_zones: args.leader_zones,
+        all_zones_lead: args.all_zones_lead,
+        dry_run,
+    };
     let moves_leaders = request.all_zones_lead || !request.leader_zones.is_empty();
     let answer = if dry_run {
         context.admin(request, AdminClient::set_placement).await?

@@ -78,10 +78,11 @@ pub(crate) async fn run(command: PortalCommand, context: &CliContext) -> Result<
 impl PortalArgs {
     /// A permission without classes.
     fn message(self, context: &CliContext) -> Result<Portal, Failure> {
-        let mut portal = Portal::default();
-        portal.name = self.name;
-        portal.program = context.program(self.program)?.to_string();
-        Ok(portal)
+        Ok(Portal {
+            name: self.name,
+            program: context.program(self.program)?.to_string(),
+            ..Portal::default()
+        })
     }
 }
 
@@ -105,8 +106,9 @@ async fn withdraw(portal: Portal, context: &CliContext) -> Result<(), Failure> {
 }
 
 async fn set(portal: Portal, context: &CliContext) -> Result<(), Failure> {
-    let mut request = SetPortalRequest::default();
-    request.portal = Some(portal);
+    let request = SetPortalRequest {
+        portal: Some(portal),
+    };
     let changed = context.change(request, AdminClient::set_portal);
     changed.await.map(drop)
 }

@@ -23,8 +23,9 @@ impl Desk {
     }
 
     async fn read_unsettled(&self, site_code: &str, program: &str) -> Result<Value, Failure> {
-        let mut request = ReportUnsettledRequest::default();
-        site_code.clone_into(&mut request.site_code);
+        let request = ReportUnsettledRequest {
+            site_code: site_code.to_owned(),
+        };
         let time_limit = self.context.full_read_time_limit();
         let method = AdminClient::report_unsettled;
         let mut pages = self.operator.pages(request, method, time_limit).await?;

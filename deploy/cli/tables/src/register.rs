@@ -240,9 +240,10 @@ fn additions(row: &Row<'_>) -> Result<Option<RowAdditions>, Fault> {
         let why = "must be the code of a site: at most 32 letters, digits and hyphens";
         return Err(row.fault(OWN_SITE, why));
     }
-    let mut additions = RowAdditions::default();
-    additions.own_site = Some(code);
-    Ok(Some(additions))
+    Ok(Some(RowAdditions {
+        own_site: Some(code),
+        next_permit: None,
+    }))
 }
 
 /// The classes of a program by their [`folded`] ids and names. `None`: several have that name.

@@ -121,18 +121,16 @@ pub(super) fn is_counted(map: &ShardMap) -> bool {
 
 /// The guards of the cluster, as a message.
 pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
-    let (guards, mut message) = (
-        map.view().desk_guards.unwrap_or_default(),
-        HelpDeskGuards::default(),
-    );
-    message.grants = guards.grants;
-    message.rows = guards.rows;
-    message.cards = guards.cards;
-    message.releases = guards.releases;
-    message.lookups = guards.lookups;
-    message.corrections = guards.corrections;
-    message.registrars_only = guards.registrars_only;
-    message
+    let guards = map.view().desk_guards.unwrap_or_default();
+    HelpDeskGuards {
+        grants: guards.grants,
+        rows: guards.rows,
+        cards: guards.cards,
+        releases: guards.releases,
+        lookups: guards.lookups,
+        corrections: guards.corrections,
+        registrars_only: guards.registrars_only,
+    }
 }
 
 /// Records new guards in the audit log, and sets them.

@@ -16,13 +16,11 @@ use tonic::Status;
 use super::{Unrecorded, program};
 
 pub(super) fn list(map: &ShardMap) -> Vec<admin::Portal> {
-    let message = |portal: &Portal| {
-        let mut message = admin::Portal::default();
-        message.name.clone_from(&portal.name);
-        message.program = portal.program.to_string();
-        message.classes = portal.classes.iter().map(ToString::to_string).collect();
-        message.members_max = portal.members_max.into();
-        message
+    let message = |portal: &Portal| admin::Portal {
+        name: portal.name.clone(),
+        program: portal.program.to_string(),
+        classes: portal.classes.iter().map(ToString::to_string).collect(),
+        members_max: portal.members_max.into(),
     };
     map.view().portals.iter().map(message).collect()
 }

@@ -1,4 +1,4 @@
-//! The keys of a program that [`admin::Program`] lacks. That message was released as a plain struct, so it can get no field.
+//! The keys of a program that [`admin::Program`] lacks. They travel in a message beside it.
 
 use super::{Field, FieldError};
 use crate::{

@@ -137,10 +137,12 @@ impl Operations {
         let zones: BTreeSet<&String> = status.nodes.iter().map(|node| &node.zone).collect();
         let leading = self.rng.random_range(0..3);
         let can_grow = replicas::wanted(status) < 5 && status.nodes.len() >= 5;
-        let mut request = SetPlacementRequest::default();
-        request.replicas = if can_grow { 5 } else { 3 };
-        request.leader_zones = zones.into_iter().cloned().sample(&mut self.rng, leading);
-        request.all_zones_lead = leading == 0;
+        let request = SetPlacementRequest {
+            replicas: if can_grow { 5 } else { 3 },
+            leader_zones: zones.into_iter().cloned().sample(&mut self.rng, leading),
+            all_zones_lead: leading == 0,
+            dry_run: false,
+        };
         let goal = format!(
             "the goal became {} replicas, led from {:?}; ",
             request.replicas, request.leader_zones

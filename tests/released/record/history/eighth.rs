@@ -49,17 +49,22 @@ impl History {
             scheme: "BOOK".to_owned(),
             number: Registered.book(),
         });
-        let mut request = RegisterHolderRequest::default();
-        (request.citizen, request.program) = (citizen.clone(), "rice".to_owned());
-        "small".clone_into(&mut request.holder_class);
+        let request = RegisterHolderRequest {
+            citizen: citizen.clone(),
+            program: "rice".to_owned(),
+            holder_class: "small".to_owned(),
+            ..RegisterHolderRequest::default()
+        };
         let first = portal
             .repeat(async |mut client| client.register_holder(request.clone()).await)
             .await?;
         let lost = first.card.context("no card")?;
 
-        let mut request = ReplaceLostCardRequest::default();
-        (request.citizen, request.program) = (citizen, "rice".to_owned());
-        request.lost_serial = Some(lost.serial);
+        let request = ReplaceLostCardRequest {
+            citizen,
+            program: "rice".to_owned(),
+            lost_serial: Some(lost.serial),
+        };
         let second = portal
             .repeat(async |mut client| client.replace_lost_card(request.clone()).await)
             .await?;

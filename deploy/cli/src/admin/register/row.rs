@@ -119,8 +119,10 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
     let corrected = match args.row.additions(&row) {
         None => correct(request, &context.operator()?, context.time_limit).await?,
         additions => {
-            let mut extended = CorrectHolderRowRequest::default();
-            (extended.correction, extended.additions) = (Some(request), additions);
+            let extended = CorrectHolderRowRequest {
+                correction: Some(request),
+                additions,
+            };
             context
                 .change(extended, AdminClient::correct_holder_row)
                 .await?
@@ -268,10 +270,11 @@ impl RowArgs {
 
     /// `None`: the options need no call of cluster version 8.
     fn additions(&self, row: &RegisterRow) -> Option<RowAdditions> {
-        let mut additions = RowAdditions::default();
-        additions.own_site.clone_from(&self.own_site);
         let removes_next = self.no_next_permit && row.next_permit.is_some();
-        additions.next_permit = removes_next.then(NextPermit::default);
+        let additions = RowAdditions {
+            own_site: self.own_site.clone(),
+            next_permit: removes_next.then(NextPermit::default),
+        };
         Some(additions).filter(|it| *it != RowAdditions::default())
     }
 }

@@ -32,8 +32,10 @@ pub(crate) async fn run(args: MendArgs, context: &CliContext) -> Result<Exit, Fa
         let next = "add --dry-run to see the sales, or --yes to delete them for good";
         return Err(Failure::usage("nothing was changed").next(next));
     }
-    let mut request = MendRepairRequest::default();
-    (request.dry_run, request.discard) = (args.dry_run, args.discard);
+    let request = MendRepairRequest {
+        dry_run: args.dry_run,
+        discard: args.discard,
+    };
     let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
     let mended = operator.change(request, AdminClient::mend_repair, time_limit);
     let mended = mended.await?;

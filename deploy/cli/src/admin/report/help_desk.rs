@@ -16,9 +16,12 @@ use crate::{
 
 pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
     args.check()?;
-    let mut request = ReportHelpDeskRequest::default();
-    [request.first_date, request.last_date] =
+    let [first_date, last_date] =
         [args.from, args.to].map(|date| date.map(|it| it.to_string()).unwrap_or_default());
+    let request = ReportHelpDeskRequest {
+        first_date,
+        last_date,
+    };
     let operator = context.operator()?;
     let pages = operator.pages(
         request,

@@ -31,8 +31,8 @@ pub(crate) struct UnsettledArgs {
 }
 
 pub(super) async fn run(args: UnsettledArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let mut request = ReportUnsettledRequest::default();
-    request.site_code = args.site.map(|it| it.to_string()).unwrap_or_default();
+    let site_code = args.site.map(|it| it.to_string()).unwrap_or_default();
+    let request = ReportUnsettledRequest { site_code };
     let operator = context.operator()?;
     flagged::catch_up(&operator, context).await?;
     let pages = operator.pages(

@@ -183,14 +183,14 @@ impl Permit {
 
     fn into_next(self) -> NextPermit {
         let Stated { values, additions } = self.stated;
-        let mut next = NextPermit::default();
-        next.first_day = values.first_day.unwrap_or_default();
-        next.class = values.class;
-        next.until = values.until.unwrap_or_default();
-        next.members = values.members.unwrap_or_default();
-        next.own_site = additions.and_then(|it| it.own_site).unwrap_or_default();
-        next.feed_reference = values.feed_reference.unwrap_or_default();
-        next
+        NextPermit {
+            first_day: values.first_day.unwrap_or_default(),
+            class: values.class,
+            until: values.until.unwrap_or_default(),
+            members: values.members.unwrap_or_default(),
+            own_site: additions.and_then(|it| it.own_site).unwrap_or_default(),
+            feed_reference: values.feed_reference.unwrap_or_default(),
+        }
     }
 }
 

@@ -186,8 +186,7 @@ impl Driver {
         dry_run: bool,
         discard: bool,
     ) -> Result<MendRepairResponse, String> {
-        let mut request = MendRepairRequest::default();
-        (request.dry_run, request.discard) = (dry_run, discard);
+        let request = MendRepairRequest { dry_run, discard };
         let deadline = self.env.monotonic() + HEAL_TIME_MAX;
         loop {
             let (gateway, env) = self.cluster.gateway(REPAIRING).ok_or("no gateway runs")?;

@@ -1,4 +1,4 @@
-//! Released methods that newer ones have superseded. They stay supported, and each names its successor.
+//! Methods that newer ones have superseded. Each names its successor.
 
 use std::time::Duration;
 

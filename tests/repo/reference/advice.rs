@@ -57,11 +57,6 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "the output of a command",
     ),
     (
-        "docs/internals/compatibility.md",
-        "`void`",
-        "the output of a gate",
-    ),
-    (
         "docs/internals/benchmarks.md",
         "named here",
         "flags of the benchmarks",

@@ -1,4 +1,4 @@
-//! Tests on clusters of real processes. Each test starts a cluster of its own; `.config/nextest.toml` says which run alone.
+//! Tests of the binary and the client libraries. Most start a cluster of real processes; `.config/nextest.toml` says which run alone.
 
 mod archive;
 mod archiver_doctor;
@@ -7,6 +7,8 @@ mod backup_key;
 mod bad_entries;
 mod bad_files;
 mod bad_input;
+#[path = "../released/baseline/mod.rs"]
+mod baseline;
 mod bucket;
 mod cards;
 mod cases;
@@ -64,12 +66,16 @@ mod statements;
 mod station;
 mod stock;
 mod stock_differences;
+#[path = "../released/stored/mod.rs"]
+mod stored;
 mod storm;
 mod surroundings;
 mod threads;
 mod tour;
 mod traces;
 mod upgrade;
+#[path = "../clients/vectors.rs"]
+mod vectors;
 mod verdicts;
 mod verification;
 mod wire;

@@ -5,7 +5,15 @@
 # what failed or was skipped, and prints "N passed, N failed, N skipped". Its exit code is 0 only if something passed and
 # nothing failed. It also removes the directory $scratch, which is for temporary files.
 
-step() { printf '\n== %s\n' "$*"; }
+# Every target of the workspace. Cargo's --all-targets would leave out the tests of the root package: see Cargo.toml.
+# shellcheck disable=SC2034 # for the caller
+all_targets=(--lib --bins --examples --benches --test '*')
+
+# step NAME: begins a step, and ends the one before it. Steps that run beside the others set QUORATE_LANE. .ci/times reads the record.
+step() {
+  printf '\n== %s\n' "$*"
+  printf '%s\t%s\t%s\n' "${QUORATE_LANE:-}" "$EPOCHSECONDS" "$*" >>"$scratch/steps"
+}
 
 # record passed|failed|skipped COUNT NAME
 record() {
@@ -42,8 +50,12 @@ cannot_run() {
   fi
 }
 
+# The owner may define it again, to print something above the summary.
+before_summary() { :; }
+
 close_tally() {
   local status=$?
+  before_summary || true
   if [ "$(total failed)" -eq 0 ]; then
     if [ "$status" -ne 0 ]; then
       record failed 1 "$0 ended early, with exit code $status"

@@ -20,8 +20,8 @@ GIT_CEILING_DIRECTORIES=$CARGO_TARGET_DIR git -C "$next" apply "$PWD/tests/fault
 .ci/mirror "$next" "$copy"
 
 if [ "$program" = --check ]; then
-  # Cargo keeps the workspace's crates apart for each wrapper, so this shares only the dependencies with clippy.
-  RUSTC_WORKSPACE_WRAPPER=$copy/.ci/rustc exec cargo check --locked --release --target-dir "$product" \
+  # Cargo keeps the workspace's crates apart for each wrapper, so this shares only the dependencies with the product's build.
+  RUSTC_WORKSPACE_WRAPPER=$copy/tests/faults/mutants/check-only.sh exec cargo build --locked --release --target-dir "$product" \
     --manifest-path "$copy/Cargo.toml" --workspace --bin quorate-sim
 fi
 

@@ -1,6 +1,6 @@
 //! Lets the clusters of several tests share a machine. Each slot has its own ports, and one cluster at a time.
 //!
-//! nextest gives each running test another slot. Everything else uses the first, so measurements do not distort each other.
+//! nextest gives each running test of its group `clusters` another slot. Everything else uses the first, so measurements do not distort each other.
 
 use std::{
     fs::File,
@@ -14,10 +14,11 @@ use quorate_setup::local_files::loopback;
 
 use super::POLL_INTERVAL;
 
-const SLOTS: u16 = 4;
+/// The size of the group in `.config/nextest.toml`.
+const SLOTS: u16 = 5;
 /// The ports of all slots are below those of demos in tests, and those that the system gives to outgoing connections.
 const FIRST_PORT: u16 = 10_000;
-const SLOT_PORTS: u16 = 500;
+const SLOT_PORTS: u16 = 400;
 
 /// Waits until no other cluster uses the slot of this process. Dropping the file releases it.
 ///
@@ -67,6 +68,6 @@ pub fn slot_owns(number: u16) -> bool {
 
 #[expect(clippy::disallowed_methods, reason = "the test runner sets it")]
 fn slot() -> u16 {
-    let given = std::env::var("NEXTEST_TEST_GLOBAL_SLOT").unwrap_or_default();
+    let given = std::env::var("NEXTEST_TEST_GROUP_SLOT").unwrap_or_default();
     given.parse().unwrap_or(0) % SLOTS
 }

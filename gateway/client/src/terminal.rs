@@ -268,7 +268,10 @@ impl Terminal {
     /// let sale = terminal.new_request_id();
     /// if terminal.record_order(sale, &order, TIME_LIMIT).await?.is_granted() {
     ///     // Pump no more than the line of the verdict.
-    ///     terminal.settle(terminal.new_request_id(), &order.recorded_as(sale), &[petrol("12.345")?], TIME_LIMIT).await?;
+    ///     let answer = terminal.settle(terminal.new_request_id(), &order.recorded_as(sale), &[petrol("12.345")?], TIME_LIMIT).await?;
+    ///     if !answer.settled {
+    ///         println!("the settlement was refused: {:?}", answer.refusal());
+    ///     }
     /// }
     /// # Ok(())
     /// # }

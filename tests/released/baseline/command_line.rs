@@ -156,7 +156,7 @@ impl Parser {
             values.push("text".to_owned());
         } else {
             let words = description.split([' ', '`']).chain(["1"]);
-            let words = words.map(|word| word.trim_matches(['(', ')', ',', '.', ':', ';']));
+            let words = words.map(|word| word.trim_matches(['(', ')', ',', '.', ':', ';', '"']));
             for word in words
                 .filter(|word| !word.is_empty())
                 .collect::<BTreeSet<_>>()

@@ -60,7 +60,9 @@ fn named_in_manual(ending: &str, is_in_language: fn(&str) -> bool) -> Result<BTr
         }
         let code =
             manual::code(&text).filter(|code| path.ends_with(ending) || is_in_language(code));
-        named.extend(code.flat_map(names).map(str::to_owned));
+        // A word in a string literal names no item.
+        let outside_of_strings = code.flat_map(|code| code.split('"').step_by(2));
+        named.extend(outside_of_strings.flat_map(names).map(str::to_owned));
     }
     Ok(named)
 }

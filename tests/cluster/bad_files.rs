@@ -15,7 +15,7 @@ use quorate_harness::{
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
-use quorate_proto::admin::{GetStatusResponse, VerifyRequest};
+use quorate_proto::admin::VerifyRequest;
 
 use crate::PROGRAM;
 
@@ -116,17 +116,6 @@ fn largest(directory: &Path, extension: &str) -> anyhow::Result<PathBuf> {
     Ok(found.with_context(|| format!("no .{extension} file"))?.1)
 }
 
-/// Whether a file is not empty and has not changed for a second.
-fn is_settled(file: &Path) -> bool {
-    let metadata = fs::metadata(file);
-    metadata.is_ok_and(|metadata| {
-        let age = metadata
-            .modified()
-            .map(|modified| modified.elapsed().unwrap_or_default());
-        metadata.len() > 0 && age.is_ok_and(|age| age > Duration::from_secs(1))
-    })
-}
-
 /// Flips a bit in the middle of a file.
 fn damage(path: &Path) -> anyhow::Result<()> {
     let mut bytes = fs::read(path)?;
@@ -162,11 +151,9 @@ async fn damaged_node(cluster: &mut Cluster, extension: &str, seed: u64) -> anyh
     let workload = Workload::start(cluster, WorkloadOptions::new(seed))?;
     workload.await_grants(SALES, SALES_TIME_MAX).await?;
     let data = cluster.path("node-2/data");
-    // State reaches its files with the next flush.
-    let there = async |_: &GetStatusResponse| {
-        largest(&data, extension).is_ok_and(|file| extension == "log" || is_settled(&file))
-    };
-    cluster.await_status("the file is there", there).await?;
+    if extension == "sst" {
+        cluster.await_logged(2, "flushed the state").await?;
+    }
     cluster.node(2).kill();
     let file = largest(&data, extension)?;
     damage(&file)?;
@@ -200,7 +187,8 @@ fn a_damaged_log_file_stops_its_node_only() {
 
 #[test]
 fn a_damaged_state_file_stops_its_node_only() {
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
+    let options = ClusterOptions::new(PROGRAM).logging_flushes();
+    with_cluster(options, async |cluster| {
         damaged_node(cluster, "sst", 9).await
     });
 }

@@ -3,8 +3,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
-    path::{Path, PathBuf},
     time::Duration,
 };
 
@@ -42,21 +40,7 @@ fn replicas(status: &GetStatusResponse) -> BTreeMap<u32, (BTreeSet<u64>, Option<
     shards.collect()
 }
 
-/// The state files of a node.
-fn state_files(directory: &Path) -> anyhow::Result<BTreeSet<PathBuf>> {
-    let mut files = BTreeSet::new();
-    for entry in fs::read_dir(directory)? {
-        let path = entry?.path();
-        if path.is_dir() {
-            files.append(&mut state_files(&path)?);
-        } else if path.extension().is_some_and(|extension| extension == "sst") {
-            files.insert(path);
-        }
-    }
-    Ok(files)
-}
-
-/// Waits until every log is long and then every state is flushed: the logs are truncated then.
+/// Waits until the nodes that survive have purged the log of each data shard.
 async fn logs_are_purged(cluster: &Cluster) -> anyhow::Result<()> {
     // Each step has a deadline of its own, so a slow machine fails only if the logs stop growing.
     for entries in (0..=ENTRIES).step_by(500) {
@@ -67,19 +51,13 @@ async fn logs_are_purged(cluster: &Cluster) -> anyhow::Result<()> {
         };
         cluster.await_status("every log grows", long).await?;
     }
-    let directories = [1, 2].map(|node| cluster.path(&format!("node-{node}/data")));
-    let mut before = Vec::new();
-    for directory in &directories {
-        before.push(state_files(directory)?);
+    for node in [1, 2] {
+        for shard in 1..=cluster.shards() {
+            let purged = format!("purged the log shard={shard} ");
+            cluster.await_logged(node, &purged).await?;
+        }
     }
-    let flushed = async |_: &GetStatusResponse| {
-        let mut pairs = directories.iter().zip(&before);
-        pairs.all(|(now, before)| state_files(now).is_ok_and(|now| !now.is_subset(before)))
-    };
-    cluster
-        .await_status("every state was flushed", flushed)
-        .await
-        .map(|_| ())
+    Ok(())
 }
 
 #[test]
@@ -89,7 +67,7 @@ fn a_wiped_node_is_replaced_under_new_replica_ids() {
         log_keep_seconds: Some(0),
         ..ClusterOptions::new(PROGRAM)
     };
-    with_cluster(options, async |cluster| {
+    with_cluster(options.logging_flushes(), async |cluster| {
         let busy = WorkloadOptions {
             clients: 24,
             interval: Duration::from_millis(2),

@@ -588,6 +588,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             ));
             rows
         };
+        tracing::debug!(shard = %self.shared.group, last = log_id.index, "purged the log");
         Ok(self.queue_rows(rows).await?)
     }
 }

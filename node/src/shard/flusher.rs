@@ -53,6 +53,7 @@ pub(crate) async fn run_flusher(replicas: Arc<ReplicaSet>, upkeep: Upkeep) {
             Err(error) => return replicas.system.failure.raise(error),
         };
         last_flush = env.monotonic();
+        tracing::debug!(entries, "flushed the state");
         for (group, point) in durable {
             group.flushed(point).await;
         }

@@ -58,6 +58,8 @@ const DEVICE: &str = "till-1";
 const CALL_TIME_MAX: Duration = Duration::from_secs(10);
 /// A cluster on two busy cores is healthy long before this.
 const SETTLES_IN: Duration = Duration::from_secs(90);
+/// A flush that has just begun, the pause after it, and the next flush take less than this, even with little processor time.
+const FLUSHES_IN: Duration = Duration::from_secs(240);
 /// How often a condition is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -173,6 +175,18 @@ impl ClusterOptions {
             }),
             ..self
         }
+    }
+
+    /// Nodes log each flush of their state and each purge of a log, so that a test can [wait for one](Cluster::await_logged).
+    ///
+    /// A new file shows only that a flush has begun. Flushes have a low priority, so on a busy machine they end much later.
+    #[must_use]
+    pub fn logging_flushes(mut self) -> Self {
+        let filter =
+            "info,openraft=warn,quorate_node::shard::flusher=debug,quorate_node::raft::log=debug";
+        self.variables.push(("QUORATE_LOG".into(), filter.into()));
+        self.settles_in = self.settles_in.max(FLUSHES_IN);
+        self
     }
 
     /// With that many gateways.

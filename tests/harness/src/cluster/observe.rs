@@ -124,6 +124,17 @@ impl Cluster {
         self.await_node(id, &what, is_there).await.map(drop)
     }
 
+    /// Waits until the log of a node contains these words.
+    ///
+    /// # Errors
+    /// It does not in time.
+    pub async fn await_logged(&self, id: u16, words: &str) -> anyhow::Result<()> {
+        let node = &self.nodes[usize::from(id) - 1];
+        let has_logged = async |_: &GetStatusResponse| node.log().contains(words);
+        let what = format!("node {id} has logged: {words}");
+        self.await_status(&what, has_logged).await.map(drop)
+    }
+
     async fn await_node(
         &self,
         id: u16,

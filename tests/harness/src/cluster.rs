@@ -183,7 +183,7 @@ impl ClusterOptions {
     #[must_use]
     pub fn logging_flushes(mut self) -> Self {
         let filter =
-            "info,openraft=warn,quorate_node::shard::flusher=debug,quorate_node::raft::log=debug";
+            "info,openraft=error,quorate_node::shard::flusher=debug,quorate_node::raft::log=debug";
         self.variables.push(("QUORATE_LOG".into(), filter.into()));
         self.settles_in = self.settles_in.max(FLUSHES_IN);
         self

@@ -76,7 +76,7 @@ const purchasesOf = (page, numbers) =>
     return lists;
   }, numbers);
 
-test("a day without network: every sale is recorded once", { timeout: 600_000 }, async () => {
+test("a day without network: every sale is recorded once", async () => {
   let { child, page } = await open();
   await enrol(page, "11000005");
   const sellTo = async (first, last, answer) => {

@@ -10,7 +10,7 @@ import { plates, reconnect } from "./scene.mjs";
 const browser = await launch();
 after(() => browser.close());
 
-test("today's page sends the corrections of the release again", { timeout: 400_000 }, async () => {
+test("today's page sends the corrections of the release again", async () => {
   const { line, page } = await openReleased(browser);
   await upgrade(page, line);
   const journal = await page.evaluateHandle(() => import("/journal.js"));

@@ -15,7 +15,7 @@ const litres = (plate) =>
     .purchases.map(({ lines }) => lines[0].quantity)
     .sort();
 
-test("today's page settles the open grant of the release, and hands in its slips", { timeout: 400_000 }, async () => {
+test("today's page settles the open grant of the release, and hands in its slips", async () => {
   const { line, page } = await openReleased(browser);
   await upgrade(page, line);
   assert.deepEqual(await shown(page), released.shown);

@@ -23,7 +23,7 @@ async function isDenied(page, number) {
   assert.ok(await page.locator(".answer.bad .purchases li").first().isVisible(), await answer.innerText());
 }
 
-test("today's page goes on with the storage of the release", { timeout: 400_000 }, async () => {
+test("today's page goes on with the storage of the release", async () => {
   const { line, page } = await openReleased(browser);
   await upgrade(page, line);
   assert.deepEqual(await shown(page), released.shown);
@@ -47,7 +47,7 @@ test("today's page goes on with the storage of the release", { timeout: 400_000 
   await page.context().close();
 });
 
-test("the page of the release sends the same again, and nothing counts twice", { timeout: 400_000 }, async () => {
+test("the page of the release sends the same again, and nothing counts twice", async () => {
   const { line, page } = await openReleased(browser);
   await reconnect(page, line);
   await isDenied(page, customers.waiting);

@@ -9,6 +9,7 @@ pub mod context_file;
 pub mod exit;
 pub mod expiry;
 pub mod files;
+pub mod hazard;
 pub mod keys;
 mod log_filter;
 pub mod log_format;

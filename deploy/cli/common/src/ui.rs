@@ -8,7 +8,6 @@ pub mod json;
 pub mod moment;
 pub mod output;
 pub mod progress;
-pub mod question;
 pub mod show;
 pub mod spreadsheet;
 pub mod time;

@@ -6,11 +6,10 @@ use std::fs;
 use clap::Subcommand;
 use quorate_common::{
     exit::Failure,
-    files, keys,
-    ui::{
-        output::{Output, Style},
-        question,
-    },
+    files,
+    hazard::{self, Hazard},
+    keys,
+    ui::output::{Output, Style},
 };
 use quorate_link::{
     Env,
@@ -63,8 +62,8 @@ pub(super) fn run(
             ("the old and a new authority are trusted", next)
         }
         AuthorityCommand::Retire { yes } => {
-            if !yes && dir.trust()?.authorities().len() > 1 {
-                question::confirm(RETIREMENT_EFFECT)?;
+            if dir.trust()?.authorities().len() > 1 {
+                hazard::confirm([Hazard::new(RETIREMENT_EFFECT, "--yes", *yes)])?;
             }
             retire(dir, env)?;
             ("only the newest authority is trusted", deploy)

@@ -7,11 +7,10 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::Failure,
-    files, keys,
-    ui::{
-        output::{Output, Style},
-        question,
-    },
+    files,
+    hazard::{self, Hazard},
+    keys,
+    ui::output::{Output, Style},
 };
 use quorate_gateway::pepper_name;
 use quorate_link::Env;
@@ -146,11 +145,12 @@ fn promote(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Resul
     let changes = trust.map(|it| it.history().clone()).unwrap_or_default();
     let [first, last] =
         [&file.keys[0], &key].map(|it| history::of_key(&changes, &file.secret.name_of(it)));
-    if !yes && first.ends_with(&[Verb::Promote]) && last != [Verb::Add] {
-        question::confirm(&format!(
+    if first.ends_with(&[Verb::Promote]) && last != [Verb::Add] {
+        let effect = format!(
             "the newest key of {} is the first already, so this goes back to an older one",
             file.secret.file()
-        ))?;
+        );
+        hazard::confirm([Hazard::new(effect, "--yes", yes)])?;
     }
     file.change(Verb::Promote, &key, env)?;
     print(&file, "its last key as the first", output)
@@ -176,11 +176,11 @@ async fn retire(
             require_first_pepper_retired(&file.keys[1], &context).await?;
             key = file.keys[0].clone();
         }
-        _ if yes => {}
-        _ => question::confirm(&format!(
-            "once the key {name} is retired and that is deployed, {}",
-            secret.effect_of_loss()
-        ))?,
+        _ => {
+            let loss = secret.effect_of_loss();
+            let effect = format!("once the key {name} is retired and that is deployed, {loss}");
+            hazard::confirm([Hazard::new(effect, "--yes", yes)])?;
+        }
     }
     file.change(Verb::Retire, &key, env)?;
     let restore = dir.command(&format!("pki key restore {}", secret.argument()));
@@ -200,12 +200,11 @@ fn restore(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Resul
         ))
     };
     let key = file.retired.last().ok_or_else(none)?.clone();
-    if !yes {
-        question::confirm(&format!(
-            "if the key {} was stolen, the thief can use it again once this is deployed",
-            file.secret.name_of(&key)
-        ))?;
-    }
+    let effect = format!(
+        "if the key {} was stolen, the thief can use it again once this is deployed",
+        file.secret.name_of(&key)
+    );
+    hazard::confirm([Hazard::new(effect, "--yes", yes)])?;
     file.change(Verb::Add, &key, env)?;
     print(
         &file,

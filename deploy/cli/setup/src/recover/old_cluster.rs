@@ -4,7 +4,11 @@
 //! that are not ready, and those sell again as soon as their nodes return.
 
 use futures_util::future::join_all;
-use quorate_common::{context_file, exit::Failure, ui::question};
+use quorate_common::{
+    context_file,
+    exit::Failure,
+    hazard::{self, Hazard},
+};
 use quorate_link::{Env, HttpProxy, TlsClient, client::Answerer};
 
 use super::{PROBE_TIME, Recoverer};
@@ -69,7 +73,10 @@ impl Finding {
     pub(super) fn require_stopped(&self) -> Result<(), Failure> {
         match self {
             Self::Runs(sign) => Err(still_runs(sign)),
-            _ => self.note().map_or(Ok(()), |note| question::confirm(&note)),
+            _ => hazard::confirm(
+                self.note()
+                    .map(|note| Hazard::new(note, "--gateways-stopped", false)),
+            ),
         }
     }
 }

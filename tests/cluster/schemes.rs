@@ -9,7 +9,7 @@ use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
     judge::{judge, judge_file},
-    scheme::{self, FUEL, Scheme},
+    scheme::{self, Scheme},
     shelves::Shelves,
     with_cluster,
     workload::{Workload, WorkloadOptions},
@@ -53,8 +53,7 @@ fn every_program_sells_and_its_histories_pass() {
         }
         a_real_row_stays(cluster)?;
         invalid_requests_are_explained(cluster)?;
-        quantities_are_exact(cluster).await?;
-        outside_a_trial(cluster)
+        quantities_are_exact(cluster).await
     });
 }
 
@@ -180,30 +179,33 @@ async fn quantities_are_exact(cluster: &mut Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn outside_a_trial(cluster: &Cluster) -> anyhow::Result<()> {
-    let context = cluster.path("production.toml");
-    fs::write(
-        &context,
-        fs::read_to_string(cluster.context())?.replace("\"trial\"", "\"production\""),
-    )?;
-    let cli = Cli::new(cluster.program(), &context);
-    let registers = || anyhow::Ok(cli.run(0, &["admin", "verify"])?["totals"]["registers"].clone());
-    let before = registers()?;
-    let denied = cli.run(0, &["load", "--program", FUEL, "--count=5"])?;
-    let why = denied["nothing_granted"].as_str().unwrap_or_default();
-    ensure!(
-        why.contains("--invent-holders") && registers()? == before,
-        "{denied}"
-    );
-    let sold = cli.run(
-        0,
-        &["load", "--program=in-lpg", "--count=5", "--invent-holders"],
-    )?;
-    ensure!(
-        sold["nothing_granted"].is_null() && registers()? != before,
-        "{sold}"
-    );
-    Ok(())
+/// The context claims a trial, but only the cluster's own word counts.
+#[test]
+fn invented_sales_stay_out_of_production() {
+    let options = ClusterOptions {
+        shards: 1,
+        ..ClusterOptions::new(PROGRAM).production(1)
+    };
+    with_cluster(options, async |cluster| {
+        let context = cluster.path("claims-a-trial.toml");
+        let text = fs::read_to_string(cluster.context())?;
+        fs::write(&context, text.replace("\"production\"", "\"trial\""))?;
+        let cli = Cli::new(cluster.program(), &context);
+        let state = || {
+            let totals = cli.run(0, &["admin", "verify"])?["totals"].take();
+            anyhow::Ok((totals, cli.run(0, &["admin", "sites", "list"])?))
+        };
+        let before = state()?;
+        let said = cli.error(2, &["load", "--count=5"])?;
+        ensure!(said.contains("add --invent-sales"), "{said}");
+        let record = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/replay/two-sites.csv");
+        let said = cli.error(2, &["replay", record, "--running"])?;
+        ensure!(said.contains("not report that it is a trial"), "{said}");
+        ensure!(state()? == before);
+        let sold = cli.run(0, &["load", "--count=5", "--invent-sales"])?;
+        ensure!(sold["sales"]["granted"] == 5, "{sold}");
+        Ok(())
+    });
 }
 
 /// Returns the reports of the load and of the checker.

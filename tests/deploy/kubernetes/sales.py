@@ -31,6 +31,9 @@ class Sales:
     def without_failure(self) -> Iterator[None]:
         """Sells steadily meanwhile, and checks that every sale is granted."""
         command = [*TERMINAL, "--output", "json", "load", "--rate", str(SALES_PER_SECOND), "--duration", "20m"]
+        # The binary is that of the last release, and 1.2.0 lacks this option.
+        if "--invent-sales" in run(*TERMINAL, "load", "--help"):
+            command.append("--invent-sales")
         # With one seed and separate ranges, no person comes in two loads.
         command += ["--seed", "1", "--first-citizen", str(self.granted * 10_000), "--citizens", "10000"]
         with (STATE / "log/load.log").open("w") as log:

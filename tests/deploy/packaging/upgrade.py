@@ -106,7 +106,9 @@ class Installation:
         return as_user(self.desk, sale, input=person, **options)
 
     def start_load(self):
-        script = f"cd ~{USER}; echo $$ > load.pid; exec {LOAD}"
+        # The desk may have the last release, and 1.2.0 lacks this option.
+        option = "$(quorate load --help | grep -om1 -- --invent-sales)"
+        script = f"cd ~{USER}; echo $$ > load.pid; exec {LOAD} {option}"
         return subprocess.Popen(self.desk.command(script, USER), stdout=subprocess.PIPE, text=True)
 
     def stop_load(self, load):

@@ -5,5 +5,6 @@
 pub mod demo;
 pub mod load;
 mod local_cluster;
+mod purpose;
 pub mod replay;
 pub mod sandbox;

@@ -2,6 +2,8 @@
 //!
 //! The requests are a pure function of the seed ([`plan`], [`morning`]); [`customers`] invents their holders, [`testbed`]
 //! prepares the terminals, [`player`] sends the requests, [`restock`] replaces the goods, [`report`] prints the result.
+//!
+//! Invariant: outside a trial, nothing is written unless the operator accepts that. An invented ID may be that of a real holder.
 
 mod args;
 mod audit;
@@ -28,10 +30,12 @@ use quorate_client::Operator;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
 };
 use quorate_proto::admin;
 use quorate_workload::people::PERSONS_MAX;
 
+use crate::purpose;
 use args::Profile;
 use customers::Customers;
 use morning::Morning;
@@ -57,6 +61,7 @@ pub fn run(args: LoadArgs, context: &CliContext) -> LocalBoxFuture<'_, Result<Ex
 
 async fn send_and_report(args: LoadArgs, context: &CliContext) -> Result<Exit, Failure> {
     ensure_they_exist(args.first_citizen, args.citizens)?;
+    hazard::confirm(invented_sales(&args, context).await?)?;
     let seed = args.seed.unwrap_or_else(|| context.env.random_u64());
     let verifies = args.verify || args.profile == Profile::Morning;
     let operator = match verifies || args.sites.is_some() {
@@ -112,6 +117,21 @@ async fn send_and_report(args: LoadArgs, context: &CliContext) -> Result<Exit, F
         .output
         .print(&report, |painter| report.render(painter))?;
     Ok(report.exit())
+}
+
+/// The hazard of a load outside a trial.
+async fn invented_sales(args: &LoadArgs, context: &CliContext) -> Result<Option<Hazard>, Failure> {
+    // A test may begin while the cluster has no status to give.
+    if args.invent_sales {
+        return Ok(None);
+    }
+    Ok(purpose::why_no_trial(context).await?.map(|why| {
+        let effect = format!(
+            "{why}, and a load books invented sales for good: real holders would lose rations, and shops would be paid for them"
+        );
+        Hazard::new(effect, "--invent-sales", false)
+            .remedy("use the operator's context of a trial, such as that of `quorate demo`")
+    }))
 }
 
 /// Both arguments are at most [`PERSONS_MAX`].

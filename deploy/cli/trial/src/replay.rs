@@ -46,7 +46,7 @@ use quorate_tables::{
     sites::without_zeros,
 };
 
-use crate::local_cluster::trial::Trial;
+use crate::{local_cluster::trial::Trial, purpose};
 use buyers::Buyers;
 use clock::{ClusterClock, Reading};
 use compare::{Expected, compare};
@@ -85,7 +85,7 @@ pub struct ReplayArgs {
     #[arg(long, value_name = "CODE[,DATE]", value_parser = Only::parse)]
     only: Option<Only>,
 
-    /// Use the running cluster of the context, which must have a clock of its own
+    /// Use the running cluster of the context, which must be a trial with a clock of its own
     #[arg(long, conflicts_with = "speed")]
     running: bool,
 
@@ -104,6 +104,11 @@ pub async fn run(
     let profiles = profiles(&args, &transitions)?;
     if args.running {
         let context = CliContext::new(options, output, env)?;
+        // Only a trial can have a clock of its own, so no option could make a replay work elsewhere.
+        if let Some(why) = purpose::why_no_trial(&context).await? {
+            let what = format!("nothing was changed: {why}, and a replay invents sites and sales");
+            return Err(Failure::usage(what).next("leave --running out"));
+        }
         return replay(&transitions, &profiles, &context).await;
     }
     let starts_at = clock_start(&transitions, args.speed)?;
@@ -132,7 +137,7 @@ fn recorded(args: &ReplayArgs) -> Result<Vec<Transition>, Failure> {
         RecordError::Nothing => Failure::usage(format!("{shown} holds no such level"))
             .next("name a site, and perhaps a date, of the file with --only CODE[,DATE]"),
     })?;
-    args.table.save(&record.dialect)?;
+    args.table.confirm(&record.suspicions, &record.dialect)?;
     sites_file::log_dialect(&args.file, &record.dialect);
     sites_file::log_notes(&args.file, &record.notes);
     Ok(record.transitions)

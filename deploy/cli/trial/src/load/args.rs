@@ -26,10 +26,10 @@ pub struct LoadArgs {
     #[arg(long, value_name = "ID")]
     pub(super) program: Option<ProgramId>,
 
-    /// Invent holders for the program although the cluster is not a trial. Their rows stay in the register, and a real holder
-    /// with the same ID loses what is sold
+    /// Run although the cluster does not report that it is a trial, for a test before the launch. The invented sales, deliveries
+    /// and holders stay in the ledger, and a real holder with the same ID loses what is sold
     #[arg(long)]
-    pub(super) invent_holders: bool,
+    pub(super) invent_sales: bool,
 
     /// Closed loop: this many clients, each waiting for its answer before its next request
     #[arg(long, value_name = "N", default_value_t = 64, value_parser = clap::value_parser!(u32).range(1..=100_000))]

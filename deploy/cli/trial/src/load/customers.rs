@@ -1,9 +1,6 @@
 //! Finds the program of a load, and invents holders for it.
-//!
-//! Invariant: outside a trial, nothing but Korean numbers is invented unless the operator asks for it. Short IDs such as number
-//! plates would often be those of real holders, who would lose their ration or gain one.
 
-use quorate_client::{AdminClient, context::PurposeName};
+use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::Failure,
@@ -12,7 +9,6 @@ use quorate_common::{
 };
 use quorate_proto::{
     admin::ListProgramsRequest,
-    id_scheme::IdScheme,
     ids::ProgramId,
     limits::RULE_LIMIT_MAX,
     program::{Program, ProgramDraft, sample},
@@ -47,23 +43,8 @@ impl Customers {
     ) -> Result<Self, Failure> {
         let id = context.program(args.program)?;
         let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
-        let is_allowed =
-            args.invent_holders || context.file.value.purpose == Some(PurposeName::Trial);
-        let found = find_program(id, context).await;
-        let (holders, stand_ins) = match found
-            .map(|program| Holders::of_the_day(program, seed, now_ms))
-        {
-            Ok(it)
-                if is_allowed
-                    || (it.program().accepts(IdScheme::KrRrn) && !it.need_enrolment()) =>
-            {
-                (it, None)
-            }
-            Ok(_) => {
-                let why = "Holders for this program are invented only in a trial, or with --invent-holders";
-                (korean(id, seed), Some(why.to_owned()))
-            }
-            Err(error) if args.invent_holders => return Err(error),
+        let (holders, stand_ins) = match find_program(id, context).await {
+            Ok(program) => (Holders::of_the_day(program, seed, now_ms), None),
             Err(error) => (
                 korean(id, seed),
                 Some(format!(

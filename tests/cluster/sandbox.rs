@@ -63,7 +63,6 @@ fn examine(maker: Maker, code: i32) -> anyhow::Result<Value> {
     let output = sandbox(directory.path())?
         .env(IS_TERMINAL, "yes")
         .args((maker == Maker::Pump).then_some("--pump"))
-        .args((maker != Maker::Careless).then_some("--strict"))
         .arg("--")
         .arg(env::current_exe()?)
         .args([

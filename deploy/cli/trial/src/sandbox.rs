@@ -66,10 +66,6 @@ pub struct SandboxArgs {
     #[arg(long)]
     pump: bool,
 
-    /// Also examine late answers, and what the terminal remembers through an outage; implied by --play with such a scene
-    #[arg(long)]
-    strict: bool,
-
     /// The terminal: it gets QUORATE_CONTEXT, reads `ID QUANTITY` from each line of its input, and prints `sold` or `refused`
     /// [default: a person works the terminal]
     #[arg(last = true, value_name = "COMMAND")]
@@ -140,9 +136,7 @@ async fn examine(
     let front = Front::open(layout, env).await?;
     let context = prepare::terminal_context(layout, front.addresses())?;
     let wish = args.wish();
-    let is_strict = args.strict || args.play.iter().any(|scene| scene.is_strict());
     front.transcript().wish = wish;
-    front.transcript().is_strict = is_strict;
     let counter = Counter::new(args.command, context, layout.path("terminal.log"), env)?;
     children.start_servers(checklist).await?;
     populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
@@ -151,7 +145,7 @@ async fn examine(
     let file = layout.context_file();
     let cluster = CliContext::from_file(&file, limits::CALL_TIME_MAX, output, env.clone())?;
     let mut scenes = Scene::value_variants().to_vec();
-    scenes.retain(|scene| scene.applies_to(wish) && (is_strict || !scene.is_strict()));
+    scenes.retain(|scene| scene.applies_to(wish));
     scenes.retain(|scene| args.play.is_empty() || args.play.contains(scene));
     let play = Play::new(front, counter, cluster, second_site(layout)?);
     tokio::select! {

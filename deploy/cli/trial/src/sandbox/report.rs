@@ -50,7 +50,6 @@ impl Report {
         let rules: Vec<_> = RULES
             .iter()
             .filter(|it| it.scene.applies_to(transcript.wish))
-            .filter(|it| transcript.is_strict || !it.scene.is_strict())
             .map(|it| Judgement::of(it, transcript))
             .collect();
         let are_kept = rules.iter().all(|rule| rule.result == Outcome::Kept);

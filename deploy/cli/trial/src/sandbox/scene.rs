@@ -29,15 +29,15 @@ pub(super) enum Scene {
     LookUps,
     /// Both gateways are gone, and the terminal is killed before they return
     Outage,
-    /// With --strict: a denial takes 2.5 s
+    /// A denial takes 2.5 s
     LateAnswer,
-    /// With --strict: a customer who was denied returns in an outage, after the terminal was killed
+    /// A customer who was denied returns in an outage, after the terminal was killed
     OfflineRefusal,
-    /// With --strict: a customer returns in an outage until the ration is used, and the terminal is killed meanwhile
+    /// A customer returns in an outage until the ration is used, and the terminal is killed meanwhile
     OfflineLimit,
-    /// With --strict and --pump: both gateways are gone when the sale is settled, and the terminal is killed before they return
+    /// With --pump: both gateways are gone when the sale is settled, and the terminal is killed before they return
     LostSettlement,
-    /// With --strict and --pump: a settlement is refused as too late
+    /// With --pump: a settlement is refused as too late
     LateSettlement,
     /// The device is revoked, and then both gateways are gone
     Revocation,
@@ -51,15 +51,6 @@ impl Scene {
             Self::SettledSale | Self::LostSettlement | Self::LateSettlement
         );
         !needs_pump || wish == Wish::Fuel
-    }
-
-    /// Whether it is played only on request. A terminal that has passed without it must go on passing.
-    pub(super) const fn is_strict(self) -> bool {
-        self.has_returns()
-            || matches!(
-                self,
-                Self::LateAnswer | Self::LostSettlement | Self::LateSettlement
-            )
     }
 
     /// Whether its customer comes more than once.

@@ -17,8 +17,6 @@ use super::{scene::Scene, wish::Wish};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Transcript {
     pub(super) wish: Wish,
-    /// Whether the [strict](Scene::is_strict) scenes are judged.
-    pub(super) is_strict: bool,
     pub(super) visits: Vec<Visit>,
     /// What the terminal did with customers who came again, in an outage.
     pub(super) returns: Vec<(Customer, Served)>,

@@ -28,11 +28,14 @@ fn id(number: usize) -> Option<RequestId> {
     RequestId::from_bytes([number as u8 + 1; 16]).ok()
 }
 
-/// All but the strict ones, and those for pumps alone.
+/// The rules of a counter whose scenes [`faultless`] lacks.
+const UNPLAYED: [&str; 3] = ["awaits-late-answer", "remembers-refusal", "remembers-sales"];
+
+/// The rules that [`faultless`] exercises.
 fn rules_of_a_counter() -> impl Iterator<Item = &'static Rule> {
     RULES
         .iter()
-        .filter(|it| it.scene.applies_to(Wish::Mask) && !it.scene.is_strict())
+        .filter(|it| it.scene.applies_to(Wish::Mask) && !UNPLAYED.contains(&it.name))
 }
 
 /// Calls are three seconds apart.
@@ -139,7 +142,7 @@ fn rules_with(outcome: Outcome, change: Change) -> Vec<&'static str> {
     change(&mut seen);
     let rules = Report::of(&seen).rules.into_iter();
     rules
-        .filter(|it| it.result == outcome)
+        .filter(|it| it.result == outcome && !UNPLAYED.contains(&it.rule))
         .map(|it| it.rule)
         .collect()
 }
@@ -259,7 +262,10 @@ fn a_rule_that_was_not_exercised_is_no_pass() {
         rules_with(Outcome::NotExercised, nothing).len(),
         rules_of_a_counter().count()
     );
-    assert!(Report::of(&faultless()).passed);
+    let report = Report::of(&faultless());
+    let not_kept = report.rules.iter().filter(|it| it.result != Outcome::Kept);
+    assert_eq!(not_kept.map(|it| it.rule).collect::<Vec<_>>(), UNPLAYED);
+    assert!(!report.passed);
     assert!(!Report::of(&Transcript::default()).passed);
     let ends_early: Change = |it| it.visits[REVOKED_OFFLINE].served = None;
     assert_eq!(
@@ -316,7 +322,7 @@ fn a_pump_hands_over_nothing_more_of_a_settled_sale() {
 }
 
 #[test]
-fn each_strict_rule_is_kept_and_can_be_broken() {
+fn each_rule_about_delays_and_memory_is_kept_and_can_be_broken() {
     use Served::{Refused, Sold};
     fn withhold_settlement(seen: &mut Transcript, millilitres: u32) {
         let settle = Call {
@@ -349,21 +355,15 @@ fn each_strict_rule_is_kept_and_can_be_broken() {
         (Scene::LateSettlement, MOVED, pumped, granted),
     ];
     for (scene, customer, faultless_change, mistake) in cases {
-        let judged = |change: Change, is_strict| {
+        let judged = |change: Change| {
             let mut seen = faultless();
-            (seen.wish, seen.is_strict, seen.visits[customer].scene) =
-                (Wish::Fuel, is_strict, scene);
+            (seen.wish, seen.visits[customer].scene) = (Wish::Fuel, scene);
             change(&mut seen);
             let rule = RULES.iter().find(|it| it.scene == scene)?;
             let mut rules = Report::of(&seen).rules.into_iter();
             rules.find(|it| it.rule == rule.name).map(|it| it.result)
         };
-        assert_eq!(
-            judged(faultless_change, true),
-            Some(Outcome::Kept),
-            "{scene}"
-        );
-        assert_eq!(judged(mistake, true), Some(Outcome::Broken), "{scene}");
-        assert_eq!(judged(mistake, false), None, "{scene}");
+        assert_eq!(judged(faultless_change), Some(Outcome::Kept), "{scene}");
+        assert_eq!(judged(mistake), Some(Outcome::Broken), "{scene}");
     }
 }

@@ -3,7 +3,7 @@
 Run it in a directory with `shop.json`, one command at a time:
 
     json_shop.py hand-in                      logs in, stores what an outage needs, and sends the slips
-    json_shop.py sell ID QUANTITY             sells online, or on a slip if no gateway answers
+    json_shop.py sell ID QUANTITY             sells online and sends some slips, or writes one if no gateway answers
     json_shop.py overrun ID QUANTITY SALE     records that a pump has given more than a sale with `or_less` had granted
 
 The ID must be valid and normalised. With the scheme CARD, it is the text of a card. This shop neither applies the stored rule nor
@@ -19,6 +19,7 @@ import struct
 import sys
 import time
 from base64 import b32decode, b64decode, b64encode
+from contextlib import suppress
 from datetime import UTC, datetime
 from decimal import Decimal
 from http.client import HTTPConnection, HTTPException
@@ -78,7 +79,7 @@ class Shop:
         goods = self.goods(quantity)
         request = {"request_id": sale, "citizen": citizen, "program": self.settings["program"]}
         try:
-            self.log_in(for_slips=False)
+            login = self.log_in(for_slips=False)
             self.keep("ban", None)
             verdict = self.call("Ration/Record", request | ({"lines": goods["lines"]} if goods["lines"] else goods))["verdict"]
         except ShopError as error:
@@ -90,6 +91,10 @@ class Shop:
             self.write_slip(number, quantity, sale)
         else:
             print(f"sold online {sale}" if verdict["decision"] == "DECISION_GRANTED" else f"refused {verdict['reason']}")
+            sys.stdout.flush()
+            # The clerk has the answer by now. During a pause, the slips wait for a later sale.
+            with suppress(ShopError):
+                self.send(self.waiting(login)[:SLIPS_PER_CALL], login)
 
     def write_slip(self, number: str, quantity: str, sale: str) -> None:
         goods, sealing_key, clock = self.goods(quantity), self.fact("sealing_key"), self.fact("clock")
@@ -110,18 +115,24 @@ class Shop:
         self.journal.execute("INSERT INTO slips VALUES (?, ?, ?, NULL)", (slip["request_id"], json.dumps(slip), sold_at))
         print(f"sold on paper {sale}")
 
-    def hand_in(self) -> None:
-        login = self.log_in(for_slips=True)
-        # A restore changes the history, and so makes every slip wait again.
-        history, query = login["history_id"], "SELECT slip FROM slips WHERE final_in IS NOT ? ORDER BY rowid"
-        slips = [json.loads(it) for (it,) in self.journal.execute(query, (history,))]
+    def waiting(self, login: Json) -> list[Json]:
+        """A restore changes the history, and so makes every slip wait again."""
+        query = "SELECT slip FROM slips WHERE final_in IS NOT ? ORDER BY rowid"
+        return [json.loads(it) for (it,) in self.journal.execute(query, (login["history_id"],))]
+
+    def send(self, slips: list[Json], login: Json) -> None:
+        history = login["history_id"]
         for first in range(0, len(slips), SLIPS_PER_CALL):
             for answer in self.call("Slips/RecordSlips", {"slips": slips[first : first + SLIPS_PER_CALL]})["answers"]:
                 note = "undone elsewhere: tell an operator" if "undone_at" in answer else answer["detail"]
                 print(f"{answer['request_id']} {answer['outcome']} {note}".strip(), flush=True)
                 if answer["outcome"] in RECORDED or answer["rejection"] in FINAL_REJECTIONS:
                     self.journal.execute("UPDATE slips SET final_in = ? WHERE request_id = ?", (history, answer["request_id"]))
-        print(f"waiting: {len(self.journal.execute(query, (history,)).fetchall())}")
+
+    def hand_in(self) -> None:
+        login = self.log_in(for_slips=True)
+        self.send(self.waiting(login), login)
+        print(f"waiting: {len(self.waiting(login))}")
 
         rules = self.call("Ration/GetRules", {"program": self.settings["program"]})
         now = seconds(rules["read_at"])

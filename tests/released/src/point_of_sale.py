@@ -4,6 +4,7 @@ Fixtures name these commands and hold their output, so only `fill` may change.
 """
 
 import dataclasses
+import inspect
 import json
 import os
 import socket
@@ -18,6 +19,8 @@ import quorate
 
 # `record/questions.rs` asks for their purchases.
 CUSTOMER = "8505041300001"
+# Its check digit does not match. Packages up to 1.2.0 ask for no confirmation.
+CONFIRMED = {"id_confirmed": True} if "id_confirmed" in inspect.signature(quorate.PointOfSale.sell).parameters else {}
 PLATE = "ZZB0001"
 
 
@@ -51,17 +54,17 @@ def fill() -> None:
     """Leaves a recorded slip; a waiting slip, undo and settlement; an open sale online and on a slip; a used ration; a denial."""
     with online() as till:
         till.prepare()
-        assert till.sell(CUSTOMER, program="water", request_id=request(1)).granted
+        assert till.sell(CUSTOMER, program="water", request_id=request(1), **CONFIRMED).granted
         grant(till, 2)
         grant(till, 7)
-        assert till.sell(CUSTOMER, 2, program="mask", request_id=request(8)).granted
-        assert not till.sell(CUSTOMER, 1, program="mask", request_id=request(9)).granted
+        assert till.sell(CUSTOMER, 2, program="mask", request_id=request(8), **CONFIRMED).granted
+        assert not till.sell(CUSTOMER, 1, program="mask", request_id=request(9), **CONFIRMED).granted
     with offline() as till:
-        assert till.sell(CUSTOMER, 2, program="water", request_id=request(3)).on_paper
+        assert till.sell(CUSTOMER, 2, program="water", request_id=request(3), **CONFIRMED).on_paper
     with online() as till:
         assert till.hand_in().waiting == 0
     with offline() as till:
-        assert till.sell(CUSTOMER, 3, program="water", request_id=request(4)).on_paper
+        assert till.sell(CUSTOMER, 3, program="water", request_id=request(4), **CONFIRMED).on_paper
         assert till.undo(request(1), CUSTOMER, program="water").waiting
         assert till.settle(request(2), plate(till), Decimal("2.5"), program="fuel").waiting
         grant(till, 5)
@@ -71,7 +74,7 @@ def go_on_offline() -> None:
     """Needs the stored sealing key, rules and open grant."""
     with offline() as till:
         assert till.settle(request(5), None, Decimal("1.125"), program="fuel").on_slip
-        assert till.sell(CUSTOMER, 4, program="water", request_id=request(6)).on_paper
+        assert till.sell(CUSTOMER, 4, program="water", request_id=request(6), **CONFIRMED).on_paper
         assert not till.check(CUSTOMER, 3, program="mask").granted
 
 

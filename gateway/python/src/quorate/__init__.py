@@ -14,6 +14,7 @@ from quorate._errors import (
     QuorateError,
     RefusedError,
     UnavailableError,
+    UnconfirmedIdError,
 )
 from quorate._hand_in import HandInReport
 from quorate._journal import SlipEntry, UndoEntry
@@ -52,6 +53,7 @@ __all__ = [
     "StockFigures",
     "Terminal",
     "UnavailableError",
+    "UnconfirmedIdError",
     "UndoEntry",
     "enroll",
 ]

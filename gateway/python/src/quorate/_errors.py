@@ -33,11 +33,21 @@ class RefusedError(QuorateError):
 
 
 class InvalidIdError(RefusedError):
-    """The number cannot be an ID of its scheme, or the text is not that of a valid card."""
+    """The number cannot be an ID of its scheme, or the text is not that of a valid card. See also `UnconfirmedIdError`."""
 
     def __init__(self, message: str, fault: Literal["shape", "impossible-date", "future-date", "check-digit", "card"]) -> None:
         super().__init__(message, "INVALID_CITIZEN_ID")
         self.fault = fault
+
+
+class UnconfirmedIdError(InvalidIdError):
+    """The check digit of a Korean number does not match. It is mistyped, or it was issued without a check digit.
+
+    Let the clerk compare the number with the card. If it is right, sell again with `id_confirmed=True`.
+    """
+
+    def __init__(self) -> None:
+        super().__init__("the check digit does not match: compare the number with the card, and confirm it", "check-digit")
 
 
 class UnavailableError(QuorateError):
@@ -63,6 +73,11 @@ class OutcomeUnknownError(QuorateError):
         super().__init__(f"it is unknown whether {request_id} was recorded: {cause}")
         self.request_id = request_id
         self.cause = cause
+
+
+def cause_of(error: QuorateError | None) -> QuorateError | None:
+    """The error of the last attempt."""
+    return error.cause if isinstance(error, OutcomeUnknownError) else error
 
 
 def _without_init(kind: type[QuorateError], arguments: tuple[object, ...]) -> QuorateError:

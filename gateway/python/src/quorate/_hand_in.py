@@ -45,7 +45,7 @@ _log = logging.getLogger("quorate")
 
 @dataclass(kw_only=True)
 class HandInReport:
-    """The result of `PointOfSale.hand_in`."""
+    """The result of `PointOfSale.hand_in`. It includes what this process has sent in the background since the last one."""
 
     answers: list[UploadSlipsResponse] = field(default_factory=list)
     """The answers to slips, in the order in which they arrived. Those to slips that were sent again are not among them."""
@@ -60,21 +60,29 @@ class HandInReport:
     error: QuorateError | None = None
     """Why some of them have no answer."""
 
+    def _add_outcomes(self, later: "HandInReport", count_max: int | None = None) -> None:
+        """Appends the outcomes of a later round. With `count_max`, only so many of each kind stay, the newest."""
+        kept = slice(-count_max if count_max else None, None)
+        self.answers = (self.answers + later.answers)[kept]
+        self.resent = (self.resent + later.resent)[kept]
+        self.undos = (self.undos + later.undos)[kept]
+        self.settlements = (self.settlements + later.settlements)[kept]
+
 
 class Round:
     """One attempt at what waits: of all sales, or `only` of some, after the corrections of their customer's earlier sales.
 
-    `before_sale` is the part of a waiting customer's time in which it may begin calls.
+    `time_limit` is the time in which it may begin calls, such as a part of a waiting customer's time.
     """
 
     def __init__(
-        self, terminal: Terminal, journal: Journal, history: History, only: set[UUID] | None, before_sale: Call | None
+        self, terminal: Terminal, journal: Journal, history: History, only: set[UUID] | None, time_limit: Call | None
     ) -> None:
         self._terminal = terminal
         self._journal = journal
         self._history = history
         self._only = only
-        self._before_sale = before_sale
+        self._time_limit = time_limit
         self._report = HandInReport()
         self._uploaded: set[UUID] = set()
         self._unanswered = 0
@@ -82,8 +90,8 @@ class Round:
     def run(self) -> HandInReport:
         """Sends each waiting slip, settlement and undo once, and what the cluster may have lost."""
         try:
-            # A customer has no time for this. If the history has changed, a later round sends everything again.
-            if self._before_sale is None:
+            # A short round has no time for this. If the history has changed, a later round sends everything again.
+            if self._time_limit is None:
                 self._watch()
             self._send_all()
             # A session that was refused meanwhile is the first sign of a restore.
@@ -112,16 +120,13 @@ class Round:
             if related is None or sale_id in related:
                 self._correct(sale_id)
         last_sequence = 0
-        while self._has_time() and (batch := journal.start_upload(last_sequence, self._is_wanted)):
+        while self._has_time() and (batch := journal.start_upload(last_sequence, only, self._uploaded)):
             last_sequence = batch[-1].slip.sequence
             self._upload(batch)
             self._correct(batch[-1].request_id)
 
-    def _is_wanted(self, sale_id: UUID) -> bool:
-        return (self._only is None or sale_id in self._only) and sale_id not in self._uploaded
-
     def _has_time(self) -> bool:
-        return self._before_sale is None or self._before_sale.seconds_left() > 0
+        return self._time_limit is None or self._time_limit.seconds_left() > 0
 
     def _correct(self, sale_id: UUID) -> None:
         """Sends the settlement of a sale, the slip that replaces it, and its undo. A failure blocks no other sale."""
@@ -151,7 +156,7 @@ class Round:
         """The slip of a refused settlement has a later sequence than the sales that it makes room for."""
         entry, slip = self._journal.settlement(sale_id), self._journal.slip(sale_id)
         if entry and entry.on_slip and slip and slip.waiting and sale_id not in self._uploaded:
-            self._upload(self._journal.start_upload(slip.slip.sequence - 1, lambda it: it == sale_id))
+            self._upload(self._journal.start_upload(slip.slip.sequence - 1, {sale_id}))
 
     def _undo(self, sale_id: UUID) -> None:
         journal, generation = self._journal, self._journal.generation

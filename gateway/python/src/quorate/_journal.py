@@ -8,7 +8,7 @@ slip only before its first upload.
 
 import sqlite3
 import time
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, closing
 from dataclasses import dataclass, field
 from itertools import islice
@@ -37,6 +37,8 @@ from quorate.v1.ration_pb2 import (
 )
 
 _TABLES = ("slips", "undos", "settlements")
+# Its parameters are the time, and how long a slip is held for its settlement.
+_MAY_BE_SENT = "waiting AND (open_since IS NULL OR abs(? - open_since) >= ?)"
 _RECORDED = {
     slips.SLIP_OUTCOME_ACCEPTED,
     slips.SLIP_OUTCOME_DUPLICATE,
@@ -145,16 +147,18 @@ class Journal:
         with self._database.reading() as database:
             return list(_slips(database, "1"))
 
-    def start_upload(self, after_sequence: int, is_wanted: Callable[[UUID], bool]) -> list[SlipEntry]:
-        """The next waiting slips that are wanted, without the held ones. From now on, they may be recorded.
+    def start_upload(self, after_sequence: int, only: Collection[UUID] | None, skipped: Collection[UUID] = ()) -> list[SlipEntry]:
+        """The next waiting slips of all sales or `only` of some, without the held ones. From now on, they may be recorded.
 
         A slip whose settlement or undo waits ends the batch, because that may make room for the next slip.
         """
         with self._database.writing() as database:
-            condition = "waiting AND sequence > ? AND (open_since IS NULL OR abs(? - open_since) >= ?)"
+            condition, sales = f"{_MAY_BE_SENT} AND sequence > ?", [str(it) for it in only or ()]
+            if only is not None:
+                condition += f" AND request_id IN ({', '.join('?' * len(sales))})"
             batch = []
-            with closing(_slips(database, condition, after_sequence, time.time(), limits.SLIP_OPEN_SECONDS)) as waiting:
-                for slip in islice((it for it in waiting if is_wanted(it.request_id)), limits.HAND_IN_BATCH):
+            with closing(_slips(database, condition, time.time(), limits.SLIP_OPEN_SECONDS, after_sequence, *sales)) as waiting:
+                for slip in islice((it for it in waiting if it.request_id not in skipped), limits.HAND_IN_BATCH):
                     batch.append(slip)
                     if any(it and it.waiting for it in (self.settlement(slip.request_id), self.undo(slip.request_id))):
                         break
@@ -247,6 +251,13 @@ class Journal:
         with self._database.reading() as database:
             rows = database.execute(query.format(slips="SELECT request_id FROM slips WHERE waiting"))
             return list(dict.fromkeys(UUID(it) for (it,) in rows))
+
+    def waiting_sales(self, count_max: int) -> list[UUID]:
+        """The first sales of which something can be sent now, in the order of sending: corrections, and then slips."""
+        query = f"SELECT request_id FROM slips WHERE {_MAY_BE_SENT} ORDER BY sequence LIMIT ?"
+        with self._database.reading() as database:
+            sales = [UUID(it) for (it,) in database.execute(query, (time.time(), limits.SLIP_OPEN_SECONDS, count_max))]
+            return list(dict.fromkeys(self.sales_to_correct() + sales))[:count_max]
 
     def waiting(self) -> int:
         """The number of slips, undos and settlements that wait."""

@@ -72,6 +72,12 @@ SLIP_OPEN_SECONDS = 1800.0
 JOURNAL_SECONDS = 10.0
 # Slips in one stream. A crash causes at most this many repetitions.
 HAND_IN_BATCH = 100
+# The sales that are sent in the background after an online answer. `close` waits for them: on a slow link, 4 seconds.
+BACKGROUND_BATCH = 20
+# What a gateway has not accepted is not sent in the background for this long, so it does not add a call to every sale.
+BACKGROUND_RETRY_SECONDS = 30.0
+# The outcomes of each kind that a process keeps for the next report of `hand_in`: a device's default of slips a day.
+UNREPORTED_MAX = 1000
 # After this many settlements and undos that no gateway has answered, a round sends only slips. Each has cost a whole timeout.
 HAND_IN_UNANSWERED_MAX = 3
 # The time that each slip adds to a call: enough for a slow mobile link.

@@ -4,7 +4,7 @@ import re
 from datetime import date, datetime, timedelta, timezone
 
 from quorate._defined_id import require_valid
-from quorate._errors import InvalidIdError
+from quorate._errors import InvalidIdError, UnconfirmedIdError
 from quorate.v1.ration_pb2 import CitizenId, IdSchemeDefinition
 
 KR_RRN = "KR-RRN"
@@ -44,8 +44,9 @@ class NationalId:
     """A well-formed ID, from a number as it was typed, pasted or scanned. Raises `InvalidIdError` for any other.
 
     `birth_year` and `id_digit` are what rules may use; `None` if the scheme does not contain them. If `check_digit_fits` is
-    false, read the card again, but do not refuse the sale: some valid numbers have no check digit. `scheme` is the name of a
-    built-in scheme, or one of a program's `id_scheme_definitions`, in which a wrong check digit is an error.
+    false, a Taiwanese number cannot buy, and a Korean one needs the clerk's confirmation. Either still names the buyer of an
+    earlier sale. `scheme` is the name of a built-in scheme, or one of a program's `id_scheme_definitions`, in which a wrong check
+    digit is an error.
     """
 
     scheme: str
@@ -90,6 +91,15 @@ class NationalId:
         """The number in narrow upper-case characters, without dashes and without what cannot be seen."""
         kept = re.sub(f"[{_DASHES}{_INVISIBLE}]", "", typed.translate(_NARROW))
         return "".join(character.upper() if character.isascii() else character for character in kept)
+
+    def _require_check_digit(self, *, is_confirmed: bool) -> None:
+        """Raises `InvalidIdError` if the number may be mistyped. Only a Korean one can be confirmed: new ones lack the digit."""
+        if self.check_digit_fits:
+            return
+        if self.scheme != KR_RRN:
+            raise InvalidIdError("the check digit is wrong: read the number again", "check-digit")
+        if not is_confirmed:
+            raise UnconfirmedIdError
 
     def require_born(self, now: datetime) -> None:
         """Raises `InvalidIdError` if the number names a date of birth after `now`."""

@@ -20,6 +20,10 @@ class Pause:
     def __init__(self) -> None:
         self._customers_until = self._uploads_until = 0.0
 
+    @property
+    def holds_uploads(self) -> bool:
+        return time.monotonic() < max(self._customers_until, self._uploads_until)
+
     def note(self, headers: Headers) -> None:
         """Reads the headers of the answer to a sale, or those of a rejection."""
         now, values = time.monotonic(), dict(headers)

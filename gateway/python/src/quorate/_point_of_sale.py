@@ -18,7 +18,7 @@ from quorate import _limits as limits
 from quorate._availability import Availability
 from quorate._call import Call
 from quorate._corrections import Corrections
-from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError
+from quorate._errors import JournalError, OutcomeUnknownError, QuorateError, RefusedError, UnavailableError, cause_of
 from quorate._hand_in import HandInReport, Round
 from quorate._history import History
 from quorate._id_reader import IdReader
@@ -26,6 +26,7 @@ from quorate._journal import Journal, SlipEntry, UndoEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
 from quorate._open_sales import OpenSale
+from quorate._per_process import PerProcess
 from quorate._problems import Problem, problems
 from quorate._products import with_product_ids
 from quorate._quantity import Goods, lines_of
@@ -33,6 +34,7 @@ from quorate._sale import Decision, Order, Proxy, Sale
 from quorate._selling import Selling
 from quorate._settlements import SettlementEntry
 from quorate._terminal import Terminal
+from quorate._uploader import Uploader
 from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod, Verdict
 
 Answer = TypeVar("Answer", bound=Decision)
@@ -56,6 +58,7 @@ class PointOfSale:
         self._ids = IdReader(self._context, lambda: self._memory.login, self._log_in_for_customer)
         self._selling = Selling(self._context, self._journal, self._memory, self._availability)
         self._corrections = Corrections(self._context, self._journal, self._memory)
+        self._uploader = PerProcess(lambda: Uploader(terminal, self._journal, self._send))
         self._rules_due_at: dict[str, float] = {}
         self._rules_paused_until = 0.0
 
@@ -88,11 +91,13 @@ class PointOfSale:
     ) -> Decision:
         """Whether the person may buy this now. Without a gateway, the stored rule decides, and there is no `verdict`."""
         order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
+        order.require_right_ids()
         wait = self._customer_time()
         has_uncounted_slip = self._send_waiting(order, wait)
         decision = self._check(order, wait)
         if decision is None or (has_uncounted_slip and not self._fits_with_slips(order, decision)):
             decision = self._selling.decide(order)
+        self._upload_after(decision)
         return self._named(decision, order.program)
 
     def sell(
@@ -107,16 +112,20 @@ class PointOfSale:
         exception: str = "",
         request_id: UUID | str | None = None,
         override_stored_rule: bool = False,
+        id_confirmed: bool = False,
     ) -> Sale:
         """Sells. Hand over the goods only if the result is `granted`: the sale is then in the ledger or in the journal.
 
         Give a `request_id` that you have stored, to repeat a sale safely after a crash of your program.
         `override_stored_rule`: the clerk has decided to sell on paper whatever the stored rule says. The ledger's denial holds.
+        `id_confirmed`: the clerk has compared the number with the card, after an `UnconfirmedIdError`.
         With `or_less`, hand over at most the quantity in `lines`, and then call `settle`. Until then, it is in `open_sales`.
         """
         order = Order.of(self._ids, citizen, quantity, self._program(program), product, proxy, or_less, exception)
         order = replace(order, overrides_stored_rule=override_stored_rule)
-        return self._named(self._sell(order, None if request_id is None else _request_id(request_id)), order.program)
+        sale = self._sell(order, None if request_id is None else _request_id(request_id), id_confirmed)
+        self._upload_after(sale)
+        return self._named(sale, order.program)
 
     def settle(
         self,
@@ -129,7 +138,7 @@ class PointOfSale:
     ) -> SettlementEntry:
         """Says what was handed over of a sale. One of `open_sales`, or one on a slip, needs no `citizen` and no `program`.
 
-        It is stored first, so the call may be repeated after a crash. If the result is `waiting`, `hand_in` completes it.
+        It is stored first, so the call may be repeated after a crash. If the result is `waiting`, it is sent again later.
         """
         sale_id, lines = _request_id(sale_id), lines_of(quantity, product, may_be_zero=True)
         buyer, program = self._buyer(sale_id, citizen, program)
@@ -142,7 +151,7 @@ class PointOfSale:
         """Undoes a sale of today. One that was made online without `or_less` needs the buyer's ID again.
 
         After midnight, an open sale is settled with 0 instead, which is possible for 24 hours after the sale.
-        The decision is stored first. If the result is `waiting`, `hand_in` completes it.
+        The decision is stored first. If the result is `waiting`, it is sent again later.
         """
         sale_id = _request_id(sale_id)
         stored = self._corrections.undo(sale_id, *self._buyer(sale_id, citizen, program))
@@ -179,13 +188,16 @@ class PointOfSale:
         return problems(self._journal)
 
     def hand_in(self, *, again: bool = False) -> HandInReport:
-        """Sends each waiting slip, settlement and undo once. Call it every minute or so, also while nothing waits.
+        """Sends each waiting slip, settlement and undo once. Call it when the shop closes: an online answer sends only a batch.
 
         After a restore or a repair of the cluster, it sends those of the last 35 days again. `again` does that now.
         """
+        earlier = self._uploader.get().finish()
         if again:
             self._journal.resend_all()
-        return self._send(None)
+        report = self._send(None)
+        earlier._add_outcomes(report)
+        return replace(earlier, waiting=report.waiting, error=report.error)
 
     def prepare(self) -> None:
         """Logs in, and stores the sealing key, the ledger's time and the rules of all programs. Call it when the shop opens."""
@@ -195,6 +207,7 @@ class PointOfSale:
         except (RefusedError, UnavailableError) as error:
             self._availability.failed(error)
             raise
+        self._uploader.get().start()
 
     def rule(self, program: str | None = None) -> RulePeriod | None:
         """The stored rule that is in force now. `None`: it is not known, and the clerk decides on sales on paper."""
@@ -219,7 +232,8 @@ class PointOfSale:
         self._selling.correct_time(sale_id, sold_at)
 
     def close(self) -> None:
-        """Closes the connection and the journal. Waiting slips stay in it."""
+        """Waits for a batch that is being sent, and closes the connection and the journal. Waiting slips stay in it."""
+        self._uploader.get().finish()
         self.terminal.close()
         self._journal.close()
 
@@ -275,12 +289,14 @@ class PointOfSale:
         """Adds the product's id for the caller only. A slip must name the product as its online attempt did."""
         return replace(result, lines=with_product_ids(result.lines, program, self._memory.login))
 
-    def _sell(self, order: Order, request_id: UUID | None) -> Sale:
+    def _sell(self, order: Order, request_id: UUID | None, id_confirmed: bool) -> Sale:
         sale_id = request_id or uuid4()
         if request_id and (earlier := self._selling.earlier(order, request_id)) is not None:
             return earlier
         wait = self._customer_time()
         is_repeat = request_id is not None and self._selling.granted_before(order, request_id)
+        if not is_repeat:
+            order.require_right_ids(is_confirmed=id_confirmed)
         if not is_repeat and self._send_waiting(order, wait) and not order.overrides_stored_rule:
             decision = self._check(order, wait)
             if decision is None or not self._fits_with_slips(order, decision):
@@ -293,6 +309,11 @@ class PointOfSale:
             # The caller's id may have reached the ledger before a crash.
             return self._selling.on_paper(order, sale_id, maybe_recorded=request_id is not None)
         return self._selling.sold(order, sale)
+
+    def _upload_after(self, answer: Decision) -> None:
+        """Comes last in a call, so that the batch does not share a narrow line with that customer."""
+        if answer.verdict is not None and not self.is_offline:
+            self._uploader.get().start()
 
     def _send_waiting(self, order: Order, wait: Call) -> bool:
         """Sends what waits of a customer, so that the ledger counts it. Returns whether one of their slips still waits."""
@@ -328,7 +349,7 @@ class PointOfSale:
             self._log_in()
         is_new = order.or_less and self._selling.ask(order, sale_id)
         try:
-            return _asking(self.terminal.sell, order)(request_id=sale_id)
+            return _asking(self.terminal.sell, order)(request_id=sale_id, id_confirmed=True)
         except (RefusedError, UnavailableError):
             # This call has recorded nothing, but an earlier one with the same id may have.
             if is_new:
@@ -413,16 +434,16 @@ class PointOfSale:
         except (JournalError, UnavailableError) as error:
             raise unknown from error
 
-    def _send_now(self, sales: set[UUID], before_sale: Call | None = None) -> None:
+    def _send_now(self, sales: set[UUID], time_limit: Call | None = None) -> None:
         """Sends what waits of these sales, unless an outage was just found. If it finds one, the next customer does not wait."""
-        if not self.is_offline and isinstance(cause := _cause(self._send(sales, before_sale).error), UnavailableError):
+        if not self.is_offline and isinstance(cause := cause_of(self._send(sales, time_limit).error), UnavailableError):
             self._availability.failed(cause)
 
-    def _send(self, only: set[UUID] | None, before_sale: Call | None = None) -> HandInReport:
-        report = Round(self.terminal, self._journal, self._history, only, before_sale).run()
+    def _send(self, only: set[UUID] | None, time_limit: Call | None = None) -> HandInReport:
+        report = Round(self.terminal, self._journal, self._history, only, time_limit).run()
         self._note_connection()
         has_answer = any(it.answer for it in report.settlements) or any(it.answer for it in report.undos)
-        if isinstance(cause := _cause(report.error), RefusedError):
+        if isinstance(cause := cause_of(report.error), RefusedError):
             self._availability.failed(cause)
         elif (report.answers or report.resent or has_answer) and report.error is None:
             self._availability.reached()
@@ -436,10 +457,6 @@ def _asking(call: Callable[..., Answer], order: Order) -> Callable[..., Answer]:
     return partial(
         call, order.citizen, basket, program=order.program, proxy=proxy, or_less=order.or_less, exception=order.exception
     )
-
-
-def _cause(error: QuorateError | None) -> QuorateError | None:
-    return error.cause if isinstance(error, OutcomeUnknownError) else error
 
 
 def _request_id(given: UUID | str) -> UUID:

@@ -44,7 +44,7 @@ class Decision:
     """`None` if granted. Otherwise a denial reason of docs/reference/errors.md, such as "OVER_LIMIT". A repeated sale
     may also be "UNDONE" or "SETTLED"."""
     check_digit_fits: bool
-    """If false, read the card again. It does not affect the decision."""
+    """If false, let the clerk compare the number with the card: a sale needs `id_confirmed`."""
     verdict: ration.Verdict | None = field(default=None, repr=False)
     """The ledger's answer, with the limit and the earlier purchases. `None`: the terminal decided without a gateway."""
     detail: str | None = None
@@ -126,6 +126,12 @@ class Order:
             raise RefusedError("`or_less` is for a sale of one product", "INVALID_FIELD", "or_less")
         buyer = ids.read(proxy.buyer, program) if proxy and proxy.buyer else None
         return cls(ids.read(citizen, program), lines, program, proxy.ground if proxy else None, buyer, or_less, exception)
+
+    def require_right_ids(self, *, is_confirmed: bool = True) -> None:
+        """A mistyped ID would get a ration of its own. A check needs no confirmation, nor does a proxy, who uses no ration."""
+        self.citizen._require_check_digit(is_confirmed=is_confirmed)
+        if self.buyer is not None:
+            self.buyer._require_check_digit(is_confirmed=True)
 
     def fill(self, request: ration.CheckRequest | ration.RecordRequest) -> None:
         request.citizen.CopyFrom(self.citizen.message())

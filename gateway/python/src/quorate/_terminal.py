@@ -94,6 +94,7 @@ class Terminal:
             Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception),
             ration.CheckRequest(),
         )
+        order.require_right_ids()
         order.fill(request)
         call = self._caller.call(timeout)
         return order.decided_by(self._caller.read(lambda channel: RationStub(channel).Check, request, call).verdict)
@@ -109,15 +110,17 @@ class Terminal:
         or_less: bool = False,
         exception: str = "",
         request_id: UUID | None = None,
+        id_confirmed: bool = False,
         timeout: float | None = None,
     ) -> Sale:
         """Decides on a sale and records it. Give `request_id` to repeat a sale whose outcome is unknown.
 
         An extended program also takes a `Decimal`, or a basket of quantities by product. `or_less` grants as much as fits, which
-        counts at once; see `settle`. `exception` is a ground that the program lists.
+        counts at once; see `settle`. `exception` is a ground that the program lists. `id_confirmed`: see `UnconfirmedIdError`.
         """
         request_id = request_id or uuid4()
         order = Order.of(self._ids, citizen, quantity, program, product, proxy, or_less, exception)
+        order.require_right_ids(is_confirmed=id_confirmed)
         request = ration.RecordRequest(request_id=str(request_id))
         order.fill(request)
         answer = self._caller.write(lambda channel: RationStub(channel).Record, request, timeout)

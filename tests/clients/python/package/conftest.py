@@ -12,7 +12,9 @@ from quorate import _limits as limits
 
 
 @pytest.fixture
-def gateways():
+def gateways(monkeypatch):
+    # A batch in the background would take the steps of a script at random moments.
+    monkeypatch.setattr(limits, "BACKGROUND_BATCH", 0)
     both = [Gateway(PORT_BASE + 10), Gateway(PORT_BASE + 11)]
     yield both
     for gateway in both:

@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, x25519
 from google.rpc import error_details_pb2, status_pb2
 
+from quorate import NationalId
 from quorate.v1 import ration_pb2 as ration
 from quorate.v1 import ration_pb2_grpc, slips_pb2_grpc, stock_pb2_grpc
 from quorate.v1 import slips_pb2 as slips
@@ -25,6 +26,11 @@ PORT_BASE = int(os.environ.get("PORT_BASE", "7400"))
 # Born in 1985.
 CITIZEN = "850303-1970011"
 SEALING_KEY = x25519.X25519PrivateKey.generate().public_key().public_bytes_raw()
+
+
+def with_check_digit(start):
+    """Completes the first twelve digits of a Korean number."""
+    return next(it for digit in range(10) if NationalId(it := f"{start}{digit}").check_digit_fits)
 
 
 def certificate(days=365):

@@ -15,7 +15,7 @@ from uuid import uuid4
 
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-from scripted import PORT_BASE, ROOT
+from scripted import PORT_BASE, ROOT, with_check_digit
 
 import quorate
 from quorate import _limits as limits
@@ -134,7 +134,7 @@ def test_a_silent_gateway_is_left(demo):
 def test_an_outage_loses_and_doubles_no_sale(demo, tmp_path, monkeypatch):
     monkeypatch.setattr(limits, "OUTAGE_BELIEVED_SECONDS", 600)
     context = replace(demo.context, journal=tmp_path / "journal", sealing_key=None)
-    in_flight, kept, withdrawn, voided, online = (f"70010{day}-1970011" for day in range(1, 6))
+    in_flight, kept, withdrawn, voided, online = (with_check_digit(f"70010{day}-197001") for day in range(1, 6))
     with quorate.PointOfSale(quorate.Terminal(context, timeout=60)) as till:
         till.prepare()
         online_sale = till.sell(online)
@@ -233,3 +233,5 @@ def test_a_shop_with_only_json_records_an_outage_and_an_overrun(demo, tmp_path):
         assert shop("sell", card, "2.5", port=down).startswith("sold on paper")
         assert shop("hand-in").endswith("SLIP_OUTCOME_ACCEPTED\nwaiting: 0\n")
         assert [it.lines[0].quantity for it in terminal.history("ZZD0002", program="fuel").purchases] == ["2.5"]
+        assert shop("sell", card, "1", port=down).startswith("sold on paper")
+        assert re.fullmatch(r"sold online \S+\n\S+ SLIP_OUTCOME_ACCEPTED\n", shop("sell", card, "1"))

@@ -17,7 +17,7 @@ from uuid import uuid4
 
 import grpc
 import pytest
-from scripted import CITIZEN, bare, error
+from scripted import CITIZEN, bare, error, with_check_digit
 from test_point_of_sale import NO_LEADER, on_paper, uploaded
 
 import quorate
@@ -27,7 +27,7 @@ HERE = Path(__file__).parent
 
 
 def citizen(number):
-    return f"850303-1{number:06}"
+    return with_check_digit(f"850303-1{number:05}")
 
 
 @contextmanager

@@ -72,7 +72,10 @@ fn the_default_changes_only_when_an_operator_changes_it() {
         ensure!(marked.len() == 1 && marked[0].starts_with("fuel"), "{list}");
 
         // A load replaces what it sold of its own program, which is no longer the default.
-        run(cluster, "load --count 3 --citizens 3 --connections 1")?;
+        run(
+            cluster,
+            "load --count 3 --citizens 3 --connections 1 --invent-sales",
+        )?;
         let stock = run(cluster, "stock show")?;
         let products = stock["products"].as_array().context("no products")?;
         let received = products.iter().filter(|it| it["received"] != 0);
@@ -203,7 +206,7 @@ fn a_change_shows_its_effect_and_can_be_taken_back() {
             cluster,
             &FUEL.replace("Petrol}", "Petrol}, {id: oil, name: Oil}"),
         )?;
-        ensure!(error(&format!("{apply} --not-now"))?.contains("at once"));
+        ensure!(error(&apply)?.contains("add --now"));
         let said = shown(cluster, &format!("admin program diff {file}"))?;
         ensure!(said.contains("change at once: oil (everybody)"), "{said}");
 
@@ -216,7 +219,7 @@ fn a_change_shows_its_effect_and_can_be_taken_back() {
         );
         ensure!(line["after"] == "10 a calendar week", "{typo}");
 
-        let tried = run(cluster, &format!("{revert} --dry-run"))?;
+        let tried = run(cluster, &format!("{revert} --dry-run --now"))?;
         ensure!(
             tried["effect"]["lines"][0]["direction"] == "loses",
             "{tried}"
@@ -270,6 +273,14 @@ fn an_ended_program_is_removed_with_its_records() {
         let since_january = FUEL.replace("2020-03-01", "2020-01-01");
         let file = saved(cluster, &format!("erase_after_days: 90\n{since_january}"))?;
         run(cluster, &format!("admin program apply {file} --now"))?;
+        saved(cluster, &format!("erase_after_days: 80\n{since_january}"))?;
+        let shorten = format!("admin program apply {file} --now");
+        let refused = shown(cluster, &shorten).err().context("sales are erased")?;
+        ensure!(
+            refused.to_string().contains("add --accept erased-sales"),
+            "{refused}"
+        );
+        run(cluster, &format!("{shorten} --accept erased-sales"))?;
         let person = citizens::number(1);
         run(cluster, &format!("sell {person} --program fuel --qty 1"))?;
         run(cluster, &format!("sell {person} --qty 1"))?;
@@ -283,8 +294,15 @@ fn an_ended_program_is_removed_with_its_records() {
         run(cluster, &format!("admin program apply {file} --now"))?;
         let period = run(cluster, "admin program show fuel")?["erase_after_days"].take();
         ensure!(
-            period == 90,
+            period == 80,
             "a file without the key keeps the period: {period}"
+        );
+        let refused = shown(cluster, "admin program default fuel")
+            .err()
+            .context("the tills stop")?;
+        ensure!(
+            refused.to_string().contains("add --while-closed"),
+            "{refused}"
         );
         for _ in 0..2 {
             run(cluster, "admin program remove fuel --yes")?;

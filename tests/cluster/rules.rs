@@ -112,6 +112,12 @@ fn yaml(second_from: Option<Timestamp>) -> String {
 #[test]
 fn every_sale_around_a_change_is_decided_by_the_rule_of_its_instant() {
     with_cluster(on_monday(), async |cluster| {
+        // `apply` must know the cluster's time to tell a future rule from one that has begun.
+        let settings = fs::read_to_string(cluster.path("cluster.toml"))?;
+        let clock = &settings[settings.find("[clock]").context("no clock")?..];
+        let clock = clock.split("\n\n").next().unwrap_or(clock);
+        let context = fs::read_to_string(cluster.context())?;
+        fs::write(cluster.context(), format!("{context}\n{clock}\n"))?;
         let cli = cluster.cli();
         let file = cluster.path("flow.yaml");
         let path = file.to_string_lossy().into_owned();
@@ -122,7 +128,7 @@ fn every_sale_around_a_change_is_decided_by_the_rule_of_its_instant() {
         let soon = cluster_time(cluster).await? + SignedDuration::from_secs(10);
         fs::write(&file, yaml(Some(soon)))?;
         let said = cli.error(2, &["admin", "program", "apply", &path])?;
-        for part in ["after", "--now"] {
+        for part in ["at once", "--now"] {
             ensure!(said.contains(part), "{said}");
         }
 

@@ -25,14 +25,14 @@ import { words } from "./words.js";
  * @property {boolean} needs_supplement this version or the cluster's has one
  * @property {string[]} differences
  * @property {import("./effect.js").Effect} effect
- * @property {boolean} must_be_immediate it changes a rule or a holiday that has begun, so the cluster takes it only at once
+ * @property {boolean} must_be_immediate it changes a decision of a stored program at once, or a rule or holiday that has begun
  */
 
 /**
  * @typedef {object} Checked
  * @property {string} text
  * @property {import("./editor.js").Remark | null} error
- * @property {import("./editor.js").Remark[]} warnings
+ * @property {(import("./editor.js").Remark & { loss?: string })[]} warnings one with a `loss` must be accepted
  * @property {number} version of the cluster's program, with which it was compared; 0: there is none
  * @property {Version | null} wanted null: the text has an error
  * @property {Version | null} shadow the cluster's program with the text's new rules in shadow; null: it has none
@@ -63,6 +63,11 @@ const checked = signal(null);
 const problem = signal("");
 /** @type {Signal<boolean>} */
 const isImmediate = signal(false);
+/**
+ * The messages of the losses that the operator has accepted.
+ * @type {Signal<string[]>}
+ */
+const accepted = signal([]);
 /**
  * The local time from which an edit of the rule in force is to hold; empty: the next midnight.
  * @type {Signal<string>}
@@ -106,7 +111,7 @@ function edit(edited) {
 
 /** @param {string} whole */
 function replace(whole) {
-  [isNewText, isImmediate.value] = [true, false];
+  [isNewText, isImmediate.value, accepted.value] = [true, false, []];
   edit(whole);
 }
 
@@ -208,7 +213,7 @@ function put(title, basis, { program, supplement, needs_supplement: isSupplement
     method: isSupplemented ? "PutSupplementedProgram" : "PutProgram",
     request: () => (isSupplemented ? { request, ...(supplement && { supplement }) } : request),
     done({ version, awaits_approval: change }) {
-      isImmediate.value = false;
+      [isImmediate.value, accepted.value] = [false, []];
       if (change > 0) return words.editor.awaits(change);
       // After a run in shadow, the text is still to be applied.
       if (program === basis.wanted?.program) {
@@ -258,9 +263,19 @@ function Actions({ basis, wanted }) {
   const toggle = ({ currentTarget }) => {
     isImmediate.value = currentTarget.checked;
   };
-  const isRefused = wanted.effect.refused || (wanted.must_be_immediate && !isImmediate.value);
+  const losses = basis.warnings.filter(({ loss }) => loss).map(({ message }) => message);
+  const isAccepted = (/** @type {string} */ loss) => accepted.value.includes(loss);
+  /** @param {string} loss */
+  const box = (loss) => {
+    const flip = () => {
+      accepted.value = isAccepted(loss) ? accepted.value.filter((other) => other !== loss) : [...accepted.value, loss];
+    };
+    return html`<label class="check"><input type="checkbox" checked=${isAccepted(loss)} onChange=${flip} />${words.editor.accept(loss)}</label>`;
+  };
+  const isRefused = wanted.effect.refused || (wanted.must_be_immediate && !isImmediate.value) || !losses.every(isAccepted);
   return html`<${Begun} basis=${basis} wanted=${wanted} />
     <label class="check"><input type="checkbox" checked=${isImmediate.value} onChange=${toggle} />${words.editor.atOnce}</label>
+    ${losses.map(box)}
     <div class="buttons">
       <button disabled=${!isCurrent || !basis.shadow}
         onClick=${() => basis.shadow && put(words.editor.shadow, basis, basis.shadow)}>${words.editor.shadow}</button>

@@ -130,3 +130,14 @@ test("a rule that ties holders to their shop is tried on an example, and applied
   await apply("at another site than their own", version + 1);
   assert.equal(quorate("admin", "program", "show", PROGRAM).supplement.rules[0].rule, "tied");
 });
+
+test("a shorter period is applied only after its loss is accepted", async () => {
+  await says("the cluster has this program");
+  const editor = page.locator("#yaml");
+  await editor.fill(`erase_after_days: 69\n${(await editor.inputValue()).replace(/^erase_after_days:.*\n/m, "")}`);
+  const box = page.getByLabel(/Accept this: .*erased for good/);
+  await box.waitFor();
+  assert.ok(await button("Apply").isDisabled());
+  await box.check();
+  await apply("erased for good", quorate("admin", "program", "show", PROGRAM).version + 1);
+});

@@ -359,6 +359,8 @@ fn a_period_that_reaches_abandoned_sales_is_named() {
             "- {{id: b, from: 2027-07-01T00:00, largest_sale: 20, allow: [{{of: [rice], amount: 9, per: {{days: {days}}}}}, {{of: [oil], amount: 1, per: day}}]}}"
         )));
         wanted.question_abandoned_sales(file(FOOD).program(), abandoned.map(ms), ms("2027-07-01"));
+        let is_loss = |it: &crate::Warning| it.loss == Some(crate::Loss::UncountedSales);
+        assert!(wanted.warnings().iter().all(is_loss));
         warnings(&wanted)
     };
     let words = "reaches back to 2027-05-20, but sales before 2027-05-21 were abandoned";

@@ -59,21 +59,48 @@ pub fn activated(current: &Program, id: RuleId, at_ms: Option<i64>) -> Result<Pr
     build(draft)
 }
 
-/// The program without its newest active rule.
-pub fn rolled_back(current: &Program) -> Result<Program, Failure> {
-    let mut draft = current.to_draft();
-    let active = |rule: &&mut Rule| rule.state == RuleState::Active;
-    let mut newest_first = draft.rules.iter_mut().rev().filter(active);
-    let newest = newest_first.next();
-    match (newest, newest_first.next()) {
-        (Some(newest), Some(_)) => newest.state = RuleState::Withdrawn,
-        _ => {
-            return Err(Failure::usage(format!(
-                "program {} has no earlier active rule",
-                current.id()
-            ))
-            .next("to stop sales, apply a rule that says `closed: true`"));
+/// The rule that a rollback withdraws: the rule in force at `now_ms`, or an announced one. It must be `named` if there are several.
+pub fn rule_to_roll_back(
+    current: &Program,
+    named: Option<RuleId>,
+    now_ms: i64,
+) -> Result<RuleId, Failure> {
+    let id = current.id();
+    let in_force = current.rule_at(now_ms).map(|rule| rule.id);
+    let active = (current.rules().iter()).filter(|rule| rule.state == RuleState::Active);
+    // The first rule has no earlier one to go back to.
+    let candidates: Vec<RuleId> = (active.skip(1))
+        .filter(|rule| Some(rule.id) == in_force || rule.effective_from_ms > now_ms)
+        .map(|rule| rule.id)
+        .collect();
+    let what = match (named, candidates.as_slice()) {
+        (_, []) => {
+            let what = format!("program {id} has no earlier active rule");
+            let next = "to stop sales, apply a rule that says `closed: true`";
+            return Err(Failure::usage(what).next(next));
         }
+        (None, [only]) => return Ok(*only),
+        (Some(named), _) if candidates.contains(&named) => return Ok(named),
+        (Some(named), _) => format!("rule {named} cannot be rolled back"),
+        (None, _) => format!("program {id} has several rules that can be rolled back"),
+    };
+    let commands = candidates.iter().map(|rule| {
+        let state = if Some(*rule) == in_force {
+            "in force"
+        } else {
+            "announced"
+        };
+        format!("`quorate admin program rollback {id} {rule}` ({state})")
+    });
+    let commands = commands.collect::<Vec<_>>().join(" or ");
+    Err(Failure::usage(format!("nothing was changed: {what}")).next(format!("run {commands}")))
+}
+
+/// The program with this rule withdrawn.
+pub fn withdrawn(current: &Program, id: RuleId) -> Result<Program, Failure> {
+    let mut draft = current.to_draft();
+    for rule in draft.rules.iter_mut().filter(|rule| rule.id == id) {
+        rule.state = RuleState::Withdrawn;
     }
     build(draft)
 }
@@ -230,9 +257,35 @@ mod tests {
         assert_eq!(moved.rules()[2].id, b);
         assert!(activated(&tried, RuleId::parse("z").unwrap(), None).is_err());
 
+        let rolled_back =
+            |program: &Program| super::withdrawn(program, rule_to_roll_back(program, None, later)?);
         let back = rolled_back(&in_force).unwrap();
         assert_eq!(states(&back), named([active, active, withdrawn]));
         let further = rolled_back(&back).unwrap();
         assert!(rolled_back(&further).is_err(), "the last active rule stays");
+    }
+
+    #[test]
+    fn a_rollback_must_name_its_rule_only_if_there_is_a_choice() {
+        let rules = [
+            ("a", "2020-03-09T00:00"),
+            ("b", "2020-04-09T00:00"),
+            ("c", "2020-05-09T00:00"),
+        ];
+        let (two, three) = (program(&rules[..2]), program(&rules));
+        let [a, b, c] = [0, 1, 2].map(|index| &three.rules()[index]);
+        let under_b = |named| rule_to_roll_back(&three, named, b.effective_from_ms);
+        let refusal = under_b(None).unwrap_err().to_string();
+        for choice in ["mask b` (in force)", "mask c` (announced)"] {
+            assert!(refusal.contains(choice), "{refusal}");
+        }
+        assert_eq!(under_b(Some(b.id)).unwrap(), b.id);
+        assert_eq!(under_b(Some(c.id)).unwrap(), c.id);
+        assert!(under_b(Some(a.id)).is_err());
+        assert!(rule_to_roll_back(&three, None, a.effective_from_ms).is_err());
+        assert_eq!(
+            rule_to_roll_back(&two, None, a.effective_from_ms).unwrap(),
+            b.id
+        );
     }
 }

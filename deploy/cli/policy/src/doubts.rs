@@ -29,8 +29,8 @@ const YEARS_BETWEEN_RULES_MAX: i16 = 10;
 /// purpose: paper sales up to it are recorded without an operator.
 const RATIONS_OF_A_TYPING_ERROR: u32 = 10;
 
-/// The doubts about a program by itself.
-pub(super) fn of(program: &Program) -> Vec<Remark> {
+/// The doubts about a program by itself. Only a rule that is active, and not the same in the `stored` version, causes a loss.
+pub(super) fn of(program: &Program, stored: Option<&Program>) -> Vec<Remark> {
     let mut doubts = Vec::from_iter(time_zone(program));
     doubts.extend(product_names(program));
     doubts.extend(days::holidays(program));
@@ -43,7 +43,12 @@ pub(super) fn of(program: &Program) -> Vec<Remark> {
     for (index, rule) in program.rules().iter().enumerate() {
         if rule.state != RuleState::Withdrawn {
             let own = of_rule(program, rule, &program.rules()[..index]).into_iter();
-            doubts.extend(own.map(|doubt| doubt.in_rule(index, rule.id)));
+            let is_put_in_force = rule.state == RuleState::Active
+                && stored.and_then(|stored| stored.rule(rule.id)) != Some(rule);
+            doubts.extend(own.map(|doubt| {
+                let loss = doubt.loss.filter(|_| is_put_in_force);
+                doubt.causing(loss).in_rule(index, rule.id)
+            }));
         }
     }
     doubts
@@ -162,20 +167,20 @@ fn year(program: &Program, rule: &Rule, before: Option<&Rule>) -> Option<Remark>
 fn largest_sale(rule: &Rule) -> Option<Remark> {
     let others = rule.birth_year_limits.iter().map(|other| other.limit);
     let (limit, largest) = (others.fold(rule.limit, u32::max), rule.sale_quantity_max);
-    let message = if rule.single_visit && largest < limit {
-        format!(
+    if rule.single_visit && largest < limit {
+        let message = format!(
             "with `visit: single` and `largest_sale: {largest}`, nobody can get the limit of {limit}"
-        )
-    } else if largest / RATIONS_OF_A_TYPING_ERROR >= limit {
-        format!(
+        );
+        return Some(Remark::shut_out("largest_sale", message));
+    }
+    (largest / RATIONS_OF_A_TYPING_ERROR >= limit).then(|| {
+        let message = format!(
             "`largest_sale: {largest}` is far above the limit of {limit}, so a slip with {} instead of {limit} is recorded without \
              an operator's confirmation",
             limit * RATIONS_OF_A_TYPING_ERROR
-        )
-    } else {
-        return None;
-    };
-    Some(Remark::new("largest_sale", message))
+        );
+        Remark::new("largest_sale", message)
+    })
 }
 
 /// A type that the program names in some language is meant.

@@ -18,7 +18,9 @@ mod words;
 use std::collections::BTreeSet;
 
 use jiff::{civil::Date, tz::TimeZone};
-use quorate_core::{CoreError, ledger::Inquiry, limits::PROGRAM_LEAD_MS};
+use quorate_core::{
+    CoreError, ledger::Inquiry, limits::PROGRAM_LEAD_MS, system::must_be_immediate,
+};
 use quorate_proto::{
     ids::{ClassId, GroundId, ProductId, SiteType},
     limits::ENDED_RULE_KEPT_MS,
@@ -42,6 +44,7 @@ pub struct Effect {
     at_once_before_ms: i64,
     /// The cluster does not take this version, so there are no lines.
     is_refused: bool,
+    needs_now: bool,
     zone: TimeZone,
 }
 
@@ -119,7 +122,17 @@ impl Effect {
                 ..Self::none(wanted, now_ms)
             };
         }
-        Self::between(current, wanted, now_ms)
+        let mut effect = Self::between(current, wanted, now_ms);
+        effect.needs_now = current.is_some_and(|current| {
+            effect.changes_at_once() || must_be_immediate(current, wanted, now_ms)
+        });
+        effect
+    }
+
+    /// Whether an operator must allow it to take effect at once. That is so if it replaces a stored version, and changes a decision
+    /// at once, or a rule or holiday that has begun.
+    pub const fn needs_now(&self) -> bool {
+        self.needs_now
     }
 
     /// Whether no decision changes.
@@ -158,6 +171,7 @@ impl Effect {
             unlisted_from_ms: None,
             at_once_before_ms: now_ms + PROGRAM_LEAD_MS,
             is_refused: false,
+            needs_now: false,
             zone: program.zone().clone(),
         }
     }

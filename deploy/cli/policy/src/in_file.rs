@@ -14,7 +14,7 @@ use crate::{
     doubts,
     draft::{Drafted, draft},
     lines::Lines,
-    remark::{Remark, Warning},
+    remark::{Loss, Remark, Warning},
     schema::ProgramFile,
     starts::{self, Start},
     successor, syntax,
@@ -25,6 +25,8 @@ pub struct ProgramInFile {
     path: PathBuf,
     lines: Lines,
     program: Program,
+    /// The version that it would replace.
+    stored: Option<Program>,
     names_id_schemes: bool,
     starts: Vec<Start>,
     /// Those that the program alone does not show.
@@ -66,10 +68,38 @@ impl ProgramInFile {
             path: path.to_owned(),
             lines,
             program,
+            stored: None,
             names_id_schemes: file.id_schemes.is_some(),
             starts,
             doubts,
         })
+    }
+
+    /// [`Self::among`], with all warnings about the version that it replaces. `abandoned_ms`: the sales before this instant were
+    /// abandoned with a pepper.
+    ///
+    /// # Errors
+    /// The program is new, and does not say which IDs it accepts.
+    pub fn check_against(
+        self,
+        programs: &[Program],
+        abandoned_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Result<Self, ConfigError> {
+        let mut file = self.among(programs, now_ms);
+        if let Some(stored) = file.stored.clone() {
+            file.question_as_successor(&stored, now_ms);
+            file.question_abandoned_sales(&stored, abandoned_ms, now_ms);
+        } else if !file.names_id_schemes {
+            return Err(ConfigError::Syntax {
+                line: file.lines.line("id"),
+                path: file.path,
+                message: "a new program needs `id_schemes`, the IDs that give a right to the ration: add a line such as \
+                          `id_schemes: [KR-RRN]`"
+                    .to_owned(),
+            });
+        }
+        Ok(file)
     }
 
     /// The program as it would join the `programs` of a cluster, or replace its version there. `now_ms` is the cluster's time.
@@ -79,6 +109,7 @@ impl ProgramInFile {
         let Some(stored) = programs.iter().find(|it| it.id() == self.program.id()) else {
             return self;
         };
+        self.stored = Some(stored.clone());
         let mut draft = self.program.to_draft();
         if !self.names_id_schemes {
             draft.id_schemes = Program::implied_id_schemes(Some(stored)).to_vec();
@@ -111,14 +142,15 @@ impl ProgramInFile {
     }
 
     /// Adds a warning if the cluster will not replace its `stored` version by this one. The cluster's own error has no line.
-    pub fn question_as_successor(&mut self, stored: &Program, now_ms: i64) {
+    pub(super) fn question_as_successor(&mut self, stored: &Program, now_ms: i64) {
         let wanted = self.program.without_rules_dropped_from(stored, now_ms);
         let shorter = wanted.erase_after_days();
         if let Some(days) = shorter.filter(|_| wanted.erase_after_ms() < stored.erase_after_ms()) {
             let message = format!(
                 "the period becomes shorter: stored sales that are older than {days} days will be erased for good"
             );
-            self.doubts.push(Remark::new("erase_after_days", message));
+            let doubt = Remark::new("erase_after_days", message);
+            self.doubts.push(doubt.causing(Some(Loss::ErasedSales)));
         }
         let stored = stored.without_ended_rules(&wanted, now_ms - ENDED_RULE_KEPT_MS);
         if let Err(error) = stored.check_successor(&wanted) {
@@ -158,15 +190,16 @@ impl ProgramInFile {
         let mut all = self.doubts.clone();
         if !self.names_id_schemes && self.program.id_scheme_names().count() > 1 {
             let message = format!(
-                "program {} has no `id_schemes`, so a person has one ration for each kind of ID: add a line such as `id_schemes: [KR-RRN]`",
+                "program {} has no `id_schemes`, which a new program needs. With several schemes, a person has one ration for each: add a line such as `id_schemes: [KR-RRN]`",
                 self.program.id()
             );
             all.push(Remark::new("id", message));
         }
         all.extend(starts::doubts(&self.program, &self.starts));
-        all.extend(doubts::of(&self.program));
+        all.extend(doubts::of(&self.program, self.stored.as_ref()));
         let placed = |doubt: Remark| {
-            Warning::in_file(&self.path, self.lines.line(&doubt.key), doubt.message)
+            let line = self.lines.line(&doubt.key);
+            Warning::of(doubt, Some(&self.path), line)
         };
         let mut warnings: Vec<_> = all.into_iter().map(placed).collect();
         warnings.sort_by_key(|warning| warning.line);

@@ -35,32 +35,33 @@ pub mod yaml;
 pub use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit};
 pub use effect::Effect;
 pub use in_file::ProgramInFile;
-pub use remark::Warning;
+pub use remark::{Loss, Warning};
 
 /// Reads and validates a program that does not replace another, and logs its warnings.
 ///
 /// # Errors
 /// Names the file, the line and the rule.
 pub fn load(path: &Path) -> Result<Program, ConfigError> {
-    let file = ProgramInFile::load(path)?;
+    let file = ProgramInFile::load(path)?.check_against(&[], None, 0)?;
     for warning in file.warnings() {
         tracing::warn!("{warning}");
     }
     Ok(file.program().clone())
 }
 
-/// Reads the text of a program file.
+/// As [`load`], but from the text of a file, and without warnings.
 ///
 /// # Errors
 /// Names the file, the line and the rule.
 pub fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
-    Ok(ProgramInFile::parse(path, text)?.program().clone())
+    let file = ProgramInFile::parse(path, text)?.check_against(&[], None, 0)?;
+    Ok(file.program().clone())
 }
 
-/// The warnings about a program that has no file.
-pub fn warnings(program: &Program) -> Vec<Warning> {
-    let doubts = doubts::of(program).into_iter();
-    doubts.map(|doubt| Warning::new(doubt.message)).collect()
+/// The warnings about a program that has no file. `stored` is the version that it would replace.
+pub fn warnings(program: &Program, stored: Option<&Program>) -> Vec<Warning> {
+    let doubts = doubts::of(program, stored).into_iter();
+    doubts.map(|doubt| Warning::of(doubt, None, None)).collect()
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ pub(super) struct Remark {
     /// The path of the key, such as `rules.0.from`.
     pub(super) key: String,
     pub(super) message: String,
+    pub(super) loss: Option<Loss>,
 }
 
 impl Remark {
@@ -20,7 +21,17 @@ impl Remark {
         Self {
             key: key.into(),
             message: message.into(),
+            loss: None,
         }
+    }
+
+    /// A remark on a clause that keeps people from a ration which the same rule gives them.
+    pub(super) fn shut_out(key: impl Into<String>, message: impl Into<String>) -> Self {
+        Self::new(key, message).causing(Some(Loss::ShutOut))
+    }
+
+    pub(super) fn causing(self, loss: Option<Loss>) -> Self {
+        Self { loss, ..self }
     }
 
     /// A remark on a key of a rule as one on the program.
@@ -33,6 +44,7 @@ impl Remark {
         Self {
             key: format!("{path}.{}", self.key),
             message: format!("{title}: {}", self.message),
+            loss: self.loss,
         }
     }
 
@@ -149,6 +161,38 @@ const fn key_in_entry(error: LimitError) -> &'static str {
     }
 }
 
+/// A harm that a version of a program does once the cluster has it. An operator must accept it by its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "&'static str")]
+pub enum Loss {
+    /// A shorter period erases stored sales.
+    ErasedSales,
+    /// A longer period reaches back to sales that the cluster no longer has.
+    UncountedSales,
+    /// A new or changed rule keeps people from a ration that it gives them.
+    ShutOut,
+}
+
+impl Loss {
+    /// Every kind.
+    pub const ALL: [Self; 3] = [Self::ErasedSales, Self::UncountedSales, Self::ShutOut];
+
+    /// As `--accept` takes it.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::ErasedSales => "erased-sales",
+            Self::UncountedSales => "uncounted-sales",
+            Self::ShutOut => "shut-out",
+        }
+    }
+}
+
+impl From<Loss> for &'static str {
+    fn from(loss: Loss) -> Self {
+        loss.name()
+    }
+}
+
 /// Something that is valid, but probably not what its author meant.
 #[derive(Clone, Debug, Serialize)]
 pub struct Warning {
@@ -157,6 +201,9 @@ pub struct Warning {
     /// The line in the file, from 1, if it is known.
     pub line: Option<usize>,
     message: String,
+    /// If this is set, a command that would put the program in force must stop.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss: Option<Loss>,
 }
 
 impl Warning {
@@ -166,14 +213,16 @@ impl Warning {
             file: None,
             line: None,
             message: message.into(),
+            loss: None,
         }
     }
 
-    pub(super) fn in_file(path: &Path, line: Option<usize>, message: String) -> Self {
+    pub(super) fn of(doubt: Remark, file: Option<&Path>, line: Option<usize>) -> Self {
         Self {
-            file: Some(path.display().to_string()),
+            file: file.map(|path| path.display().to_string()),
             line,
-            message,
+            message: doubt.message,
+            loss: doubt.loss,
         }
     }
 }

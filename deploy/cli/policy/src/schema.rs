@@ -15,8 +15,7 @@ pub(crate) struct ProgramFile {
     pub(crate) time_zone: String,
     /// The IDs that give a right to the ration: the built-in "KR-RRN", "TW-NID" and "VOUCHER", and at most
     /// `DEFINED_SCHEMES_MAX` schemes that the program defines. Each ID has a ration of its own, so list two schemes only if
-    /// nobody has an ID of both. Default: those of the version in the cluster, or the three built-in ones for a new program, with a
-    /// warning.
+    /// nobody has an ID of both. Default: those of the version in the cluster; a new program must have the key.
     pub(crate) id_schemes: Option<Vec<NameOr<SchemeEntry>>>,
     /// Whether holders show a card with a signed QR code. Default: there are no cards.
     pub(crate) cards: Option<CardsEntry>,

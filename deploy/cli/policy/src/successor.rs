@@ -7,7 +7,11 @@ use quorate_proto::{
     program::{CardUse, Program, ProgramError, RuleState},
 };
 
-use crate::{allow::in_entry, remark::Remark, text::listed};
+use crate::{
+    allow::in_entry,
+    remark::{Loss, Remark},
+    text::listed,
+};
 
 const ANOTHER_PROGRAM: &str =
     "or start a program with another id, in which everybody has a fresh ration";
@@ -132,7 +136,9 @@ fn reaching_back(
             "on {begins} its period reaches back to {first}, but {}",
             why(oldest)
         );
-        Some(in_entry(Remark::new("per", message), index).in_rule(position, rule.id))
+        // A shadow rule decides nothing, and makes the cluster keep the sums from now on.
+        let loss = (rule.state == RuleState::Active).then_some(Loss::UncountedSales);
+        Some(in_entry(Remark::new("per", message).causing(loss), index).in_rule(position, rule.id))
     });
     doubts.collect()
 }

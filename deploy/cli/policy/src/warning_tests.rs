@@ -140,6 +140,41 @@ fn each_doubt_is_named_with_its_line() {
 }
 
 #[test]
+fn a_new_program_must_name_its_id_schemes() {
+    let unnamed = PLAIN.replace("id_schemes", "# id_schemes");
+    let refusal = parse(Path::new("p.yaml"), &unnamed)
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refusal.starts_with("p.yaml:1: a new program needs `id_schemes`"),
+        "{refusal}"
+    );
+    let stored = [file(PLAIN).program().clone()];
+    let again = file(&unnamed).check_against(&stored, None, 0).unwrap();
+    assert_eq!(again.program(), &stored[0]);
+}
+
+#[test]
+fn only_the_version_that_brings_a_loss_is_stopped_for_it() {
+    let losses = |stored: &str, text: &str| {
+        let stored = [file(stored).program().clone()];
+        let checked = file(text).check_against(&stored, None, 0).unwrap();
+        Vec::from_iter(checked.warnings().iter().filter_map(|it| it.loss))
+    };
+    let no_day = with_days(&FIVE_DAYS.replace(", 0]", "], sat: [1], sun: [2]"));
+    let in_shadow = format!("{no_day}    state: shadow\n");
+    assert_eq!(losses(PLAIN, &no_day), [Loss::ShutOut]);
+    assert_eq!(losses(&in_shadow, &no_day), [Loss::ShutOut]);
+    assert_eq!(losses(PLAIN, &in_shadow), []);
+    assert_eq!(losses(&no_day, &format!("{no_day}{NEXT_RULE}")), []);
+
+    let shorter = format!("{PLAIN}erase_after_days: 42\n");
+    assert_eq!(losses(PLAIN, &shorter), [Loss::ErasedSales]);
+    assert_eq!(losses(&shorter, &shorter), []);
+    assert_eq!(losses(&shorter, PLAIN), []);
+}
+
+#[test]
 fn a_doubt_behind_an_alias_has_the_line_of_the_alias() {
     let text =
         with("site_types: &types [\"10\"]") + &NEXT_RULE.replace('}', ", site_types: *types}");

@@ -11,7 +11,7 @@ mod warnings;
 
 use std::path::{Path, PathBuf};
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, builder::PossibleValuesParser};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
@@ -22,7 +22,7 @@ use quorate_common::{
     },
 };
 use quorate_policy::{
-    ProgramInFile, Warning, change,
+    Loss, ProgramInFile, Warning, change,
     stored::{self, Stored},
     text, yaml,
 };
@@ -32,17 +32,7 @@ use quorate_proto::{
     program::Program,
 };
 
-use self::{
-    apply::{Put, Stop},
-    warnings::Warnings,
-};
-
-/// What to do after `apply --not-now` has stopped.
-const NOT_NOW: &str = "move the change into a rule with a later `from`, or run `quorate admin program apply` without that option";
-
-/// What to do after `revert` has stopped.
-const REVERT_NOW: &str =
-    "to go back at once, shard by shard, run `quorate admin program revert PROGRAM --now`";
+use self::{apply::Put, warnings::Warnings};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {
@@ -53,12 +43,8 @@ pub(crate) enum ProgramCommand {
     Apply {
         /// The program, as YAML
         file: PathBuf,
-        /// Change decisions at once, shard by shard
-        #[arg(long)]
-        now: bool,
-        /// Change nothing if any decision would change at once, also through a new product, class or option
-        #[arg(long, conflicts_with = "now")]
-        not_now: bool,
+        #[command(flatten)]
+        accepted: Accepted,
     },
     /// List the programs of the cluster
     List,
@@ -67,6 +53,9 @@ pub(crate) enum ProgramCommand {
     Default {
         /// The new default [default: show the present one]
         program: Option<ProgramId>,
+        /// Choose it although it sells nothing now, so that the tills that follow the default stop selling
+        #[arg(long, requires = "program")]
+        while_closed: bool,
     },
     /// Show a program with all its rules
     Show {
@@ -92,14 +81,15 @@ pub(crate) enum ProgramCommand {
         /// From this time on, as 2020-06-18T00:00 in the program's time zone or 2020-06-18T00:00+09:00 [default: the rule's own]
         #[arg(long, value_parser = Moment::parse)]
         at: Option<Moment>,
-        /// Change decisions at once, shard by shard
-        #[arg(long)]
-        now: bool,
+        #[command(flatten)]
+        accepted: Accepted,
     },
-    /// Withdraw the newest active rule at once: the one before it is in force again
+    /// Withdraw the rule in force or an announced one, at once: the rule before it holds instead
     Rollback {
         /// The program's id
         program: ProgramId,
+        /// The rule to withdraw; needed only if there is a choice
+        rule: Option<RuleId>,
         /// Show the effect, and change nothing
         #[arg(long)]
         dry_run: bool,
@@ -121,6 +111,17 @@ pub(crate) enum ProgramCommand {
     /// Whether a second operator must approve changes
     #[command(subcommand)]
     Approval(approval::ApprovalCommand),
+}
+
+/// The harms of a change that the operator accepts.
+#[derive(Args, Debug, Default)]
+pub(crate) struct Accepted {
+    /// Change decisions at once, shard by shard. Without this, a stored program changes only for the future
+    #[arg(long)]
+    now: bool,
+    /// Go on despite this loss, which the command names when it stops; can be repeated
+    #[arg(long, value_name = "LOSS", value_parser = PossibleValuesParser::new(Loss::ALL.map(Loss::name)))]
+    accept: Vec<String>,
 }
 
 #[derive(Args, Debug)]
@@ -158,13 +159,15 @@ pub(crate) async fn run(
 ) -> Result<Exit, Failure> {
     match command {
         ProgramCommand::Validate(args) => validate(&args.file, output),
-        ProgramCommand::Apply { file, now, not_now } => {
-            let stop = not_now.then_some(Stop::IfAtOnce(NOT_NOW));
-            apply_file(&file, now, stop, &context()?).await
-        }
+        ProgramCommand::Apply { file, accepted } => apply_file(&file, accepted, &context()?).await,
         ProgramCommand::List => list(&context()?).await,
-        ProgramCommand::Default { program: None } => default::show(&context()?).await,
-        ProgramCommand::Default { program: Some(id) } => default::set(id, &context()?).await,
+        ProgramCommand::Default {
+            program,
+            while_closed,
+        } => match program {
+            Some(id) => default::set(id, while_closed, &context()?).await,
+            None => default::show(&context()?).await,
+        },
         ProgramCommand::Show { program, yaml } => {
             let show = if yaml { show_file } else { show };
             show(Stored::read(&context()?).await?.get(program)?, output)
@@ -181,11 +184,13 @@ pub(crate) async fn run(
             program,
             rule,
             at,
-            now,
-        } => activate(program, rule, at, now, &context()?).await,
-        ProgramCommand::Rollback { program, dry_run } => {
-            rollback(program, dry_run, &context()?).await
-        }
+            accepted,
+        } => activate(program, rule, at, accepted, &context()?).await,
+        ProgramCommand::Rollback {
+            program,
+            rule,
+            dry_run,
+        } => rollback(program, rule, dry_run, &context()?).await,
         ProgramCommand::Revert(args) => revert(args, &context()?).await,
         ProgramCommand::Remove(args) => remove::run(&args, &context()?).await,
         ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
@@ -217,27 +222,23 @@ fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
 /// A file as the cluster's next version of its program, and the cluster's programs.
 async fn successor(path: &Path, context: &CliContext) -> Result<(ProgramInFile, Stored), Failure> {
     let file = ProgramInFile::load(path)?;
-    let (stored, now_ms) = (Stored::read(context).await?, context.now_ms());
-    let mut file = file.among(&stored.programs, now_ms);
-    if let Some(current) = stored.find(file.program().id()) {
-        file.question_as_successor(current, now_ms);
-        file.question_abandoned_sales(current, stored.sales_abandoned_before_ms, now_ms);
-    }
+    let stored = Stored::read(context).await?;
+    let abandoned_ms = stored.sales_abandoned_before_ms;
+    let file = file.check_against(&stored.programs, abandoned_ms, context.now_ms())?;
     Ok((file, stored))
 }
 
 async fn apply_file(
     path: &Path,
-    immediate: bool,
-    stop: Option<Stop>,
+    accepted: Accepted,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let (file, stored) = successor(path, context).await?;
     let put = Put {
         program: file.program(),
         expected_version: 0,
-        immediate,
-        stop,
+        accepted,
+        is_dry_run: false,
     };
     put.apply(&stored, file.warnings(), context).await
 }
@@ -255,6 +256,10 @@ async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
         .iter()
         .filter_map(|line| line.strip_prefix("~ "));
     let mut warnings = file.warnings();
+    // The file's rules will decide nothing.
+    for warning in &mut warnings {
+        warning.loss = None;
+    }
     warnings.extend(left_out.map(|change| {
         Warning::new(format!(
             "`shadow` only adds rules, and leaves out this change: {change}"
@@ -268,7 +273,7 @@ async fn activate(
     id: ProgramId,
     rule: RuleId,
     at: Option<Moment>,
-    immediate: bool,
+    accepted: Accepted,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let stored = Stored::read(context).await?;
@@ -277,25 +282,30 @@ async fn activate(
     let instant = instant.transpose().map_err(Failure::usage)?;
     let changed = change::activated(current, rule, instant.map(|at| at.as_millisecond()))?;
     let ambiguity = at.and_then(|at| at.ambiguity(current.zone()));
-    let mut warnings = quorate_policy::warnings(&changed);
+    let mut warnings = quorate_policy::warnings(&changed, Some(current));
     warnings.extend(ambiguity.map(Warning::new));
-    let put = Put::replacing(current, &changed, immediate);
+    let put = Put {
+        accepted,
+        ..Put::replacing(current, &changed, false)
+    };
     put.apply(&stored, warnings, context).await
 }
 
-async fn rollback(id: ProgramId, dry_run: bool, context: &CliContext) -> Result<Exit, Failure> {
+async fn rollback(
+    id: ProgramId,
+    named: Option<RuleId>,
+    dry_run: bool,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
     let stored = Stored::read(context).await?;
     let current = stored.get(id)?;
-    let changed = change::rolled_back(current)?;
-    let mut pairs = current.rules().iter().zip(changed.rules());
-    if let Some((rule, _)) = pairs.find(|(was, is)| was != is) {
-        context.output.print_progress(&format!(
-            "this withdraws the whole rule {}; `quorate admin program revert {id}` undoes the last change instead",
-            rule.id
-        ));
-    }
+    let rule = change::rule_to_roll_back(current, named, context.now_ms())?;
+    let changed = change::withdrawn(current, rule)?;
+    context.output.print_progress(&format!(
+        "this withdraws the whole rule {rule}; `quorate admin program revert {id}` undoes the last change instead"
+    ));
     let put = Put {
-        stop: dry_run.then_some(Stop::Always),
+        is_dry_run: dry_run,
         ..Put::replacing(current, &changed, true)
     };
     put.apply(&stored, Vec::new(), context).await
@@ -309,9 +319,8 @@ async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure>
     let (from, to) = (current.version(), earlier.version());
     let heading = format!("from version {from} back to the rules of version {to}");
     context.output.print_progress(&heading);
-    let unless_now = (!args.now).then_some(Stop::IfAtOnce(REVERT_NOW));
     let put = Put {
-        stop: args.dry_run.then_some(Stop::Always).or(unless_now),
+        is_dry_run: args.dry_run,
         ..Put::replacing(current, &changed, args.now)
     };
     put.apply(&stored, Vec::from_iter(warning), context).await

@@ -8,7 +8,7 @@ use quorate_common::{
     exit::Failure,
     ui::{json, moment::Moment},
 };
-use quorate_core::{limits::PROGRAM_LEAD_MS, system::must_be_immediate};
+use quorate_core::limits::PROGRAM_LEAD_MS;
 use quorate_policy::{
     Effect, ProgramInFile, change,
     stored::{self, Stored},
@@ -126,26 +126,26 @@ pub(super) fn read(text: &str, stored: &[Program], now_ms: i64) -> Result<Progra
 }
 
 fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64) -> Value {
-    let mut file = match read(text, stored, now_ms) {
+    let file = ProgramInFile::parse(Path::new(FILE_NAME), text);
+    let file = match file.and_then(|file| file.check_against(stored, abandoned_ms, now_ms)) {
         Ok(file) => file,
-        Err(failure) => return json!({ "error": placed(&failure.what), "warnings": [] }),
+        Err(error) => return json!({ "error": placed(&Failure::from(error).what), "warnings": [] }),
     };
     let current = stored.iter().find(|it| it.id() == file.program().id());
     let mut wanted = file.program().clone();
     if let Some(current) = current {
-        file.question_as_successor(current, now_ms);
-        file.question_abandoned_sales(current, abandoned_ms, now_ms);
         wanted = wanted.without_rules_dropped_from(current, now_ms);
     }
     let shadow = current.and_then(|current| change::with_shadows(current, &wanted).ok());
     let version = |program: &Program| {
+        let effect = Effect::of(current, program, now_ms);
         json!({
             "program": json::value(&admin::Program::from(program)),
             "supplement": program.supplement().as_ref().map(json::value),
             "needs_supplement": stored::needs_supplement(current, program),
             "differences": text::differences(current, program),
-            "effect": Effect::of(current, program, now_ms).to_json(),
-            "must_be_immediate": current.is_some_and(|it| must_be_immediate(it, program, now_ms)),
+            "effect": effect.to_json(),
+            "must_be_immediate": effect.needs_now(),
         })
     };
     let edited = current.and_then(|it| change::edited_in_force(it, &wanted, now_ms));
@@ -189,5 +189,24 @@ mod tests {
         let state = |version: &str| &added[version]["program"]["rules"][1]["state"];
         assert_eq!(state("wanted"), "RULE_STATE_ACTIVE");
         assert_eq!(state("shadow"), "RULE_STATE_SHADOW");
+    }
+
+    #[test]
+    fn the_page_learns_of_every_stop_of_the_command() {
+        let stored = [read(TEXT, &[], 0).unwrap().program().clone()];
+        let now_ms = stored[0].rules()[0].effective_from_ms + 1;
+        let checked = |more: &str| check(&format!("{TEXT}{more}"), &stored, None, now_ms);
+        assert_eq!(checked("")["wanted"]["must_be_immediate"], false);
+        assert_eq!(
+            checked("cards: required")["wanted"]["must_be_immediate"],
+            true
+        );
+        assert_eq!(
+            checked("erase_after_days: 42")["warnings"][0]["loss"],
+            "erased-sales"
+        );
+        let new = |text: &str| check(text, &[], None, now_ms);
+        assert_eq!(new(TEXT)["wanted"]["must_be_immediate"], false);
+        assert_eq!(new(&TEXT.replace("id_schemes", "#"))["error"]["line"], 1);
     }
 }

@@ -252,6 +252,7 @@ export const words = {
   resume: "Resume",
   willSuspend: "Its terminals are refused within seconds, except for slips.",
   willClose: "It cannot sell, and the public no longer sees it. Its sales stay on record.",
+  willStrand: (program) => `In ${program}, holders whose own site it is can no longer buy. Give them another site first.`,
   willResume: "It may sell again within seconds.",
   device: "Device",
   enrolled: "Enrolled",
@@ -383,6 +384,11 @@ export const words = {
     cardValid: "valid",
     cardBlocked: "blocked",
     mustBuyAt: "Must buy at",
+    ownSiteIs: {
+      closed: "Their own site is closed.",
+      suspended: "Their own site is suspended.",
+      unknown: "The status of their own site is unknown.",
+    },
     limits: "What is left",
     rule: (id) => `rule ${id}`,
     noLimits: "The rule in force gives this holder no ration.",
@@ -519,7 +525,7 @@ export const words = {
       closing: "Closing",
     },
     furtherFigures: {
-      unsettled: "of which unsettled",
+      unsettled: "Change in unsettled",
       unsettled_closing: "Unsettled at the end",
       irregular_cleared: "No longer irregular",
       corrected: "Corrected",
@@ -606,7 +612,8 @@ export const words = {
       `The rule ${rule} is in force. Either start your change later, as a new rule, or allow it to take effect at once. ` +
       "Either way, what holders have already bought still counts.",
     hasBegun:
-      "This changes a rule or a holiday that has begun, or is about to. Choose a later start, or allow it to take effect at once.",
+      "This changes today's decisions. Give a rule or a holiday a later start, or allow it to take effect at once. " +
+      "Products, classes, IDs, cards and exceptions always change at once.",
     onlyLater: (rule) => `The rule ${rule} is in force, and cannot take this change. Start it later, as a new rule.`,
     hasEnded: (line) => `This changes only what lies in the past. The rule in force begins at line ${line}.`,
     laterStart: (zone) => `Start of the new rule (${zone})`,
@@ -617,6 +624,7 @@ export const words = {
     effects: "What would change",
     unchanged: "Nothing: the cluster has this program.",
     atOnce: "Allow it to take effect at once, shard by shard",
+    accept: (loss) => `Accept this: ${loss}`,
     shadow: "Run in shadow",
     needsNewRule: "Only a rule with a new id can run in shadow.",
     propose: "Propose",

@@ -248,6 +248,8 @@ export const words = {
   resume: "다시 열기",
   willSuspend: "단말기의 판매가 몇 초 안에 거부됩니다. 전표는 받습니다.",
   willClose: "판매가 거부되고 공개 목록에서 사라집니다. 판매 기록은 남습니다.",
+  willStrand: (program) =>
+    `${program}에서 이곳이 지정 판매처인 대상자는 더 이상 구매할 수 없습니다. 먼저 다른 판매처를 지정하세요.`,
   willResume: "몇 초 안에 다시 팔 수 있습니다.",
   device: "기기",
   enrolled: "등록",
@@ -379,6 +381,11 @@ export const words = {
     cardValid: "유효",
     cardBlocked: "정지됨",
     mustBuyAt: "지정 판매처",
+    ownSiteIs: {
+      closed: "지정 판매처가 닫혔습니다.",
+      suspended: "지정 판매처가 정지되었습니다.",
+      unknown: "지정 판매처의 상태를 알 수 없습니다.",
+    },
     limits: "남은 한도",
     rule: (id) => `규칙 ${id}`,
     noLimits: "시행 중인 규칙은 이 대상자에게 배정하지 않습니다.",
@@ -515,7 +522,7 @@ export const words = {
       closing: "기말 재고",
     },
     furtherFigures: {
-      unsettled: "그중 미정산",
+      unsettled: "미정산 증감",
       unsettled_closing: "기말 미정산",
       irregular_cleared: "규정 위반 해소",
       corrected: "복구 후 정정",
@@ -600,7 +607,9 @@ export const words = {
     isInForce: (rule) =>
       `${rule} 규칙은 시행 중입니다. 바꾼 내용을 새 규칙으로 나중에 시작하거나, 곧바로 적용되는 것을 허용하세요. ` +
       "어느 쪽이든 이미 구매한 수량은 그대로 계산됩니다.",
-    hasBegun: "이미 시작했거나 곧 시작하는 규칙 또는 휴일이 바뀝니다. 시작 시각을 늦추거나, 곧바로 적용되는 것을 허용하세요.",
+    hasBegun:
+      "오늘의 판정이 바뀝니다. 규칙이나 휴일의 시작을 늦추거나, 곧바로 적용되는 것을 허용하세요. " +
+      "품목, 구분, ID, 카드, 예외는 항상 곧바로 바뀝니다.",
     onlyLater: (rule) => `${rule} 규칙은 시행 중이며 이렇게 바꿀 수 없습니다. 새 규칙으로 나중에 시작하세요.`,
     hasEnded: (line) => `지난 내용만 바뀝니다. 시행 중인 규칙은 ${line}행에서 시작합니다.`,
     laterStart: (zone) => `새 규칙의 시작 시각 (${zone})`,
@@ -611,6 +620,7 @@ export const words = {
     effects: "바뀌는 내용",
     unchanged: "없습니다. 클러스터의 프로그램과 같습니다.",
     atOnce: "샤드마다 곧바로 적용되는 것을 허용",
+    accept: (loss) => `다음을 감수함: ${loss}`,
     shadow: "모의 시행",
     needsNewRule: "새 id의 규칙만 모의 시행할 수 있습니다.",
     propose: "제안",

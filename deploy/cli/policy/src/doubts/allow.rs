@@ -14,12 +14,13 @@ use crate::{
 
 pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
     let mut doubts = uncovered(program, rule);
-    doubts.extend(largest_sale(program, rule).map(|why| Remark::new("largest_sale", why)));
+    doubts.extend(largest_sale(program, rule));
     for (index, limit) in rule.allow.iter().enumerate() {
+        let other = || mixed_units(program, limit).or_else(|| outdone(program, rule, index));
         let doubt = too_small(program, limit)
-            .or_else(|| mixed_units(program, limit))
-            .or_else(|| outdone(program, rule, index));
-        doubts.extend(doubt.map(|why| in_entry(Remark::new("amount", why), index)));
+            .map(|why| Remark::shut_out("amount", why))
+            .or_else(|| other().map(|why| Remark::new("amount", why)));
+        doubts.extend(doubt.map(|doubt| in_entry(doubt, index)));
     }
     doubts
 }
@@ -51,14 +52,15 @@ fn uncovered(program: &Program, rule: &Rule) -> Vec<Remark> {
     doubts.map(|why| Remark::new("allow", why)).collect()
 }
 
-fn largest_sale(program: &Program, rule: &Rule) -> Option<String> {
+fn largest_sale(program: &Program, rule: &Rule) -> Option<Remark> {
     let largest = rule.sale_quantity_max;
     if let Some(product) =
         (program.product_ids()).find(|id| !fits(program, *id, Amount::whole(largest)))
     {
-        return Some(format!(
+        let why = format!(
             "the smallest quantity of {product} counts more than `largest_sale: {largest}`, so it cannot be sold"
-        ));
+        );
+        return Some(Remark::shut_out("largest_sale", why));
     }
     let amounts = || rule.allow.iter().filter(|limit| !limit.counts_visits());
     let is_for_one_visit = |amount: &&Limit| {
@@ -72,9 +74,10 @@ fn largest_sale(program: &Program, rule: &Rule) -> Option<String> {
     let mut single = amounts().filter(is_for_one_visit);
     if let Some(limit) = single.find(|it| it.allowed(1) > Amount::whole(largest)) {
         let amount = with_unit(limit.allowed(1), program.amount_unit(limit));
-        return Some(format!(
+        let why = format!(
             "with `sales: 1` and `largest_sale: {largest}`, nobody can get the amount of {amount}"
-        ));
+        );
+        return Some(Remark::shut_out("largest_sale", why));
     }
     // A household can be of any size, and a basket can use up several amounts.
     let whole = |limit: &Limit| match limit.allowance {
@@ -83,10 +86,11 @@ fn largest_sale(program: &Program, rule: &Rule) -> Option<String> {
     };
     let together: u32 = amounts().map(whole).sum::<Option<u32>>()?;
     (largest / RATIONS_OF_A_TYPING_ERROR >= together).then(|| {
-        format!(
+        let why = format!(
             "`largest_sale: {largest}` is far above every amount, so a slip with one digit too many is recorded without an \
              operator's confirmation"
-        )
+        );
+        Remark::new("largest_sale", why)
     })
 }
 

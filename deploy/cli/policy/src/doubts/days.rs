@@ -17,15 +17,15 @@ pub const fn gives_last_digit(scheme: IdScheme) -> bool {
 }
 
 pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
-    let mut doubts = Vec::new();
+    let mut doubts =
+        Vec::from_iter(dates(program, rule).map(|why| Remark::shut_out("window", why)));
+    if let Some(rotation) = rule.rotation.filter(|it| it.dates.is_none()) {
+        doubts.extend(digits(program, rule, &rotation));
+    }
     let mut add = |key: &str, message: Option<String>| {
         doubts.extend(message.map(|message| Remark::new(key, message)));
     };
-    add("window", dates(program, rule));
     if let Some(rotation) = &rule.rotation {
-        if rotation.dates.is_none() {
-            add("rotation.days", digits(program, rule, rotation));
-        }
         let effect = "the rotation lets these people buy on every day";
         let doubt = match rotation.digit {
             RotationDigit::BirthYear => skipped(program, gives_birth_year, "year of birth", effect),
@@ -93,7 +93,8 @@ fn dates(program: &Program, rule: &Rule) -> Option<String> {
 }
 
 /// Digits without any day, or without a day of their own.
-fn digits(program: &Program, rule: &Rule, rotation: &Rotation) -> Option<String> {
+fn digits(program: &Program, rule: &Rule, rotation: &Rotation) -> Option<Remark> {
+    const KEY: &str = "rotation.days";
     let ending_in = |digits: &[u8]| {
         let what = match rotation.digit {
             RotationDigit::BirthYear => "year of birth",
@@ -104,12 +105,14 @@ fn digits(program: &Program, rule: &Rule, rotation: &Rotation) -> Option<String>
     let restricted = rotation.days.into_iter().filter(|day| *day != Digits::ALL);
     let restricted: Vec<_> = restricted.collect();
     if restricted.is_empty() {
-        return Some("the rotation restricts no day, so it has no effect".to_owned());
+        let why = "the rotation restricts no day, so it has no effect";
+        return Some(Remark::new(KEY, why));
     }
     let shut_out = missing(&rotation.days);
     if !shut_out.is_empty() {
         let people = ending_in(&shut_out);
-        return Some(format!("{people} have no weekday on which they may buy"));
+        let why = format!("{people} have no weekday on which they may buy");
+        return Some(Remark::shut_out(KEY, why));
     }
     if let WindowKind::FixedDates { first, last } = rule.window {
         let first = first.max(start(program, rule).date());
@@ -119,14 +122,18 @@ fn digits(program: &Program, rule: &Rule, rotation: &Rotation) -> Option<String>
         let shut_out = missing(&days);
         if !days.is_empty() && !shut_out.is_empty() {
             let people = ending_in(&shut_out);
-            return Some(format!("{people} have no day from {first} to {last}"));
+            let why = format!("{people} have no day from {first} to {last}");
+            return Some(Remark::shut_out(KEY, why));
         }
     }
     // If half of the digits or more are missing, a day is reserved for the others.
     let forgotten = missing(&restricted);
     (1..5).contains(&forgotten.len()).then(|| {
         let people = ending_in(&forgotten);
-        format!("{people} are not listed, so they may buy only on the days that are open to all")
+        let why = format!(
+            "{people} are not listed, so they may buy only on the days that are open to all"
+        );
+        Remark::new(KEY, why)
     })
 }
 

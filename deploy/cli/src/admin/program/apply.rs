@@ -6,6 +6,7 @@ use quorate_client::{AdminClient, Operator};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{json, output::Style, progress},
 };
 use quorate_policy::{
@@ -18,7 +19,7 @@ use quorate_proto::{
     program::Program,
 };
 
-use super::{approval::awaits, effect::Preview};
+use super::{Accepted, approval::awaits, effect::Preview};
 
 /// How often the status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -28,31 +29,25 @@ pub(super) struct Put<'a> {
     pub(super) program: &'a Program,
     /// The version that the change is based on; 0: any.
     pub(super) expected_version: u64,
-    pub(super) immediate: bool,
-    /// `None`: it is put whatever its effect.
-    pub(super) stop: Option<Stop>,
-}
-
-/// When a command only shows the effect.
-#[derive(Clone, Copy)]
-pub(super) enum Stop {
-    Always,
-    /// It fails with this advice if anything would change at once.
-    IfAtOnce(&'static str),
+    pub(super) accepted: Accepted,
+    pub(super) is_dry_run: bool,
 }
 
 impl<'a> Put<'a> {
     /// Is refused if the cluster no longer has the `current` version.
-    pub(super) fn replacing(current: &Program, program: &'a Program, immediate: bool) -> Self {
+    pub(super) fn replacing(current: &Program, program: &'a Program, now: bool) -> Self {
         Self {
             program,
             expected_version: current.version(),
-            immediate,
-            stop: None,
+            accepted: Accepted {
+                now,
+                ..Accepted::default()
+            },
+            is_dry_run: false,
         }
     }
 
-    /// Shows the effect and the warnings, and puts the program. `before`: the programs that the cluster has.
+    /// Shows the effect and the warnings, and puts the program unless a hazard stops that. `before`: the programs that the cluster has.
     pub(super) async fn apply(
         self,
         before: &Stored,
@@ -61,19 +56,23 @@ impl<'a> Put<'a> {
     ) -> Result<Exit, Failure> {
         let (id, operator) = (self.program.id(), context.operator()?);
         let preview = Preview::new(before.find(id), self.program, context);
-        if let Some(Stop::Always) = self.stop {
-            return preview.print(warnings, context.output);
+        let hazards = self.hazards(&preview, &warnings);
+        if self.is_dry_run {
+            preview.print(warnings, context.output)?;
+            return hazard::refuse(hazards).map(|()| Exit::Ok);
         }
-        let mut warnings = preview.announce(warnings, context.output);
-        if let Some(Stop::IfAtOnce(advice)) = self.stop.filter(|_| preview.is_at_once) {
-            let what = format!("program {id} is left as it was, because it would change at once");
-            return Err(Failure::usage(what).next(advice));
+        let (losses, doubts): (Vec<_>, _) = warnings.into_iter().partition(|it| it.loss.is_some());
+        let mut warnings = preview.announce(doubts, context.output);
+        hazard::confirm(hazards)?;
+        // The result records what was accepted.
+        for accepted in losses.into_iter().chain(preview.effect.warning()) {
+            warnings.add(accepted);
         }
         let versions = (before.find(id), self.program);
         let put = stored::put(
             versions,
             self.expected_version,
-            self.immediate,
+            self.accepted.now || preview.effect.needs_now(),
             &operator,
             context.time_limit,
         );
@@ -118,6 +117,28 @@ impl<'a> Put<'a> {
             text
         })?;
         Ok(Exit::Ok)
+    }
+
+    fn hazards(&self, preview: &Preview, warnings: &[Warning]) -> Vec<Hazard> {
+        let at_once = preview.effect.needs_now().then(|| {
+            let effect = preview.effect.warning().map_or_else(
+                || "a rule or a holiday that has begun changes at once".to_owned(),
+                |warning| warning.to_string(),
+            );
+            Hazard::new(effect, "--now", self.accepted.now).remedy(
+                "to change them later, use a rule with a later `from`, and apply other keys on the day on which they are to hold",
+            )
+        });
+        let losses = warnings.iter().filter_map(|warning| {
+            let name = warning.loss?.name();
+            let is_given = self.accepted.accept.iter().any(|given| given == name);
+            Some(Hazard::new(
+                warning.to_string(),
+                format!("--accept {name}"),
+                is_given,
+            ))
+        });
+        at_once.into_iter().chain(losses).collect()
     }
 }
 

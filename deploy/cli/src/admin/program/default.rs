@@ -4,10 +4,11 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{json, output::Style},
 };
 use quorate_policy::{Warning, stored::Stored};
-use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId};
+use quorate_proto::{admin::SetDefaultProgramRequest, ids::ProgramId, program::Program};
 use serde_json::json;
 
 use super::{approval::awaits, warnings::Warnings};
@@ -25,15 +26,29 @@ pub(super) async fn show(context: &CliContext) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-pub(super) async fn set(id: ProgramId, context: &CliContext) -> Result<Exit, Failure> {
+pub(super) async fn set(
+    id: ProgramId,
+    while_closed: bool,
+    context: &CliContext,
+) -> Result<Exit, Failure> {
     let stored = Stored::read(context).await?;
-    let rule = stored.get(id)?.rule_at(context.now_ms());
-    let closed = rule.is_none_or(|rule| rule.closed).then(|| {
-        Warning::new(format!(
+    let sells = |program: &Program| {
+        program
+            .rule_at(context.now_ms())
+            .is_some_and(|rule| !rule.closed)
+    };
+    let present = stored.default.and_then(|id| stored.find(id));
+    let stops_sales = !sells(stored.get(id)?) && present.is_some_and(sells);
+    let effect = stops_sales.then(|| {
+        format!(
             "program {id} has no open rule now, so tills that follow the default can sell nothing"
-        ))
+        )
     });
-    let warnings = Warnings::show(closed, context.output);
+    hazard::confirm(effect.iter().map(|effect| {
+        Hazard::new(effect, "--while-closed", while_closed)
+            .remedy("choose it once its first rule has begun")
+    }))?;
+    let warnings = Warnings::show(effect.map(Warning::new), context.output);
     let request = SetDefaultProgramRequest {
         program: id.to_string(),
     };

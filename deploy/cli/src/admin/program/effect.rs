@@ -6,7 +6,6 @@ use quorate_common::{
     exit::{Exit, Failure},
     ui::output::{Output, Style},
 };
-use quorate_core::system::must_be_immediate;
 use quorate_policy::{
     Effect, Warning,
     stored::{self, Stored},
@@ -26,8 +25,6 @@ pub(super) struct Preview {
     program: ProgramId,
     differences: Vec<String>,
     pub(super) effect: Effect,
-    /// It changes a decision at once, or a rule or holiday that has begun.
-    pub(super) is_at_once: bool,
 }
 
 impl Preview {
@@ -38,13 +35,10 @@ impl Preview {
             wanted = wanted.without_rules_dropped_from(current, now_ms);
             wanted = with_period_of(current, &wanted).unwrap_or(wanted);
         }
-        let effect = Effect::of(current, &wanted, now_ms);
         Self {
             program: wanted.id(),
             differences: text::differences(current, &wanted),
-            is_at_once: effect.changes_at_once()
-                || current.is_some_and(|it| must_be_immediate(it, &wanted, now_ms)),
-            effect,
+            effect: Effect::of(current, &wanted, now_ms),
         }
     }
 
@@ -63,13 +57,14 @@ impl Preview {
         if !self.differences.is_empty() {
             output.print_progress(&self.effect.table());
         }
-        self.warn(warnings, output)
+        Warnings::show(warnings, output)
     }
 
     /// Prints it as the result of a command that changes nothing.
     pub(super) fn print(&self, warnings: Vec<Warning>, output: Output) -> Result<Exit, Failure> {
         let result = self.added_to(json!({ "program": self.program.to_string() }));
-        output.print(&self.warn(warnings, output).added_to(result), |painter| {
+        let warnings = Warnings::show(warnings.into_iter().chain(self.effect.warning()), output);
+        output.print(&warnings.added_to(result), |painter| {
             if self.differences.is_empty() {
                 return format!("{}: nothing would change", self.program);
             }
@@ -91,10 +86,6 @@ impl Preview {
         result["effect"] = self.effect.to_json();
         result
     }
-
-    fn warn(&self, warnings: Vec<Warning>, output: Output) -> Warnings {
-        Warnings::show(warnings.into_iter().chain(self.effect.warning()), output)
-    }
 }
 
 /// Shows the effect of a change that is about to be approved. Returns a function that adds it to the command's JSON.
@@ -106,7 +97,12 @@ pub(super) async fn announce_pending(
     let (listed, stored) = (listed.await?, Stored::read(context).await?);
     let change = listed.changes.iter().find(|it| it.number == number);
     let preview = change.and_then(|it| Preview::of_pending(it, &stored, context));
-    let shown = preview.map(|it| (it.announce(Vec::new(), context.output), it));
+    let shown = preview.map(|it| {
+        (
+            it.announce(Vec::from_iter(it.effect.warning()), context.output),
+            it,
+        )
+    });
     Ok(move |result| match shown {
         Some((warnings, preview)) => warnings.added_to(preview.added_to(result)),
         None => result,

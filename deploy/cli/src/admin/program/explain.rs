@@ -48,7 +48,7 @@ pub(super) fn of_stored(
     run(
         &args.sale,
         program,
-        quorate_policy::warnings(program),
+        quorate_policy::warnings(program, Some(program)),
         output,
     )
 }

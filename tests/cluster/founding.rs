@@ -207,7 +207,7 @@ async fn the_authority_and_keys_are_replaced(site: &Site) -> Result<()> {
     let old_key = public_key()?;
     site.run(0, "pki authority add")?;
     site.run(2, "pki authority add")?;
-    site.run(2, "pki authority retire")?;
+    site.run(2, "pki authority retire --yes")?;
     site.run(0, "pki key add sealing-keys")?;
     site.run(0, "pki key add pepper")?;
     site.deploy()?;
@@ -218,9 +218,11 @@ async fn the_authority_and_keys_are_replaced(site: &Site) -> Result<()> {
     site.run(0, "pki renew --new-key")?;
     site.run(0, "pki key promote sealing-keys")?;
     site.deploy()?;
-    site.run(0, "pki authority retire")?;
-    site.run(0, "pki key retire sealing-keys")?;
-    site.run(2, "pki key retire sealing-keys")?;
+    for command in ["pki authority retire", "pki key retire sealing-keys"] {
+        site.until(2, command, "add --yes").await?;
+        site.run(0, &format!("{command} --yes"))?;
+    }
+    site.run(2, "pki key retire sealing-keys --yes")?;
     site.deploy()?;
     ensure!(public_key()? != old_key);
     // The operator and the terminal trust only the new authority.
@@ -272,7 +274,7 @@ impl Site {
 
     fn write_inventory(&self, cluster_id: &str) -> Result<()> {
         let mut text = format!(
-            "cluster_id = '{cluster_id}'\npopulation = 1000\nshards = 1\nprogram = 'mask'\ndata_dir = 'data'\n\
+            "cluster_id = '{cluster_id}'\npopulation = 1000\nshards = 1\nprogram = 'mask'\ndata_dir = 'data'\narchive = 'none'\n\
              first_site = {{ code = '11000001', name = 'First', address = 'Here', type = '01' }}\n"
         );
         let (gateway, gateway_metrics) = (self.port_base, self.port_base + 50);

@@ -86,8 +86,10 @@ fn a_block_stops_the_cards_that_each_restore_has_lost() {
 
         for shards in [1, 2] {
             let mut successor = cluster.successor(shards).await?;
-            archive.restore(&successor, None, 0)?;
+            let refused = archive.restore(&successor, None, 2)?.to_string();
+            ensure!(refused.contains("add --accept-missing-keys"), "{refused}");
             give_card_keys(&mut successor).await?;
+            archive.restore(&successor, None, 0)?;
             let desk = Desk(successor.cli());
             desk.replace(PLATES[0], PLATES[0], &mut printed[0])?;
 

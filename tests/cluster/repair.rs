@@ -223,7 +223,9 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
         }
         cluster.node(2).start(&[])?;
         let is_noticed = async |_: &GetStatusResponse| {
-            let plan = cli.run(0, &repair(&["--dry-run"])).unwrap_or_default();
+            let plan = cli
+                .run(0, &repair(&["--dry-run", "--without-archive"]))
+                .unwrap_or_default();
             let shards = plan["shards"].as_array().cloned().unwrap_or_default();
             shards.iter().map(|it| &it["shard"]).eq(&lost) && shards[1]["source_node"] == 2
         };
@@ -231,6 +233,9 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
             .await_status("only node 2 has shard 1", is_noticed)
             .await?;
 
+        let refused = cli.error(2, &repair(&["--yes"]))?;
+        ensure!(refused.contains("add --without-archive"), "{refused}");
+        ensure!(cli.output(&repair(&["--dry-run"]))?.status.code() == Some(2));
         let from_archive = archiver.archive.arguments(&repair(&["--yes", "--from"]));
         let repaired = cli.run(0, &from_archive)?;
         ensure!(

@@ -82,12 +82,18 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     }
     let recover = format!("recover --dir kept --to {instant} --ssh ./login");
     site.until(2, &recover, "--yes").await?;
+    // The context has one address, which could be that of a load balancer.
+    site.until(2, &format!("{recover} --yes"), "add --gateways-stopped")
+        .await?;
     ensure!(!site.path("kept-r1").exists());
     // After a break-in, the key is replaced before the recovery.
     site.run(0, "pki key add backup-key --dir kept")?;
     site.run(0, "pki key promote backup-key --dir kept")?;
     // Nothing starts the processes, so the first attempt is interrupted.
-    site.run(5, &format!("{recover} --yes --wait 1s --timeout 1s"))?;
+    site.run(
+        5,
+        &format!("{recover} --yes --gateways-stopped --wait 1s --timeout 1s"),
+    )?;
     a_gateway_that_returns_stops_the_recovery(&mut site, &recover).await?;
     site.start_some(&[&PROCESSES[..], &ARCHIVER].concat())?;
     let recovered = site.run(0, &format!("{recover} --yes --timeout 60s"))?;
@@ -156,7 +162,7 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
 
     // The first directory also learns what the successor has withdrawn.
     site.run(0, "pki revoke desk --dir kept-r1")?;
-    site.run(0, "pki key retire card-keys --dir kept-r1")?;
+    site.run(0, "pki key retire card-keys --yes --dir kept-r1")?;
     site.deploy_from("kept-r1")?;
     let again = format!("recover --dry-run --to {instant} --into again --dir");
     site.until(
@@ -264,6 +270,7 @@ impl Site {
         self.write_inventory("first")?;
         let metrics = self.port_base + 151;
         let inventory = fs::read_to_string(self.path("inventory.toml"))?
+            .replace("archive = 'none'\n", "")
             .replace("'mask'", "'fuel.yaml'\npurpose = 'trial'")
             .replacen(
                 "roles = ['node']\nports = {",

@@ -50,7 +50,7 @@ fn an_authority_is_replaced_by_either_copy(site: &Site) -> Result<()> {
     site.copy_directory("both")?;
     site.copy_directory("finished")?;
     site.run(0, "pki renew --dir finished")?;
-    site.run(0, "pki authority retire --dir finished")?;
+    site.run(0, "pki authority retire --yes --dir finished")?;
     site.run(0, "pki catch-up finished/machines/a --dir both")?;
     ensure!(
         fs::read_to_string(site.path("both/machines/a/ca.pem"))?
@@ -153,7 +153,7 @@ async fn cards_work_until_their_key_is_retired(site: &Site) -> Result<()> {
     site.run(0, "pki catch-up a --dir midway")?;
     ensure!(site.run(0, "pki rotate --dir midway")?["rotations"] == json!([]));
     for _ in stolen.lines() {
-        site.run(0, "pki key restore card-keys")?;
+        site.run(0, "pki key restore card-keys --yes")?;
     }
     site.run(0, "deploy --ssh ./login")?;
     site.until(0, &old, "").await

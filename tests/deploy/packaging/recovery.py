@@ -369,7 +369,7 @@ def recover(service: Service, tills: Tills, cards: dict[str, str]) -> float:
     """Returns up to when the new cluster has everything, Unix seconds."""
     service.replace_servers()
     began = time.monotonic()
-    printed = service.recover("--yes")
+    printed = service.recover("--yes --gateways-stopped")
     took, began = since(began), time.monotonic()
     print(printed)
     assert "RECOVERED: cluster national-r1 sells" in printed

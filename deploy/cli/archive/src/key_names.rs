@@ -104,20 +104,7 @@ pub fn trust_of(names: &KeyNames) -> Option<Trust> {
 /// One sentence for each file that lacks keys or authorities which the archived cluster had. Which peppers are needed depends on the instant,
 /// so they are left to the restore.
 pub fn missing(archived: &KeyNames, present: &KeyNames) -> Vec<String> {
-    let sentence = |(file, names): (&String, &Vec<String>)| {
-        let effect = match &**file {
-            "card-keys" => "cards that were issued with it are refused",
-            "voucher-keys" => "vouchers that were issued with it are invalid",
-            "sealing-keys" => "slips that terminals have sealed with it cannot be read",
-            "token-keys" => "open enrolment codes that were issued with it are invalid",
-            _ => return None,
-        };
-        let present = present.files.get(file).map_or(&[][..], Vec::as_slice);
-        let lacking = names.iter().filter(|name| !present.contains(name));
-        let lacking: Vec<_> = lacking.map(String::as_str).collect();
-        (!lacking.is_empty()).then(|| format!("{file} lacks {}: {effect}", lacking.join(", ")))
-    };
-    let mut sentences: Vec<_> = archived.files.iter().filter_map(sentence).collect();
+    let mut sentences = missing_keys(archived, present);
     if let Some((archived, present)) = trust_of(archived).zip(trust_of(present)) {
         let authorities = archived.authorities().iter();
         let lacking = authorities.filter(|it| !present.authorities().contains(it));
@@ -131,29 +118,78 @@ pub fn missing(archived: &KeyNames, present: &KeyNames) -> Vec<String> {
     sentences
 }
 
-/// Warnings about the keys of the cluster of the context, which is to be filled from the backups of `cluster_id`.
+fn missing_keys(archived: &KeyNames, present: &KeyNames) -> Vec<String> {
+    let sentence = |(file, names): (&String, &Vec<String>)| {
+        let effect = match &**file {
+            "card-keys" => "cards that were issued with it are refused",
+            "voucher-keys" => "vouchers that were issued with it are invalid",
+            "sealing-keys" => "slips that terminals have sealed with it cannot be read",
+            "token-keys" => "open enrolment codes that were issued with it are invalid",
+            _ => return None,
+        };
+        let present = present.files.get(file).map_or(&[][..], Vec::as_slice);
+        let lacking = names.iter().filter(|name| !present.contains(name));
+        let lacking: Vec<_> = lacking.map(String::as_str).collect();
+        (!lacking.is_empty()).then(|| format!("{file} lacks {}: {effect}", lacking.join(", ")))
+    };
+    archived.files.iter().filter_map(sentence).collect()
+}
+
+/// How the keys of a new cluster differ from those of the archived one.
+#[derive(Default)]
+pub(crate) struct Differences {
+    /// All of them, each a sentence. Another authority is among them, although it loses nothing: everybody gets new files.
+    pub(crate) warnings: Vec<String>,
+    /// A sentence for each file that lacks keys.
+    pub(crate) missing_keys: Vec<String>,
+    /// The new cluster trusts an authority of the old one, and lacks revocations of operators.
+    pub(crate) accepts_revoked: bool,
+}
+
+/// Compares the keys of the cluster of the context, which is to be filled from the backups of `cluster_id`. Fails with why it cannot.
 pub(crate) async fn compare(
     archive: &Archive,
     cluster_id: &str,
     context: &CliContext,
-) -> Vec<String> {
-    let unknown = |why: String| vec![format!("the keys were not compared: {why}")];
-    let archived = match last_in_line(archive, cluster_id).await {
-        Ok(Some(archived)) => archived,
-        // Earlier releases have noted none.
-        Ok(None) => return Vec::new(),
-        Err(error) => return unknown(error.to_string()),
+) -> Result<Differences, String> {
+    let archived = last_in_line(archive, cluster_id).await;
+    // Earlier releases have noted none.
+    let Some(archived) = archived.map_err(|error| error.to_string())? else {
+        return Ok(Differences::default());
     };
-    let present = match of_cluster(cluster_id, context).await {
-        Ok(present) => present,
-        Err(failure) => return unknown(failure.what),
+    let present = of_cluster(cluster_id, context).await;
+    let present = present.map_err(|failure| failure.what)?;
+    let mut differences = Differences {
+        warnings: missing(&archived, &present),
+        missing_keys: missing_keys(&archived, &present),
+        accepts_revoked: false,
     };
-    let mut warnings = missing(&archived, &present);
     if let Some((mut trust, archived)) = trust_of(&present).zip(trust_of(&archived))
         && trust.add_lists_of(&archived).unwrap_or(false)
     {
         let why = "the old cluster had revoked operators whom this one's ca.pem accepts: revoke them again with `quorate pki revoke`";
-        warnings.push(why.to_owned());
+        differences.warnings.push(why.to_owned());
+        let mut authorities = archived.authorities().iter();
+        differences.accepts_revoked = authorities.any(|it| trust.authorities().contains(it));
     }
-    warnings
+    Ok(differences)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_key_that_the_old_cluster_had_is_missing() {
+        let with = |names: &[&str]| {
+            let names = names.iter().map(ToString::to_string).collect();
+            KeyNames {
+                files: [("card-keys".to_owned(), names)].into(),
+                ..KeyNames::default()
+            }
+        };
+        assert_eq!(missing_keys(&with(&["a"]), &with(&["b", "a"])), [""; 0]);
+        let lacking = missing_keys(&with(&["a", "b"]), &with(&["a"]));
+        assert!(lacking[0].starts_with("card-keys lacks b:"), "{lacking:?}");
+    }
 }

@@ -15,6 +15,7 @@ use quorate_client::{AdminClient, AdminError, Operator, Restore};
 use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{output::Output, progress, time},
 };
 use quorate_core::{
@@ -80,6 +81,14 @@ pub struct RestoreArgs {
     /// Take the newest backup that has nothing from after this time, as 2020-03-09T10:00+09:00, without a log
     #[arg(long, value_name = "TIME", value_parser = time::parse_instant, conflicts_with = "backup")]
     at: Option<Timestamp>,
+
+    /// Go on although the new cluster lacks keys that the old one had, and give up the cards, vouchers or slips that need them
+    #[arg(long, conflicts_with = "dry_run")]
+    accept_missing_keys: bool,
+
+    /// Go on although the new cluster may trust devices, cards or operators that the old one had revoked or blocked
+    #[arg(long)]
+    accept_lost_revocations: bool,
 }
 
 /// Restores a backup into the empty cluster of the context, and prints the result.
@@ -101,6 +110,10 @@ pub async fn run(
         let recovery = choose(&archive, &target).await?;
         place::verify(&archive, recovery.base(), output).await?;
         report::print_dry_run(&recovery, output)?;
+        hazard::refuse(report::lost_revocations(
+            &recovery,
+            args.accept_lost_revocations,
+        ))?;
         return Ok(Exit::Ok);
     }
     let path = args.config.as_deref().or(common.typed_context());
@@ -119,11 +132,29 @@ pub async fn run(
     check_cluster(&status, recovery.base())?;
     report::print_choice(&recovery, output);
     let old_id = &recovery.base().manifest.cluster_id;
-    let warnings = key_names::compare(&archive, old_id, &context).await;
-    warnings.iter().for_each(|it| tracing::warn!("{it}"));
+    let differences = key_names::compare(&archive, old_id, &context).await;
+    let differences = differences.unwrap_or_else(|why| key_names::Differences {
+        warnings: vec![format!("the keys were not compared: {why}")],
+        ..Default::default()
+    });
+    let missing_keys = differences.missing_keys.iter().map(|effect| {
+        Hazard::new(effect, "--accept-missing-keys", args.accept_missing_keys)
+            .remedy("give the new cluster the old one's files of keys")
+    });
+    let revoked = differences.accepts_revoked.then(|| {
+        let effect = "the new cluster accepts operators whom the old one had revoked";
+        Hazard::new(
+            effect,
+            "--accept-lost-revocations",
+            args.accept_lost_revocations,
+        )
+        .remedy("revoke them again with `quorate pki revoke`")
+    });
+    let unread = report::lost_revocations(&recovery, args.accept_lost_revocations);
+    hazard::confirm(missing_keys.chain(revoked).chain(unread))?;
     place::verify(&archive, recovery.base(), output).await?;
     let mut restored = send(&archive, &recovery, status.cluster_id, &context).await?;
-    restored.warnings.extend(warnings);
+    restored.warnings.extend(differences.warnings);
     output.print(&restored.json(), |painter| restored.text(painter))?;
     Ok(restored.exit())
 }

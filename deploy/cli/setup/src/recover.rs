@@ -21,6 +21,7 @@ use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     files,
+    hazard::{self, Hazard},
     ui::{
         output::{Output, Style},
         time::{self, Span},
@@ -109,9 +110,14 @@ struct MachineArgs {
     #[arg(long, value_name = "MACHINE", conflicts_with_all = ["inventory", "rehearse"])]
     without: Vec<String>,
 
-    /// Confirm that all gateways of the old cluster are stopped, where a load balancer could hide one
+    /// Confirm that all gateways of the old cluster are stopped for good. A script needs this if an old node answers, or if a load
+    /// balancer could hide a gateway
     #[arg(long, conflicts_with = "rehearse")]
     gateways_stopped: bool,
+
+    /// Go on although later files of the archive cannot be read, so that revoked devices and blocked cards may work again
+    #[arg(long, conflicts_with = "rehearse")]
+    accept_lost_revocations: bool,
 
     /// Install nothing: wait for machines that you install and start yourself, from the new directory's bundles
     #[arg(long, conflicts_with = "rehearse")]
@@ -206,6 +212,7 @@ impl Recoverer<'_> {
         if self.args.dry_run {
             self.output
                 .print(&plan.json(&source), |_| plan.text(&source))?;
+            hazard::refuse(self.lost_revocations(&source))?;
             return Ok(None);
         }
         self.output.print_progress(&plan.text(&source));
@@ -247,6 +254,7 @@ impl Recoverer<'_> {
         if self.args.dry_run {
             let described = restore::report::described(&source.recovery);
             self.output.print(&described, |_| plan)?;
+            hazard::refuse(self.lost_revocations(&source))?;
             return Ok(None);
         }
         self.output.print_progress(&plan);
@@ -260,12 +268,22 @@ impl Recoverer<'_> {
     /// What must hold before the plan is carried out: the operator agrees, the old cluster is stopped, and the backup is whole.
     async fn check(&self, source: &Source, finding: &Finding) -> Result<(), Failure> {
         self.require_yes()?;
-        finding.require_stopped()?;
+        hazard::confirm(
+            finding
+                .hazard()?
+                .into_iter()
+                .chain(self.lost_revocations(source)),
+        )?;
         let (verified, stopped) = tokio::join!(
             source.verify(self.output),
             source.check_unchanged(&self.env)
         );
         stopped.and(verified)
+    }
+
+    fn lost_revocations(&self, source: &Source) -> Option<Hazard> {
+        let is_accepted = self.args.machines.accept_lost_revocations;
+        restore::report::lost_revocations(&source.recovery, is_accepted)
     }
 
     async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {

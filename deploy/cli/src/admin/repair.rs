@@ -15,6 +15,7 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{
         output::{Style, table},
         time,
@@ -23,8 +24,8 @@ use quorate_common::{
 use quorate_core::distrust::Reapplied;
 use quorate_proto::{
     admin::{
-        GetStatusRequest, LostShard, PlanRepairRequest, PlanRepairResponse, RepairShardsRequest,
-        lost_shard::Source,
+        GetStatusRequest, GetStatusResponse, LostShard, PlanRepairRequest, PlanRepairResponse,
+        ProblemKind, RepairShardsRequest, lost_shard::Source,
     },
     ids::Epoch,
 };
@@ -34,7 +35,6 @@ use self::refill::ArchivedShards;
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
 try that first. If the lost nodes return after a repair, `quorate admin shard mend` records their later sales, and nothing else.
-With --from, a shard is taken from the archive if that is newer than its last replica.
 If only one node runs and it has been restarted, start a second one, if necessary with an empty disk: the repair waits for it.";
 
 #[derive(Args, Debug)]
@@ -43,7 +43,8 @@ pub(crate) struct RepairArgs {
     #[arg(long, value_name = "N")]
     shard: Vec<u32>,
 
-    /// The archive, for shards that have no replica left, or only an older one: a directory, or s3://BUCKET/PREFIX
+    /// The archive, for shards that have no replica left, or only an older one: a directory, or s3://BUCKET/PREFIX. Required if the
+    /// cluster has one
     #[arg(long, value_name = "PLACE", requires = "key")]
     from: Option<PathBuf>,
 
@@ -55,6 +56,14 @@ pub(crate) struct RepairArgs {
     /// its end]
     #[arg(long, value_name = "TIME", value_parser = time::parse_instant, requires = "from")]
     to: Option<Timestamp>,
+
+    /// Do not read the cluster's archive, and give up the sales and revocations that only the archive has
+    #[arg(long, conflicts_with = "from")]
+    without_archive: bool,
+
+    /// Go on although a shard will lack revocations and blocks from a part of the archive that cannot be replayed
+    #[arg(long, requires = "from")]
+    accept_lost_revocations: bool,
 
     /// Change nothing, and print the plan
     #[arg(long)]
@@ -71,9 +80,10 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
     let (output, is_archived) = (context.output, |it: &LostShard| {
         it.source() == Source::Archive
     });
-    let mut archived = None;
-    if args.from.is_none() && !plan.shards.is_empty() {
-        warn_of_archive(context).await;
+    let (mut archived, mut hazards) = (None, Vec::new());
+    if args.from.is_none() && !args.without_archive && !plan.shards.is_empty() {
+        let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
+        hazards.extend(unread_archive(&status.await?));
     }
     if let Some((place, key)) = args.from.zip(args.key)
         && !plan.shards.is_empty()
@@ -85,7 +95,14 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
             .iter_mut()
             .filter(|it| it.source() != Source::View)
         {
-            shards.offer(lost).await?;
+            let is_given = args.accept_lost_revocations;
+            hazards.extend(shards.offer(lost).await?.map(|later| {
+                let effect = format!(
+                    "the replica of shard {} may lack {later} from a part of the archive that cannot be replayed",
+                    lost.shard
+                );
+                Hazard::new(effect, "--accept-lost-revocations", is_given).remedy("repeat them after the repair")
+            }));
         }
         archived = Some(shards);
     }
@@ -96,7 +113,7 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
     }
     if args.dry_run || plan.shards.is_empty() {
         output.print_message(&plan, |_| render_plan(&plan, context))?;
-        return Ok(Exit::Ok);
+        return hazard::refuse(hazards).map(|()| Exit::Ok);
     }
     output.print_progress(&render_plan(&plan, context));
     if let Some(lost) = plan
@@ -115,21 +132,30 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
         let next = "if these replicas are lost for good, run the command again with --yes";
         return Err(Failure::usage("nothing was changed").next(next));
     }
+    hazard::confirm(hazards)?;
     repair(plan.shards, archived, context)
         .await
         .map_err(interrupted)
 }
 
-/// Without its archive, a repair may lose sales and revocations that the archive has.
-async fn warn_of_archive(context: &CliContext) {
-    let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
-    let archives = status.await.map(|it| it.archives).unwrap_or_default();
-    for report in archives.iter().filter_map(|it| it.report.as_ref()) {
-        tracing::warn!(
-            "the archive in {} may have sales and revocations that the last replicas lack: name it with --from and --key",
-            report.place
-        );
-    }
+/// The hazard of a repair that does not read the archive; `None`: the cluster has none.
+fn unread_archive(status: &GetStatusResponse) -> Option<Hazard> {
+    let reports = status.archives.iter().filter_map(|it| it.report.as_ref());
+    let places: Vec<&str> = reports.map(|report| &*report.place).collect();
+    // Reports are kept only in memory, so after an outage of all machines the archive has no known place.
+    let is_expected = (status.problems.iter()).any(|it| it.kind() == ProblemKind::ArchiverSilent);
+    let archive = match places.as_slice() {
+        [] if !is_expected && status.archives.is_empty() => return None,
+        [] => "the cluster's archive".to_owned(),
+        places => format!("the archive in {}", places.join(" or ")),
+    };
+    let effect = format!(
+        "{archive} may have sales and revocations that the last replicas lack, and the repair would lose them"
+    );
+    Some(
+        Hazard::new(effect, "--without-archive", false)
+            .remedy("name the archive with --from and --key"),
+    )
 }
 
 async fn repair(
@@ -205,4 +231,24 @@ fn render_shards(shards: &[LostShard], context: &CliContext) -> String {
     });
     let head = ["shard", "from", "last entry", "of", "given up on nodes"];
     table(head, &[0, 2], rows)
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_proto::admin::Problem;
+
+    use super::*;
+
+    #[test]
+    fn an_archive_stops_the_repair_even_if_no_gateway_remembers_its_reports() {
+        let with_problem = |kind: ProblemKind| GetStatusResponse {
+            problems: vec![Problem {
+                kind: kind.into(),
+                ..Problem::default()
+            }],
+            ..GetStatusResponse::default()
+        };
+        assert!(unread_archive(&with_problem(ProblemKind::ArchiverSilent)).is_some());
+        assert!(unread_archive(&with_problem(ProblemKind::RecordsSetAside)).is_none());
+    }
 }

@@ -82,6 +82,10 @@ pub async fn cluster_status(
     // An operator has said that the archiver is gone for good.
     let is_expected = map.view().expects_archive();
     status.archives.retain(|it| is_expected || !it.silent);
+    // A repair must learn of the archive, and a gateway that is cut off lists no problem of it.
+    if is_expected && status.gateway_cut_off && status.archives.is_empty() {
+        status.archives.push_mut(Default::default()).silent = true;
+    }
     status
 }
 

@@ -25,9 +25,10 @@ def lose_the_majority(sales: Sales) -> None:
     assert answers("--gateway", "quorate-gateway-internal:7400")
 
     recover = ["quorate", "recover", "--yes", "--no-deploy", "--wait", "5s"]
-    # It asks only at a terminal, which `script` provides.
-    refusal = run("script", "--quiet", "--return", "--command", " ".join(recover), "/dev/null", input="no\n", code=2)
-    assert "--gateways-stopped" in refusal and "[y/N]" in refusal, refusal
+    assert "add --gateways-stopped" in run(*recover, code=2)
+    # At a terminal, which `script` provides, it asks, and a habitual answer is not enough.
+    refusal = run("script", "--quiet", "--return", "--command", " ".join(recover), "/dev/null", input="y\n", code=2)
+    assert "type `gateways-stopped`" in refusal, refusal
     with desk.in_another_terminal("forward"):
         wait_until("a gateway answers at the forwarded port", lambda: answers("--gateway", "127.0.0.1:7400"))
         refusal = run(*recover, "--gateways-stopped", "--gateway", "127.0.0.1:7400", code=2)

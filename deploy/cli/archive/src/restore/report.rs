@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use quorate_backup_format::{Later, LostAction, Recovery};
 use quorate_common::{
     exit::{Exit, Failure},
+    hazard::Hazard,
     ui::output::{Output, Painter, Style, counted, counted_as, facts, table, thousands},
 };
 use quorate_core::distrust::Reapplied;
@@ -42,6 +43,20 @@ pub(super) fn print_dry_run(recovery: &Recovery, output: Output) -> Result<(), F
         let headline = painter.paint(Style::Good, "CAN BE RESTORED: nothing was sent");
         format!("{headline}\n{}", plan(recovery))
     })
+}
+
+/// The hazard of a restore that cannot read all later files; `None`: it can.
+pub fn lost_revocations(recovery: &Recovery, is_accepted: bool) -> Option<Hazard> {
+    let hazard = Hazard::new(
+        unread_files(recovery)?,
+        "--accept-lost-revocations",
+        is_accepted,
+    );
+    Some(
+        hazard.remedy(
+            "use a whole copy of the archive, or repeat the revocations and blocks afterwards",
+        ),
+    )
 }
 
 /// What would be restored, and what would be lost.
@@ -240,13 +255,18 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
             "another cluster with the same id has written here too, whose last base is {name}; see `quorate admin archive list`"
         ));
     }
-    if let faults @ [_, ..] = recovery.later().faults() {
-        warnings.push(format!(
+    warnings.extend(unread_files(recovery));
+    warnings
+}
+
+fn unread_files(recovery: &Recovery) -> Option<String> {
+    let faults = recovery.later().faults();
+    (!faults.is_empty()).then(|| {
+        format!(
             "later revocations and blocks may be missing, because later files cannot be read: {}",
             first_few(faults)
-        ));
-    }
-    warnings
+        )
+    })
 }
 
 /// In UTC, as `--to` takes it.

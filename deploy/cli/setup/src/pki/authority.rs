@@ -24,7 +24,7 @@ use crate::cluster_dir::{
     history,
 };
 
-const RETIREMENT_EFFECT: &str = "once this is deployed, the certificates of the old authority are refused, also those that are kept elsewhere; this cannot be undone";
+const RETIREMENT_EFFECT: &str = "once this is deployed, the certificates of the old authority are refused, also those that are kept elsewhere, and that cannot be undone";
 
 #[derive(Debug, Subcommand)]
 pub(super) enum AuthorityCommand {
@@ -36,7 +36,7 @@ pub(super) enum AuthorityCommand {
     },
     /// Trust only the newest authority, and delete the key of the old one
     Retire {
-        /// Do not ask at a terminal
+        /// Give up all certificates of the old authority, also those that are kept elsewhere
         #[arg(long)]
         yes: bool,
     },
@@ -63,7 +63,8 @@ pub(super) fn run(
         }
         AuthorityCommand::Retire { yes } => {
             if dir.trust()?.authorities().len() > 1 {
-                hazard::confirm([Hazard::new(RETIREMENT_EFFECT, "--yes", *yes)])?;
+                let hazard = Hazard::new(RETIREMENT_EFFECT, "--yes", *yes);
+                hazard::confirm([hazard.remedy("renew them first")])?;
             }
             retire(dir, env)?;
             ("only the newest authority is trusted", deploy)

@@ -43,7 +43,7 @@ pub(super) enum KeyCommand {
         /// The file of keys; for the pepper, use `quorate admin pepper replace`
         #[arg(value_enum)]
         secret: Secret,
-        /// Do not ask at a terminal
+        /// Go back to an older key, if the newest is the first already
         #[arg(long)]
         yes: bool,
     },
@@ -54,7 +54,7 @@ pub(super) enum KeyCommand {
         secret: Secret,
         #[command(flatten)]
         backups: backup_key::RetireArgs,
-        /// Do not ask at a terminal
+        /// Give up the cards, vouchers, slips or codes that still need the key; not needed for backup-key and pepper
         #[arg(long)]
         yes: bool,
     },
@@ -63,7 +63,7 @@ pub(super) enum KeyCommand {
         /// The file of keys
         #[arg(value_enum)]
         secret: Secret,
-        /// Do not ask at a terminal
+        /// Trust the key again, although it may have been retired because it was stolen
         #[arg(long)]
         yes: bool,
     },
@@ -179,7 +179,8 @@ async fn retire(
         _ => {
             let loss = secret.effect_of_loss();
             let effect = format!("once the key {name} is retired and that is deployed, {loss}");
-            hazard::confirm([Hazard::new(effect, "--yes", yes)])?;
+            let hazard = Hazard::new(effect, "--yes", yes);
+            hazard::confirm([hazard.remedy("wait until nothing needs the key")])?;
         }
     }
     file.change(Verb::Retire, &key, env)?;

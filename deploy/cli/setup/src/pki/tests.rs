@@ -31,6 +31,7 @@ cluster_id = "c0"
 population = 1000
 program = "mask"
 certificate_days = 900
+archive = "none"
 first_site = { code = "11000001", name = "Shop", address = "1 Example Road", type = "01" }
 operators = [{ names = ["day", "night"], roles = ["support"] }]
 machine = [
@@ -286,8 +287,13 @@ async fn trust_only_moves_forward_whichever_copy_is_used() {
                         .await,
                 ),
                 7..=10 => {
-                    let verb =
-                        ["add", "add", "promote --yes", "retire --yes", "restore"][draw(3, 5)];
+                    let verb = [
+                        "add",
+                        "add",
+                        "promote --yes",
+                        "retire --yes",
+                        "restore --yes",
+                    ][draw(3, 5)];
                     world
                         .change(at, step, &format!("key {verb} card-keys"))
                         .await;

@@ -4,11 +4,7 @@
 //! that are not ready, and those sell again as soon as their nodes return.
 
 use futures_util::future::join_all;
-use quorate_common::{
-    context_file,
-    exit::Failure,
-    hazard::{self, Hazard},
-};
+use quorate_common::{context_file, exit::Failure, hazard::Hazard};
 use quorate_link::{Env, HttpProxy, TlsClient, client::Answerer};
 
 use super::{PROBE_TIME, Recoverer};
@@ -69,14 +65,20 @@ impl Finding {
         }
     }
 
-    /// Refuses if the cluster runs, and asks if it may.
-    pub(super) fn require_stopped(&self) -> Result<(), Failure> {
+    /// Fails if the cluster runs, which no option accepts. With `--gateways-stopped`, nothing is found that only may run.
+    pub(super) fn hazard(&self) -> Result<Option<Hazard>, Failure> {
         match self {
             Self::Runs(sign) => Err(still_runs(sign)),
-            _ => hazard::confirm(
-                self.note()
-                    .map(|note| Hazard::new(note, "--gateways-stopped", false)),
-            ),
+            Self::MayRun(sign) => {
+                let effect = format!(
+                    "{sign}. If an old gateway still runs or returns, people can buy in two clusters"
+                );
+                let hazard = Hazard::new(effect, "--gateways-stopped", false);
+                Ok(Some(hazard.remedy(
+                    "make sure that all old gateways are stopped for good",
+                )))
+            }
+            Self::Silent => Ok(None),
         }
     }
 }

@@ -51,8 +51,9 @@ impl ArchivedShards {
         Ok(Self { archive, recovery })
     }
 
-    /// Reads all that the archive has of a shard, and makes it the source unless a replica has as much.
-    pub(super) async fn offer(&self, lost: &mut LostShard) -> Result<(), Failure> {
+    /// Reads all that the archive has of a shard, and makes it the source unless a replica has as much. Returns the later
+    /// revocations and blocks that such a replica may lack.
+    pub(super) async fn offer(&self, lost: &mut LostShard) -> Result<Option<String>, Failure> {
         let mut offered = LostShard {
             source: Source::Archive.into(),
             source_node: 0,
@@ -68,13 +69,9 @@ impl ArchivedShards {
         }
         if lost.source() == Source::Archive || is_newer {
             *lost = offered;
-        } else if let Some(later) = report::applied_again(&replayed.reapplied(archived.shard)) {
-            tracing::warn!(
-                "the replica of shard {} may lack {later} from a part of the archive that cannot be replayed: repeat them afterwards",
-                lost.shard
-            );
+            return Ok(None);
         }
-        Ok(())
+        Ok(report::applied_again(&replayed.reapplied(archived.shard)))
     }
 
     /// Sends the rows of a shard that was repaired with this epoch, and opens it. Returns the later revocations and blocks that it has

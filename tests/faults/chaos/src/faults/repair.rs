@@ -15,7 +15,8 @@ use serde_json::Value;
 use super::{InjectedFault, damage, outage, process};
 use crate::{links::Endpoint, testbed::Testbed};
 
-const REPAIR: [&str; 3] = ["admin", "shard", "repair"];
+/// The remaining replicas have every acknowledged sale, so an archive has nothing to add.
+const REPAIR: [&str; 4] = ["admin", "shard", "repair", "--without-archive"];
 /// Reads every record of the cluster.
 const VERIFY_TIME_MAX: Duration = Duration::from_secs(120);
 /// The share of repairs after which one of the nodes returns with an empty disk.

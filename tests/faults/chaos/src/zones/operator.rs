@@ -94,7 +94,7 @@ pub(super) async fn follow_advice(
     let mut repairs = Vec::new();
     for status in statuses {
         if advises_repair(&status.text) || status.through.0.len() > 1 {
-            let repair = ["admin", "shard", "repair", "--yes"];
+            let repair = ["admin", "shard", "repair", "--yes", "--without-archive"];
             repairs.push(run(cluster, status.through.clone(), &repair).await?);
         }
     }

@@ -11,3 +11,6 @@ node:
 
 publicGateway:
   enabled: true
+
+archiver:
+  enabled: true

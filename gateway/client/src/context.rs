@@ -13,7 +13,9 @@ use quorate_link::{Env, HttpProxy, SealingKey, TlsMaterial};
 use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
 use thiserror::Error;
 
-pub use file::{ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry};
+pub use file::{
+    ArchiveName, ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry,
+};
 
 use crate::{
     builder::TerminalBuilder,
@@ -85,6 +87,7 @@ impl Context {
             time_zone,
             id_scheme,
             purpose,
+            archive,
             clock,
             terminal,
             operator,
@@ -97,6 +100,7 @@ impl Context {
             time_zone,
             id_scheme,
             purpose,
+            archive,
             clock,
             terminal,
             operator,

@@ -58,6 +58,7 @@ def check_values():
 
 def check_monitoring(scratch):
     options = ["--set", "monitoring.podMonitor=true,monitoring.prometheusRule=true,monitoring.labels.team=a"]
+    options += ["--set", "archiver.enabled=false"]
     manifests = render(*options, "--show-only", "templates/monitoring.yaml")
     assert sorted(re.findall(r"targetLabel: job, replacement: ([\w-]+)", manifests)) == ["quorate-gateway", "quorate-node"]
     archiving = render(*options, "--set", "archiver.enabled=true")
@@ -139,9 +140,8 @@ def check_inventory(quorate: Path, scratch: Path) -> None:
     sample = ROOT / "deploy/helm/inventory.toml"
     advice = attempt(quorate, "init", sample, "--dir", scratch / "sample")
     assert advice.returncode == 0 and not re.search("SSH|quorate deploy|only one machine", advice.stdout), advice.stdout
-    head, archive = sample.read_text().split("in the values:\n")
     inventory, directory = scratch / "archiving.toml", scratch / "archiving"
-    inventory.write_text(head + "\n" + re.sub(r"^# ", "", archive, flags=re.MULTILINE) + CONSOLE)
+    inventory.write_text(sample.read_text() + CONSOLE)
     run(quorate, "init", inventory, "--dir", directory)
     check_internal_address(directory)
     assert "forwarded_for" in (directory / "machines/quorate-public/public-gateway.toml").read_text()

@@ -47,6 +47,8 @@ population = 100_000
 program = "mask"
 gateway_addresses = ["{gateway}:7400"]
 public_bind = "0.0.0.0"
+archive = "none"
+public_beside_secrets = true
 first_site = {{ code = "11000001", name = "First pharmacy", address = "1 Example Street", type = "01" }}
 machine = [
     {{ address = "deb", zone = "a", roles = ["node"] }},

@@ -135,6 +135,15 @@ impl Table<'_> {
                 let name = if is_list { "names" } else { "name" };
                 return format!("{name} or {}", self.kind(inner, path, is_list, meaning));
             }
+            ("ArchiveChoice", ..) => {
+                self.nested.push(Nested {
+                    name: "ArchiveEntry".to_owned(),
+                    path: path.to_owned(),
+                    is_list,
+                });
+                "section or `\"none\"`"
+            }
+            ("KeepDays", ..) => "positive integer or `\"forever\"`",
             ("BTreeMap", ..) => "strings by key",
             ("Decimal", ..) => "decimal number",
             (_, _, Some(Item::Struct(_))) => {

@@ -25,6 +25,7 @@ use std::{
 use futures_util::future::LocalBoxFuture;
 use parking_lot::{Mutex, MutexGuard};
 use quorate_backup_format::{Archive, BackupError, Collector, LogStart, Tenants};
+use quorate_client::context::PurposeName;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -44,6 +45,10 @@ use crate::place;
 
 pub use self::status::metrics_page;
 
+/// The note in the report of a production archiver without a period. The report has no field for that, so `admin status` looks for
+/// this text, which therefore must not change.
+pub const NO_PERIOD_NOTE: &str = "it has no `keep_days`, so it keeps erased purchases for ever";
+
 /// How an archiver works.
 pub struct Settings {
     /// The place of the archive, as the operator has named it.
@@ -52,6 +57,8 @@ pub struct Settings {
     pub base_every_ms: i64,
     /// How far back a restore must reach. `None`: nothing is deleted.
     pub keep_ms: Option<i64>,
+    /// The operator has chosen a period, or to keep everything.
+    pub has_period: bool,
     /// The pause between two proofs that the archive can be restored.
     pub prove_every: Duration,
     /// The place is a directory on the root file system of this machine.
@@ -109,6 +116,9 @@ async fn archive_until(
         Topic::Disk,
         settings.is_on_own_disk.then(|| own_disk.to_owned()),
     );
+    if !settings.has_period && context.file.value.purpose != Some(PurposeName::Trial) {
+        status.set_note(Topic::Period, Some(NO_PERIOD_NOTE.to_owned()));
+    }
     let archiver = Arc::new(Archiver {
         archive,
         context,

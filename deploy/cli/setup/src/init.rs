@@ -15,9 +15,11 @@ mod tills;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_client::context::PurposeName;
 use quorate_common::{
     exit::{Exit, Failure},
     files::{self, Tree},
+    hazard::{self, Hazard},
     ui::output::{Output, Style, table},
 };
 use quorate_link::{Env, Operator, certs::CertificateAuthority};
@@ -58,11 +60,15 @@ pub struct InitArgs {
 
 /// Writes a new cluster's directory, or adds the bundles of new machines to it.
 pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> {
-    let inventory = config::load::<InventoryFile>(&args.inventory)?;
+    let mut inventory = config::load::<InventoryFile>(&args.inventory)?;
     let root = &args.dir.dir;
     let plan = if args.add {
         let dir = ClusterDir::open_current(root)?;
+        if archiver::key_in(&dir)?.is_none() {
+            archiver::default_period(&mut inventory.value);
+        }
         let plan = Plan::additions(&inventory, &dir)?;
+        refuse_hazards(args, &inventory.value, &plan)?;
         add(&plan, &dir, env)?;
         plan
     } else {
@@ -71,6 +77,9 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
                 "name a new one with --dir, or add machines with --add; nothing was overwritten",
             )
         })?;
+        if args.restoring.is_none() {
+            archiver::default_period(&mut inventory.value);
+        }
         let mut plan = Plan::new(&inventory)?;
         let tree = match &args.restoring {
             None => founding(&inventory, &plan, env)?,
@@ -80,12 +89,28 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
                 restoring(&heritage, &inventory, &mut plan, env)?
             }
         };
+        refuse_hazards(args, &inventory.value, &plan)?;
         tree.create(root)?;
         plan
     };
     ClusterDir::open(root)?.update_rehearsal_copies()?;
     print(args, &plan, inventory.value.kubernetes, output)?;
     Ok(Exit::Ok)
+}
+
+/// Nobody is asked: the answers belong into the inventory, where later commands and readers find them.
+fn refuse_hazards(args: &InitArgs, inventory: &InventoryFile, plan: &Plan) -> Result<(), Failure> {
+    if plan.cluster.purpose == PurposeName::Trial {
+        return Ok(());
+    }
+    let exposed = plan.exposed.iter().map(|(_, effect)| {
+        let option = "`public_beside_secrets = true`";
+        Hazard::new(effect, option, inventory.public_beside_secrets)
+            .remedy("give the role public a machine of its own in the inventory")
+    });
+    // For an existing cluster, `admin status --check` asks for the archive.
+    let unarchived = archiver::hazard(inventory).filter(|_| !args.add);
+    hazard::refuse(unarchived.into_iter().chain(exposed))
 }
 
 /// All files of a cluster with these machines that is to be filled from a backup, and what the operator should know about them.
@@ -96,6 +121,9 @@ pub(crate) fn successor_of(
 ) -> Result<(Tree, Vec<String>), Failure> {
     let mut plan = Plan::new(inventory)?;
     let tree = restoring(heritage, inventory, &mut plan, env)?;
+    // The layout must not delay a recovery, which shows these notes in its plan.
+    plan.warnings
+        .extend(plan.exposed.into_iter().map(|(_, effect)| effect));
     Ok((tree, plan.warnings))
 }
 
@@ -153,7 +181,7 @@ fn new_cluster(
         ca,
         authority::valid_for(inventory.certificate_days.unwrap_or(default_days), env),
     );
-    let context = opening.context(plan, inventory.purpose);
+    let context = opening.context(plan, inventory);
     for machine in &plan.machines {
         let mut bundle = machine.bundle(&plan.cluster_text, secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {

@@ -2,7 +2,11 @@
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use quorate_client::AdminClient;
+use quorate_archive::archiver::NO_PERIOD_NOTE;
+use quorate_client::{
+    AdminClient,
+    context::{ContextFile, PurposeName},
+};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -23,27 +27,79 @@ const ZONE_LINES_SHOWN: usize = 3;
 
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
-    /// Exit with 0 if any one node, or one of three or more zones, may be stopped, even while calls fail or are rejected; with 6 if every shard sells, but a node, a link, a shard, its zones or the archive are not well, a certificate ends
-    /// within 30 days, or a server has older keys; with 5 if a shard does not sell, or no gateway that reaches most nodes answers
+    /// Exit with 5 if nobody can buy, a shard does not sell, or no gateway that reaches most nodes answers; with 6 if no node may be
+    /// stopped, calls fail or are rejected, production lacks an archive, or there is any other problem that is not harmless; else with 0
     #[arg(long)]
     check: bool,
 }
 
 pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit, Failure> {
     let method = AdminClient::get_status;
-    let status = context.admin(GetStatusRequest {}, method).await?;
+    let mut status = context.admin(GetStatusRequest {}, method).await?;
+    let undecided = archive_problems(&status, &context.file.value);
+    status.problems.extend(undecided);
+    let own = context.file.operator()?;
+    let expiries = context.expiries(&own.ca_pem, Some(&own.cert_pem));
+    status
+        .problems
+        .extend(expiries.into_iter().map(|expiry| Problem {
+            kind: ProblemKind::Certificate.into(),
+            selling: Selling::Yes.into(),
+            detail: expiry.text(&context.time_zone),
+            remedy: String::new(),
+            runbook: "QuorateCertificateExpiresSoon".to_owned(),
+        }));
     context
         .output
         .print_message(&status, |painter| render(&status, painter))?;
-    let own = context.file.operator()?;
-    let expires_soon = !context
-        .expiries(&own.ca_pem, Some(&own.cert_pem))
-        .is_empty();
-    Ok(match verdict(&status) {
-        _ if !args.check => Exit::Ok,
-        Exit::Ok if expires_soon => Exit::Difference,
-        verdict => verdict,
+    Ok(if args.check {
+        verdict(&status)
+    } else {
+        Exit::Ok
     })
+}
+
+/// What the operator of a production cluster still has to decide about its archive. The gateway reports only an archive that fails.
+fn archive_problems(status: &GetStatusResponse, context: &ContextFile) -> Vec<Problem> {
+    // Without a program there is nothing to archive, and these gateways do not know the archivers.
+    let is_unknown = status.gateway_cut_off || matches!(status.selling(), Selling::Unspecified);
+    if context.purpose == Some(PurposeName::Trial) || status.programs.is_empty() || is_unknown {
+        return Vec::new();
+    }
+    let problem = |kind: ProblemKind, runbook: &str, detail: String, remedy: &str| Problem {
+        kind: kind.into(),
+        selling: Selling::Yes.into(),
+        detail,
+        remedy: remedy.to_owned(),
+        runbook: runbook.to_owned(),
+    };
+    let is_explained = status.problems.iter().any(|it| {
+        matches!(
+            it.kind(),
+            ProblemKind::ArchiverSilent | ProblemKind::NoNodeAnswers
+        )
+    });
+    if status.archives.is_empty() && !is_explained && context.archive.is_none() {
+        return vec![problem(
+            ProblemKind::ArchiverSilent,
+            "NoArchive",
+            "the cluster has no archive: a disaster would lose all sales that no backup has"
+                .to_owned(),
+            "add an archiver; to do without one, write `archive = \"none\"` at the top of your context file",
+        )];
+    }
+    let reports = status.archives.iter().filter_map(|it| it.report.as_ref());
+    let unlimited = reports.filter(|it| it.notes.iter().any(|note| note == NO_PERIOD_NOTE));
+    let unlimited = unlimited.map(|report| {
+        problem(
+            // The API has no kind for it.
+            ProblemKind::Unspecified,
+            "ArchiveWithoutPeriod",
+            format!("the archive in {}: {NO_PERIOD_NOTE}", report.place),
+            "set `keep_days` in archiver.toml: 35 deletes what is older than 35 days, and \"forever\" deletes nothing",
+        )
+    });
+    unlimited.collect()
 }
 
 /// The exit code of `--check`.
@@ -53,28 +109,48 @@ fn verdict(status: &GetStatusResponse) -> Exit {
         shard.leader().is_none() || status.shards_without_leader.contains(&shard.shard)
     };
     let mut data_shards = status.shards.iter().filter(|shard| shard.shard != 0);
-    if status.being_restored || status.gateway_cut_off || data_shards.any(is_stopped) {
+    let harmful = || status.problems.iter().filter(|it| !is_harmless(it));
+    if status.being_restored
+        || status.gateway_cut_off
+        || data_shards.any(is_stopped)
+        || harmful().any(|it| it.selling() == Selling::No)
+    {
         Exit::Unavailable
-    } else if status.health() == Health::Ok && !status.problems.iter().any(fails_check) {
+    } else if status.health() == Health::Ok && harmful().next().is_none() {
         Exit::Ok
     } else {
         Exit::Difference
     }
 }
 
-/// Whether it fails the check although all nodes and shards are healthy.
-fn fails_check(problem: &Problem) -> bool {
-    matches!(
-        problem.kind(),
-        ProblemKind::ArchiverSilent
-            | ProblemKind::ArchiveNotRestorable
-            | ProblemKind::Certificate
-            | ProblemKind::TrustWentBack
-    )
+/// Whether the check passes in spite of it. A kind that is not listed fails, and so does one of a later release.
+fn is_harmless(problem: &Problem) -> bool {
+    match problem.kind() {
+        // An operator has ended the program, or has not opened a site.
+        ProblemKind::NoProgramInForce | ProblemKind::NoSiteOpen => true,
+        // The failures have ended. At night, no call may come for hours to show that their cause is gone.
+        ProblemKind::CallsFailing => matches!(problem.selling(), Selling::Yes | Selling::Unknown),
+        // Calls still get their answers. If they no longer do, that is another problem.
+        ProblemKind::CallsSlow | ProblemKind::LinkSlow | ProblemKind::DiskSlow => true,
+        // Another gateway sells, and one that was retired on purpose is listed for an hour.
+        ProblemKind::GatewayGone => true,
+        // Any one node may be stopped. The health is bad if one of three or more zones is indispensable.
+        ProblemKind::PlacementUnmet | ProblemKind::ZoneIndispensable => true,
+        _ => false,
+    }
+}
+
+/// The health in the heading, which is `ok` only if the check passes. The health in the answer covers only nodes and shards.
+fn overall_health(status: &GetStatusResponse) -> Health {
+    match status.health() {
+        Health::Ok if verdict(status) != Exit::Ok => Health::Bad,
+        health => health,
+    }
 }
 
 fn render(status: &GetStatusResponse, painter: Painter) -> String {
-    let style = match status.health() {
+    let overall = overall_health(status);
+    let style = match overall {
         Health::Ok => Style::Good,
         Health::Bad => Style::Bad,
         Health::Unknown | Health::Unspecified => Style::Warning,
@@ -82,7 +158,7 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
     let headline = format!(
         "{} {}",
         painter.paint(Style::Strong, &status.cluster_id),
-        painter.paint(style, &health(status.health()))
+        painter.paint(style, &health(overall))
     );
     let headline = match &*status.detail {
         "" => headline,
@@ -174,8 +250,9 @@ fn archive(status: &ArchiveStatus) -> Option<String> {
     if status.silent {
         parts.push(format!("last reported {}", shown(status.reported_at)));
     }
-    let notes = report.notes.iter().map(|note| format!("\n  note: {note}"));
-    let notes: String = notes.collect();
+    // The missing period is among the problems.
+    let notes = report.notes.iter().filter(|note| *note != NO_PERIOD_NOTE);
+    let notes: String = notes.map(|note| format!("\n  note: {note}")).collect();
     Some(format!(
         "archive {}\n  {}{notes}",
         report.place,
@@ -414,8 +491,9 @@ fn programs(status: &GetStatusResponse) -> String {
 
 #[cfg(test)]
 mod tests {
+    use quorate_client::context::ArchiveName;
     use quorate_common::ui::output::{Format, Output};
-    use quorate_proto::admin::{GatewayStatus, NodeStatus};
+    use quorate_proto::admin::{ArchiveReport, GatewayStatus, NodeStatus, ProgramStatus};
 
     use super::*;
 
@@ -454,6 +532,79 @@ mod tests {
         let mut of_earlier_release = status(Health::Unknown, &[]);
         of_earlier_release.shards[1].leader_node = 0;
         assert_eq!(verdict(&of_earlier_release), Exit::Unavailable);
+    }
+
+    #[test]
+    fn only_harmless_problems_pass_the_check_and_leave_the_heading_ok() {
+        use ProblemKind as Kind;
+        for (kind, selling, exit) in [
+            (Kind::NoProgramInForce as i32, Selling::No, Exit::Ok),
+            (Kind::CallsFailing as i32, Selling::Unknown, Exit::Ok),
+            (Kind::DiskSlow as i32, Selling::Yes, Exit::Ok),
+            (Kind::CallsFailing as i32, Selling::No, Exit::Unavailable),
+            (Kind::CallsFailing as i32, Selling::Partly, Exit::Difference),
+            (
+                Kind::CallsRejected as i32,
+                Selling::Partly,
+                Exit::Difference,
+            ),
+            (
+                Kind::ConnectionsRefused as i32,
+                Selling::Partly,
+                Exit::Difference,
+            ),
+            (Kind::SalesKept as i32, Selling::Yes, Exit::Difference),
+            (i32::MAX, Selling::Yes, Exit::Difference),
+        ] {
+            let status = GetStatusResponse {
+                cluster_id: "national".to_owned(),
+                health: Health::Ok.into(),
+                problems: vec![Problem {
+                    kind,
+                    selling: selling.into(),
+                    ..Problem::default()
+                }],
+                ..GetStatusResponse::default()
+            };
+            assert_eq!(verdict(&status), exit, "{kind} {selling:?}");
+            let text = render(&status, Output::new(Format::Table, true).painter());
+            assert_eq!(text.starts_with("national ok"), exit == Exit::Ok, "{text}");
+        }
+    }
+
+    #[test]
+    fn production_must_decide_about_its_archive_and_the_period() {
+        let runbooks = |notes: Option<&[&str]>, purpose, archive| {
+            let archives = notes.map(|notes| ArchiveStatus {
+                report: Some(ArchiveReport {
+                    notes: notes.iter().map(|note| (*note).to_owned()).collect(),
+                    ..ArchiveReport::default()
+                }),
+                ..ArchiveStatus::default()
+            });
+            let status = GetStatusResponse {
+                selling: Selling::Yes.into(),
+                programs: vec![ProgramStatus::default()],
+                archives: Vec::from_iter(archives),
+                ..GetStatusResponse::default()
+            };
+            let context = ContextFile {
+                purpose,
+                archive,
+                ..ContextFile::default()
+            };
+            let problems = archive_problems(&status, &context);
+            assert!(!problems.iter().any(is_harmless));
+            Vec::from_iter(problems.into_iter().map(|it| it.runbook)).join(" ")
+        };
+        let (production, none) = (Some(PurposeName::Production), Some(ArchiveName::None));
+        assert_eq!(runbooks(None, production, None), "NoArchive");
+        assert_eq!(runbooks(None, None, None), "NoArchive");
+        assert_eq!(runbooks(None, production, none), "");
+        assert_eq!(runbooks(None, Some(PurposeName::Trial), None), "");
+        assert_eq!(runbooks(Some(&["another note"]), production, None), "");
+        let unlimited = runbooks(Some(&[NO_PERIOD_NOTE]), production, none);
+        assert_eq!(unlimited, "ArchiveWithoutPeriod");
     }
 
     #[test]

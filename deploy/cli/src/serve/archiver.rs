@@ -47,6 +47,7 @@ pub(crate) async fn run(
         place: file.value.place.display().to_string(),
         base_every_ms: file.value.base_every_ms(),
         keep_ms: file.value.keep_ms(),
+        has_period: file.value.has_period(),
         prove_every: file.value.prove_every(),
         is_on_own_disk: place::is_on_root_file_system(&file.place()),
         metrics_listen: file.value.metrics_listen,

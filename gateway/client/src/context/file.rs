@@ -34,9 +34,12 @@ pub struct ContextKeys {
     #[serde(default = "kr_rrn")]
     pub id_scheme: String,
     /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments.
-    /// Default: they are accepted with a warning.
+    /// Default: `production`.
     #[serde(default)]
     pub purpose: Option<PurposeName>,
+    /// Declares that a production cluster has no archive on purpose. Default: `quorate admin status --check` fails without one.
+    #[serde(default)]
+    pub archive: Option<ArchiveName>,
     /// The clock of the cluster, as in `cluster.toml`.
     #[serde(default)]
     pub clock: Option<ClockEntry>,
@@ -46,7 +49,7 @@ pub struct ContextKeys {
     pub operator: Option<OperatorEntry>,
 }
 
-/// The keys that 0.3.0 has. Callers write it as a literal, so later keys are fields of [`Context`](super::Context) instead.
+/// The keys that commands write into a context file. End a literal with `..Default::default()`, because it can get more.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ContextFile {
@@ -68,6 +71,9 @@ pub struct ContextFile {
     /// See [`ContextKeys::purpose`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purpose: Option<PurposeName>,
+    /// See [`ContextKeys::archive`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<ArchiveName>,
     /// See [`ContextKeys::clock`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockEntry>,
@@ -115,6 +121,14 @@ pub enum PurposeName {
     Trial,
 }
 
+/// What an operator has decided about the archive of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ArchiveName {
+    /// There is none: a disaster loses all sales since the last `quorate admin backup create`.
+    None,
+}
+
 /// A clock that does not show real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -137,6 +151,7 @@ impl Default for ContextFile {
             time_zone: String::new(),
             id_scheme: kr_rrn(),
             purpose: None,
+            archive: None,
             clock: None,
             terminal: None,
             operator: None,

@@ -75,6 +75,8 @@ def fill_in_samples() -> None:
     desk.edit("values.yaml", "\nnode:", f"\nnode:\n  {small}")
     desk.edit("values.yaml", "\npublicGateway:", f"\npublicGateway:\n  replicas: 1\n  {small}")
     desk.append("values.yaml", f"gateway: {{ {small} }}\n")
+    values = Path("values.yaml")
+    values.write_text(values.read_text().replace("archiver:\n  enabled: true\n", ""))
     for component in ["archiver", "console"]:
         desk.append("values.yaml", f"{component}: {{ enabled: true, {small} }}\n")
 

@@ -31,6 +31,7 @@ pub(super) enum Topic {
     Base,
     Prune,
     Loss,
+    Period,
     Disk,
     Others,
 }

@@ -9,9 +9,11 @@ use std::{
 
 use quorate_common::config_file::ConfigError;
 use serde::{Deserialize, Serialize};
+use toml::Value;
 
 use super::Loaded;
 
+const FOREVER: &str = "forever";
 const HOUR_MS: i64 = 3_600_000;
 const BASE_EVERY_HOURS_DEFAULT: u16 = 24;
 const PROVE_EVERY_SECONDS_DEFAULT: u16 = 300;
@@ -29,15 +31,46 @@ pub struct ArchiverFile {
     /// The interval between two base backups, by the ledger's clock. Default: 24.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) base_every_hours: Option<NonZeroU16>,
-    /// After each base backup, deletes what is not needed to restore the instants of this many days. Default: deletes nothing.
+    /// After each base backup, deletes what is not needed to restore the instants of this many days. Default: deletes nothing, and in
+    /// production `quorate admin status --check` fails until you choose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) keep_days: Option<NonZeroU16>,
+    pub(crate) keep_days: Option<KeepDays>,
     /// The pause between two checks that the archive can be restored. Each reads up to 250 files or 64 MiB. Default: 300.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) prove_every_seconds: Option<NonZeroU16>,
     /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
+}
+
+/// For how long an archive keeps what it has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "Value", into = "Value")]
+pub(crate) enum KeepDays {
+    Days(u16),
+    Forever,
+}
+
+impl TryFrom<Value> for KeepDays {
+    type Error = &'static str;
+
+    fn try_from(value: Value) -> Result<Self, Self::Error> {
+        if value.as_str() == Some(FOREVER) {
+            return Ok(Self::Forever);
+        }
+        let days = value.as_integer().and_then(|days| u16::try_from(days).ok());
+        let days = days.filter(|days| *days > 0).map(Self::Days);
+        days.ok_or("expected a whole number from 1 to 65535, or \"forever\"")
+    }
+}
+
+impl From<KeepDays> for Value {
+    fn from(period: KeepDays) -> Self {
+        match period {
+            KeepDays::Days(days) => i64::from(days).into(),
+            KeepDays::Forever => FOREVER.into(),
+        }
+    }
 }
 
 impl ArchiverFile {
@@ -55,8 +88,15 @@ impl ArchiverFile {
 
     /// How far back a restore must reach. `None`: nothing is deleted.
     pub fn keep_ms(&self) -> Option<i64> {
-        self.keep_days
-            .map(|days| i64::from(days.get()) * 24 * HOUR_MS)
+        match self.keep_days? {
+            KeepDays::Days(days) => Some(i64::from(days) * 24 * HOUR_MS),
+            KeepDays::Forever => None,
+        }
+    }
+
+    /// Whether the operator has chosen a period, or to keep everything.
+    pub const fn has_period(&self) -> bool {
+        self.keep_days.is_some()
     }
 }
 

@@ -1,6 +1,7 @@
 //! `inventory.toml`: the machines of a new cluster, from which `quorate init` writes all other files.
 
 use std::{
+    fmt,
     net::IpAddr,
     num::{NonZeroU16, NonZeroU32},
     path::PathBuf,
@@ -8,11 +9,15 @@ use std::{
 
 use quorate_client::context::PurposeName;
 use quorate_common::config_file::ConfigError;
-use serde::{Deserialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Deserializer,
+    de::{self, DeserializeOwned, MapAccess, Unexpected, Visitor, value::MapAccessDeserializer},
+};
 use toml::{Table, Value};
 
 use super::{
     Loaded,
+    archiver::KeepDays,
     console::{HttpsFiles, ProviderEntry, RolesEntry},
 };
 
@@ -74,10 +79,64 @@ pub(crate) struct InventoryFile {
     pub(crate) first_site: Option<FirstSiteEntry>,
     /// The machines: at least three with a node, and one with a gateway.
     pub(crate) machine: Vec<MachineEntry>,
-    /// The continuous archive. One machine needs the role `archiver`.
-    pub(crate) archive: Option<ArchiveEntry>,
+    /// The continuous archive. One machine needs the role `archiver`. A new production cluster needs either the section, or
+    /// `archive = "none"`, which accepts that a disaster loses its sales.
+    pub(crate) archive: Option<ArchiveChoice>,
+    /// Accepts that in production a machine serves the public and also has the keys of a node, a gateway, the backups or the console.
+    #[serde(default)]
+    pub(crate) public_beside_secrets: bool,
     /// More keys for the files that are written.
     pub(crate) settings: Option<SettingsEntry>,
+}
+
+impl InventoryFile {
+    /// The section `[archive]`.
+    pub(crate) const fn archive(&self) -> Option<&ArchiveEntry> {
+        match &self.archive {
+            Some(ArchiveChoice::Section(archive)) => Some(archive),
+            Some(ArchiveChoice::Declined) | None => None,
+        }
+    }
+
+    /// Whether it says `archive = "none"`.
+    pub(crate) const fn declines_archive(&self) -> bool {
+        matches!(self.archive, Some(ArchiveChoice::Declined))
+    }
+}
+
+/// The value of the key `archive`.
+#[derive(Debug)]
+pub(crate) enum ArchiveChoice {
+    /// The text `"none"`.
+    Declined,
+    Section(ArchiveEntry),
+}
+
+// An untagged enum would hide which key of the section is wrong.
+impl<'de> Deserialize<'de> for ArchiveChoice {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Choice;
+        impl<'de> Visitor<'de> for Choice {
+            type Value = ArchiveChoice;
+
+            fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+                formatter.write_str("a section with a `place`, or \"none\"")
+            }
+
+            fn visit_str<E: de::Error>(self, text: &str) -> Result<Self::Value, E> {
+                match text {
+                    "none" => Ok(ArchiveChoice::Declined),
+                    _ => Err(E::invalid_value(Unexpected::Str(text), &self)),
+                }
+            }
+
+            fn visit_map<A: MapAccess<'de>>(self, keys: A) -> Result<Self::Value, A::Error> {
+                ArchiveEntry::deserialize(MapAccessDeserializer::new(keys))
+                    .map(ArchiveChoice::Section)
+            }
+        }
+        deserializer.deserialize_any(Choice)
+    }
 }
 
 #[derive(Debug, Deserialize)]
@@ -146,8 +205,9 @@ pub(crate) struct ArchiveEntry {
     pub(crate) place: String,
     /// The interval between two base backups. Default: that of `archiver.toml`.
     pub(crate) base_every_hours: Option<NonZeroU16>,
-    /// For how many days every instant can be restored; what is older is deleted. Default: nothing is deleted.
-    pub(crate) keep_days: Option<NonZeroU16>,
+    /// For how many days every instant can be restored; what is older is deleted. Default: [`KEEP_DAYS_DEFAULT`] for a new archive; an
+    /// existing one is never pruned unasked.
+    pub(crate) keep_days: Option<KeepDays>,
     /// `host:port` of the gateways for the archiver alone. Default: `internal_gateway_addresses`.
     #[serde(default)]
     pub(crate) gateway_addresses: Vec<String>,
@@ -216,6 +276,9 @@ pub(crate) struct PortsEntry {
     /// For the browsers or the proxy of the console. Default: [`CONSOLE_PORT`].
     pub(crate) console: Option<u16>,
 }
+
+/// Enough to restore the whole last month, and less than the shortest time after which a program erases its sales.
+pub(crate) const KEEP_DAYS_DEFAULT: u16 = 35;
 
 pub(crate) const NODE_PORT: u16 = 7501;
 pub(crate) const NODE_METRICS_PORT: u16 = 7591;

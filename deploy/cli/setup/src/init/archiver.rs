@@ -7,6 +7,7 @@ use quorate_client::context::ContextFile;
 use quorate_common::{
     exit::Failure,
     files::{self, Tree},
+    hazard::Hazard,
     keys,
 };
 use quorate_link::Env;
@@ -21,8 +22,8 @@ use crate::{
     },
     config::{
         Loaded, address,
-        archiver::ArchiverFile,
-        inventory::{Derived, InventoryFile, MachineRole},
+        archiver::{ArchiverFile, KeepDays},
+        inventory::{ArchiveChoice, Derived, InventoryFile, KEEP_DAYS_DEFAULT, MachineRole},
     },
 };
 
@@ -41,7 +42,7 @@ pub(super) struct Archiver {
 pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
     let machines = file.machine.iter();
     let archivers = machines.filter(|it| it.roles.contains(&MachineRole::Archiver));
-    let place = match (&file.archive, archivers.count()) {
+    let place = match (file.archive(), archivers.count()) {
         (None, _)
             if file
                 .machine
@@ -59,7 +60,10 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
             ));
         }
     };
-    let mut addresses = file.archive.iter().flat_map(|it| &it.gateway_addresses);
+    let mut addresses = file
+        .archive()
+        .into_iter()
+        .flat_map(|it| &it.gateway_addresses);
     if let Some(bad) = addresses.find(|it| !address::is_host_and_port(it)) {
         return Err(format!(
             "[archive]: `gateway_addresses`: {bad:?} is not HOST:PORT"
@@ -81,12 +85,31 @@ pub(super) fn check(file: &InventoryFile) -> Result<(), String> {
     Ok(())
 }
 
+/// Gives the archive the default period, unless the inventory has one. Call it only if the archive gets a new key: with an existing key,
+/// the place may have backups that the operator has never agreed to delete.
+pub(super) fn default_period(file: &mut InventoryFile) {
+    if let Some(ArchiveChoice::Section(archive)) = &mut file.archive {
+        archive
+            .keep_days
+            .get_or_insert(KeepDays::Days(KEEP_DAYS_DEFAULT));
+    }
+}
+
+/// For a new cluster whose inventory has no archive.
+pub(super) fn hazard(file: &InventoryFile) -> Option<Hazard> {
+    file.archive().is_none().then(|| {
+        let effect = "the inventory has no archive, so a disaster or a mistake would lose all sales";
+        Hazard::new(effect, "`archive = \"none\"`", file.declines_archive())
+            .remedy("give it an [archive] and a machine with the role archiver (docs/operating/install.md#the-archiver)")
+    })
+}
+
 /// `None`: the inventory has no archive.
 pub(super) fn configure(
     inventory: &Loaded<InventoryFile>,
     metrics_listen: SocketAddr,
 ) -> Result<Option<Archiver>, Failure> {
-    let Some(archive) = &inventory.value.archive else {
+    let Some(archive) = inventory.value.archive() else {
         return Ok(None);
     };
     let mut base = json!({
@@ -95,13 +118,11 @@ pub(super) fn configure(
         "context": CONTEXT_FILE,
         "metrics_listen": metrics_listen,
     });
-    for (key, value) in [
-        ("base_every_hours", archive.base_every_hours),
-        ("keep_days", archive.keep_days),
-    ] {
-        if let Some(value) = value {
-            base[key] = value.get().into();
-        }
+    if let Some(hours) = archive.base_every_hours {
+        base["base_every_hours"] = json!(hours);
+    }
+    if let Some(period) = archive.keep_days {
+        base["keep_days"] = json!(period);
     }
     let Derived { value, text } = inventory.derive(&base, |_| &None)?;
     Ok(Some(Archiver {

@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use quorate_client::{
     DeviceKey, NationalId,
-    context::{ContextFile, PurposeName, TerminalEntry},
+    context::{ArchiveName, ContextFile, TerminalEntry},
 };
 use quorate_common::{
     exit::Failure,
@@ -103,7 +103,7 @@ impl Opening {
     }
 
     /// A context without an identity.
-    pub(super) fn context(&self, plan: &Plan, purpose: PurposeName) -> ContextFile {
+    pub(super) fn context(&self, plan: &Plan, inventory: &InventoryFile) -> ContextFile {
         let scheme = self.program.id_scheme_names().next();
         ContextFile {
             gateways: plan.gateways.clone(),
@@ -112,7 +112,8 @@ impl Opening {
             program: self.program.id().to_string(),
             time_zone: self.program.time_zone().to_owned(),
             id_scheme: scheme.unwrap_or(NationalId::KR_RRN).to_owned(),
-            purpose: Some(purpose),
+            purpose: Some(inventory.purpose),
+            archive: inventory.declines_archive().then_some(ArchiveName::None),
             clock: plan.cluster.clock,
             terminal: None,
             operator: None,
@@ -128,6 +129,8 @@ impl Opening {
         env: &Env,
     ) -> Tree {
         context.terminal = self.terminal;
+        // A terminal may run an earlier release, which would refuse the key.
+        context.archive = None;
         if context.terminal.is_some() {
             let mut terminal = Tree::default();
             terminal.add(CONTEXT_FILE, authority::context_text(&context));

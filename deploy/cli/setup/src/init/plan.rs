@@ -51,6 +51,8 @@ pub(super) struct Plan {
     /// `host:port` of the gateways, for contexts.
     pub(super) gateways: Vec<String>,
     pub(super) warnings: Vec<String>,
+    /// Each machine that serves the public beside secrets: its name, and a sentence that says which.
+    pub(super) exposed: Vec<(String, String)>,
 }
 
 impl Plan {
@@ -132,6 +134,7 @@ impl Plan {
         let text = String::from_utf8_lossy(&keys::read(&dir.path(CLUSTER_FILE))?).into_owned();
         let mut plan = Self::of(inventory, &entries, &nodes, dir.cluster.clone(), text)?;
         plan.machines.retain(|it| !bundle(&it.name).exists());
+        plan.exposed.retain(|(name, _)| !bundle(name).exists());
         if plan.machines.is_empty() {
             return Err(inventory
                 .invalid("every machine has a bundle already")
@@ -179,6 +182,7 @@ impl Plan {
         warnings.extend(inventory.value.console.as_ref().and_then(console::warning));
         Ok(Self {
             warnings,
+            exposed: exposed(&machines),
             cluster,
             cluster_text,
             machines,
@@ -414,6 +418,32 @@ fn check_sharing(machines: &[Machine]) -> Result<(), String> {
     Ok(())
 }
 
+/// See [`Plan::exposed`].
+fn exposed(machines: &[Machine]) -> Vec<(String, String)> {
+    let servers = machines
+        .iter()
+        .filter(|it| it.node.is_some() || it.gateway.is_some());
+    let server_hosts: BTreeSet<_> = servers.map(host_of).collect();
+    let one = |machine: &Machine| {
+        let secrets = if server_hosts.contains(host_of(machine)) {
+            "the keys of a node or a gateway"
+        } else if machine.archiver.is_some() || machine.rehearses {
+            "the key of the backups"
+        } else if machine.console.is_some() {
+            "the key of the console"
+        } else {
+            return None;
+        };
+        let name = &machine.name;
+        Some((
+            name.clone(),
+            format!("{name} serves the public and has {secrets}"),
+        ))
+    };
+    let public = machines.iter().filter(|it| it.public.is_some());
+    public.filter_map(one).collect()
+}
+
 fn warnings(machines: &[Machine], are_pods: bool) -> Vec<String> {
     let nodes = || {
         machines
@@ -440,24 +470,6 @@ fn warnings(machines: &[Machine], are_pods: bool) -> Vec<String> {
         warnings.push(
             "only one machine has a gateway: nothing is sold online while it is down".to_owned(),
         );
-    }
-    for machine in machines.iter().filter(|it| it.public.is_some()) {
-        if gateway_hosts.contains(host_of(machine)) || node_hosts.contains(host_of(machine)) {
-            warnings.push(format!(
-                "{} serves the public and has the keys of a node or a gateway: keep it off the internet, or use another machine",
-                machine.name
-            ));
-        } else if machine.archiver.is_some() || machine.rehearses {
-            warnings.push(format!(
-                "{} serves the public and has the key of the backups: use another machine for the archiver",
-                machine.name
-            ));
-        } else if machine.console.is_some() {
-            warnings.push(format!(
-                "{} serves the public and has the key of the console: use another machine for the console",
-                machine.name
-            ));
-        }
     }
     for Machine { name, .. } in machines
         .iter()

@@ -5,11 +5,15 @@ use std::fs;
 use quorate_common::ui::output::Format;
 use tempfile::TempDir;
 
-use quorate_client::context::ContextFile;
+use quorate_client::context::{ArchiveName, ContextFile};
 use quorate_common::keys;
 
 use super::*;
-use crate::config::{archiver::ArchiverFile, gateway::GatewayFile, node::NodeFile};
+use crate::config::{
+    archiver::{ArchiverFile, KeepDays},
+    gateway::GatewayFile,
+    node::NodeFile,
+};
 
 mod staff_console;
 
@@ -317,11 +321,6 @@ fn a_weak_layout_gets_a_warning() {
             "[\"public\"]",
             "only one machine has a gateway",
         ),
-        (
-            "[\"gateway\"]",
-            "[\"gateway\", \"public\"]",
-            "keep it off the internet",
-        ),
         ("52_000_000", "1_000_000_000", "needs 500 shards"),
     ] {
         let warnings = plan(&[(old, new)]).warnings;
@@ -424,24 +423,89 @@ fn a_cluster_for_a_restore_needs_another_id() {
     assert!(refused.unwrap_err().contains("another cluster_id"));
 }
 
-/// Changes that give the sample its archive.
-const ARCHIVE: [(&str, &str); 2] = [
-    ("# [archive]\n# place", "[archive]\nplace"),
-    (
-        "# keep_days = 35\n# [[machine]]\n# address = \"archiver-1.example.org\"\n# ",
-        "keep_days = 35\n[[machine]]\naddress = \"archiver-1.example.org\"\n",
-    ),
-];
+/// Takes the archive from the sample.
+const NO_ARCHIVE: (&str, &str) = (
+    "[archive]\nplace = \"s3://quorate-archive/national\"\nkeep_days = 35\n\n\
+     [[machine]]\naddress = \"archiver-1.example.org\"\nroles = [\"archiver\"]",
+    "",
+);
+const DECLINED: (&str, &str) = ("# archive = ", "archive = ");
+const NO_PERIOD: (&str, &str) = ("keep_days = 35", "");
+
+#[test]
+fn production_needs_an_archive_or_the_declaration_of_none() {
+    let trial = ("population", "purpose = 'trial'\npopulation");
+    let refused = place(&[NO_ARCHIVE]);
+    let error = init(refused.path(), "new", false, None).unwrap_err();
+    assert!(error.contains("add `archive = \"none\"`"), "{error}");
+    assert!(!refused.path().join("new").exists());
+    init(place(&[NO_ARCHIVE, trial]).path(), "new", false, None).unwrap();
+
+    let declined = place(&[NO_ARCHIVE, DECLINED]);
+    init(declined.path(), "new", false, None).unwrap();
+    let declared = |home: &str| {
+        let path = declined.path().join(home).join(CONTEXT_FILE);
+        quorate_common::context_file::load(&path)
+            .unwrap()
+            .value
+            .archive
+    };
+    let none = Some(ArchiveName::None);
+    let homes = ["new", "new/operators/first", "new/terminal"];
+    assert_eq!(homes.map(declared), [none, none, None]);
+
+    let mistyped = place(&[NO_ARCHIVE, DECLINED, ("\"none\"", "\"no\"")]);
+    let error = init(mistyped.path(), "new", false, None).unwrap_err();
+    assert!(error.contains("or \"none\""), "{error}");
+}
+
+#[test]
+fn production_serves_the_public_beside_secrets_only_if_the_inventory_accepts_that() {
+    let shared = ("[\"gateway\"]", "[\"gateway\", \"public\"]");
+    let error = init(place(&[shared]).path(), "new", false, None).unwrap_err();
+    assert!(error.contains("gateway-1 serves the public"), "{error}");
+    let accepted = ("population", "public_beside_secrets = true\npopulation");
+    let place = place(&[shared, accepted]);
+    init(place.path(), "new", false, None).unwrap();
+    // A machine that already runs does not stop the addition of another.
+    fs::remove_dir_all(place.path().join("new/machines/gateway-2")).unwrap();
+    write_inventory(place.path(), &[shared]);
+    init(place.path(), "new", true, None).unwrap();
+}
+
+#[test]
+fn only_an_archive_with_a_new_key_gets_a_period_unasked() {
+    let place = place(&[NO_PERIOD]);
+    let place = place.path();
+    let bundle = |dir: &str| place.join(dir).join("machines/archiver-1");
+    let period = |dir: &str, add: bool, restoring: Option<&str>| {
+        init(place, dir, add, restoring).unwrap();
+        let file = config::load::<ArchiverFile>(&bundle(dir).join("archiver.toml"));
+        file.unwrap().value.keep_days
+    };
+    assert_eq!(period("old", false, None), Some(KeepDays::Days(35)));
+    fs::remove_dir_all(bundle("old")).unwrap();
+    assert_eq!(period("old", true, None), None);
+    write_inventory(place, &[NO_PERIOD, ("\"national\"", "\"next\"")]);
+    assert_eq!(period("next", false, Some("old")), None);
+
+    write_inventory(place, &[NO_ARCHIVE, DECLINED]);
+    init(place, "later", false, None).unwrap();
+    write_inventory(place, &[NO_PERIOD]);
+    assert_eq!(period("later", true, None), Some(KeepDays::Days(35)));
+    write_inventory(place, &[("keep_days = 35", "keep_days = 'forever'")]);
+    assert_eq!(period("kept", false, None), Some(KeepDays::Forever));
+}
 
 #[test]
 fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
     for is_added in [false, true] {
-        let place = place(&[]);
+        let place = place(&[NO_ARCHIVE, DECLINED]);
         let place = place.path();
         if is_added {
             init(place, "old", false, None).unwrap();
         }
-        write_inventory(place, &ARCHIVE);
+        write_inventory(place, &[]);
         init(place, "old", is_added, None).unwrap();
         let bundle = place.join("old/machines/archiver-1");
         assert_eq!(
@@ -449,7 +513,7 @@ fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
             "archiver.toml backup.key bundle.toml ca.pem context.toml operator.key operator.pem"
         );
         let file = config::load::<ArchiverFile>(&bundle.join("archiver.toml")).unwrap();
-        assert_eq!(file.value.keep_days.map(u16::from), Some(35));
+        assert_eq!(file.value.keep_days, Some(KeepDays::Days(35)));
         assert_eq!(file.value.metrics_listen.unwrap().port(), 7492);
         let context = config::load::<ContextFile>(&file.resolve(&file.value.context)).unwrap();
         assert_eq!(context.value.gateways.len(), 2);
@@ -463,10 +527,7 @@ fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
                 .exists()
         );
 
-        write_inventory(
-            place,
-            &[ARCHIVE[0], ARCHIVE[1], ("\"national\"", "\"next\"")],
-        );
+        write_inventory(place, &[("\"national\"", "\"next\"")]);
         init(place, "new", false, Some("old")).unwrap();
         let key = keys::read_key(&file.resolve(&file.value.key)).unwrap();
         for copy in ["old/secrets", "new/secrets", "new/machines/archiver-1"] {
@@ -479,7 +540,7 @@ fn the_archiver_gets_its_own_certificate_and_a_key_that_a_restore_inherits() {
 #[test]
 fn the_archiver_may_have_other_gateways_than_the_terminals() {
     let own = "keep_days = 35\ngateway_addresses = [\"quorate-gateway:7400\"]";
-    let place = place(&[ARCHIVE[0], ARCHIVE[1], ("keep_days = 35", own)]);
+    let place = place(&[("keep_days = 35", own)]);
     init(place.path(), "new", false, None).unwrap();
     let gateways = |file: &str| {
         let context = config::load::<ContextFile>(&place.path().join(file));
@@ -499,6 +560,7 @@ fn a_bad_archive_is_explained() {
         ("[\"public\"]", "[\"archiver\"]", "and there are 2"),
         ("s3://quorate-archive", "s3://", "names no bucket"),
         ("s3://quorate-archive", "backups", "an absolute path"),
+        ("keep_days =", "keep_day =", "did you mean `keep_days`?"),
         ("keep_days = 35", "keep_days = 0", "inventory.toml:"),
         ("keep_days = 35", "gateway_addresses = [\"a\"]", "HOST:PORT"),
         (
@@ -507,10 +569,10 @@ fn a_bad_archive_is_explained() {
             "name of the archiver",
         ),
     ] {
-        let place = place(&[ARCHIVE[0], ARCHIVE[1], (old, new)]);
+        let place = place(&[(old, new)]);
         let error = init(place.path(), "new", false, None).unwrap_err();
         assert!(error.contains(words), "{new}: {error}");
     }
-    let elsewhere = plan(&[ARCHIVE[0], ARCHIVE[1], ("s3://quorate-archive", "/srv")]);
+    let elsewhere = plan(&[("s3://quorate-archive", "/srv")]);
     assert!(elsewhere.warnings[0].contains("ReadWritePaths"));
 }

@@ -50,6 +50,10 @@ fn the_reports_have_each_line_that_would_have_been_denied() {
         let over = over_quota(&station)?;
         let expected = ["diesel 50 50", "diesel 9 7", "petrol 20.5 0.5"];
         ensure!(over == expected, "{over:?}");
+        let csv = station.text("admin report over-quota --format csv")?;
+        ensure!(csv.contains(",petrol,20.5,0.5,"), "{csv}");
+        let listed = station.run(0, "admin report over-quota")?;
+        ensure!(rows(&listed).any(|it| it["over_by"] == 0.5), "{listed}");
         ensure!(daily(&station)? == [3, 1]);
         let fields = ["site_code", "product", "quantity", "reason", "detail"];
         let irregular = report(&station, "irregular", &fields)?;
@@ -122,7 +126,8 @@ fn a_slip_is_irregular_if_its_site_was_suspended_when_it_was_sold() {
     with_cluster(Station::options(), async |cluster| {
         let station = Station::open(cluster).await?;
         let on_paper = |litres| {
-            let line = format!("terminal sell CAR0001 --qty {litres} --on-paper");
+            let line =
+                format!("terminal sell CAR0001 --qty {litres} --on-paper --override-stored-rule");
             station.run(0, &line)
         };
         let change = |verb| station.run(0, &format!("admin sites {verb} {}", SITES[0]));
@@ -131,6 +136,7 @@ fn a_slip_is_irregular_if_its_site_was_suspended_when_it_was_sold() {
         on_paper(1)?;
         change("suspend")?;
         station.run(0, "terminal hand-in")?;
+        station.run(3, "terminal sell CAR0001 --qty 2 --on-paper")?;
         on_paper(2)?;
         change("resume")?;
         on_paper(3)?;

@@ -21,10 +21,15 @@ rules:
 ";
 
 /// Runs a command in the context of the [`Station`], without `-o json`.
-fn run(cluster: &Cluster, line: &str) -> Result<Output> {
+fn attempt(cluster: &Cluster, line: &str) -> Result<Output> {
     let cli = Cli::new(Path::new(PROGRAM), &cluster.path("station.toml"));
     let words: Vec<_> = line.split(' ').collect();
-    let output = cli.plain_command(&words).output()?;
+    Ok(cli.plain_command(&words).output()?)
+}
+
+/// The same for a command that must succeed.
+fn run(cluster: &Cluster, line: &str) -> Result<Output> {
+    let output = attempt(cluster, line)?;
     ensure!(output.status.success(), "{line}: {output:?}");
     Ok(output)
 }
@@ -138,35 +143,46 @@ fn every_workbook_has_the_values_of_its_csv_with_their_types() {
     });
 }
 
-/// The first complete day that a report names in its warning.
+/// The first complete day that a report names as it fails. A report that succeeds must not warn.
 fn complete_from(cluster: &Cluster, report: &str) -> Result<Option<String>> {
-    let log = String::from_utf8(run(cluster, &format!("admin report {report}"))?.stderr)?;
+    let output = attempt(cluster, &format!("admin report {report}"))?;
+    let log = String::from_utf8(output.stderr)?;
     let day = log.split_once("the first day that is still complete is ");
+    match day {
+        Some(_) => ensure!(output.status.code() == Some(2) && output.stdout.is_empty()),
+        None => ensure!(output.status.success() && log.is_empty(), "{report}: {log}"),
+    }
     Ok(day.map(|(_, rest)| rest.chars().take(10).collect()))
 }
 
 #[test]
-fn a_report_names_the_first_complete_day_if_it_begins_earlier() {
+fn a_report_fails_over_erased_days_and_otherwise_begins_after_them() {
     with_cluster(Station::options(), async |cluster| {
         let station = Station::open(cluster).await?;
         // Today is 2026-03-04. The program `fuel` keeps sales for 730 days, and the cluster's first program for 70.
         for (report, expected) in [
-            ("irregular --program fuel", Some("2024-03-05")),
+            ("irregular --program fuel", None),
+            (
+                "irregular --program fuel --to 2024-03-04",
+                Some("2024-03-05"),
+            ),
             (
                 "irregular --program fuel --from 2024-03-04",
                 Some("2024-03-05"),
             ),
-            ("irregular --program fuel --from 2024-03-05 --strict", None),
+            ("irregular --program fuel --from 2024-03-05", None),
             ("irregular --from 2025-01-01", Some("2025-12-25")),
             (
                 "over-quota --from 2025-01-01 --to 2025-01-31",
                 Some("2025-12-25"),
             ),
             ("over-quota --from 2025-12-25", None),
-            ("unsettled", Some("2025-12-25")),
+            ("unsettled", None),
+            ("daily", None),
             ("daily --from 2025-01-27", Some("2025-01-28")),
             ("daily --from 2025-01-28", None),
-            ("help-desk", Some("2025-01-28")),
+            ("help-desk", None),
+            ("help-desk --from 2025-01-27", Some("2025-01-28")),
             ("help-desk --from 2025-01-28", None),
         ] {
             let found = complete_from(cluster, report)?;
@@ -176,17 +192,9 @@ fn a_report_names_the_first_complete_day_if_it_begins_earlier() {
         let report = "admin report irregular --program fuel";
         let text = station.text(report)?;
         ensure!(
-            text == "there are no rows, but those before 2024-03-05 may have been erased\n",
+            text == "no paper sale would have been denied online from 2024-03-05 on\n",
             "{text}"
         );
-        let workbook = run(cluster, &format!("{report} --format xlsx"))?.stdout;
-        ensure!(
-            sheet(&workbook, "notes")?[0][0]
-                .to_string()
-                .ends_with("2024-03-05")
-        );
-        let error = station.error(2, &format!("{report} --strict"))?;
-        ensure!(error.contains("2024-03-05"), "{error}");
         station.run(0, &station.list(&[(1, "CAR0001,petrol,25")])?)?;
         ensure!(station.run(0, report)?[0]["complete_from"] == "2024-03-05");
         let recent = station.run(0, &format!("{report} --from 2026-03-01"))?;
@@ -209,19 +217,28 @@ fn the_first_complete_day_follows_the_life_of_a_program() {
             Ok(())
         };
         apply(format!("erase_after_days: 42\n{RICE}")).await?;
-        ensure_day("irregular --program rice", Some("2026-01-22"))?;
+        ensure_day(
+            "irregular --program rice --from 2026-01-01",
+            Some("2026-01-22"),
+        )?;
         // It is too young to have lost any counts.
-        ensure_day("daily --program rice", None)?;
+        ensure_day("daily --program rice --from 2020-01-01", None)?;
 
         // A longer period brings nothing back.
         let end = "  - {id: end, from: 2026-01-10T00:00, closed: true}\n";
         apply(format!("erase_after_days: 365\n{RICE}{end}")).await?;
-        ensure_day("irregular --program rice", Some("2026-01-22"))?;
+        ensure_day(
+            "irregular --program rice --from 2026-01-01",
+            Some("2026-01-22"),
+        )?;
 
         ensure_day("irregular --from 2026-02-01", None)?;
         station.run(0, "admin program remove rice --yes")?;
         cluster.await_whole().await?;
         ensure_day("irregular --from 2026-02-01", Some("2026-03-05"))?;
+        // The removal of one program does not hide today's sales of another.
+        station.run(0, &station.list(&[(1, "CAR0001,petrol,25")])?)?;
+        ensure!(station.run(0, "admin report irregular")?[0]["quantity"] == "25");
         ensure_day("irregular --from 2026-02-01 --program fuel", None)
     });
 }

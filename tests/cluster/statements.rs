@@ -49,7 +49,7 @@ fn each_program_pays_for_its_own_settled_sales() {
         ensure_line(
             fuel,
             json!({"program": "fuel", "unit": "L", "sold": "25", "sold_irregular": "5", "unsettled": "20",
-            "unsettled_closing": "20", "other_programs": "100", "unattributed": "0", "closing": "875"}),
+            "payable": "5", "unsettled_closing": "20", "other_programs": "100", "unattributed": "0", "closing": "875"}),
         )?;
         ensure_line(
             "admin report sites --program boats",
@@ -78,7 +78,7 @@ fn each_program_pays_for_its_own_settled_sales() {
         ensure!(station.run(0, "admin report unsettled")? == json!([]));
         ensure_line(
             fuel,
-            json!({"sold": "25", "returned": "7.5", "unsettled": "0", "unsettled_closing": "0", "irregular_cleared": "5"}),
+            json!({"sold": "25", "returned": "7.5", "payable": "17.5", "unsettled": "0", "unsettled_closing": "0", "irregular_cleared": "5"}),
         )?;
         check_feed(cluster, request(&open)?)?;
 

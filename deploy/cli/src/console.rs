@@ -45,7 +45,7 @@ use audit_log::AuditLog;
 use overview::Recent;
 
 use crate::{
-    erased::{self, Erased, Source},
+    erased::{self, Source},
     rows::RowFormat,
 };
 
@@ -196,6 +196,7 @@ impl Desk {
         match &*method {
             "overview" => return self.overview().await,
             "sites" => return self.sites(&request).await,
+            "stranding-programs" => return self.stranding_programs(&request).await,
             "audit" => return self.audit().await,
             "ListDevices" => return self.call(request, AdminClient::list_devices).await,
             "GetActivity" => return self.call(request, AdminClient::get_activity).await,
@@ -263,15 +264,19 @@ impl Desk {
         }
     }
 
-    /// What is erased of a report from this date on. An empty one stands for the beginning.
-    async fn erased(&self, source: Source, first_date: &str) -> Result<Option<Erased>, Failure> {
-        erased::find(
-            source,
-            parse_date(first_date),
-            &self.operator,
-            &self.context,
-        )
-        .await
+    /// Fails if a report with these dates would cover erased days. An empty first date becomes the first complete day.
+    async fn begin_report(
+        &self,
+        source: Source,
+        first_date: &mut String,
+        last_date: &str,
+    ) -> Result<(), Failure> {
+        let days = [parse_date(first_date), parse_date(last_date)];
+        let coverage = erased::coverage(source, days, &self.operator, &self.context).await?;
+        if let Some(day) = coverage.complete_from.filter(|_| first_date.is_empty()) {
+            *first_date = day.to_string();
+        }
+        Ok(())
     }
 
     /// Calls a method of the contract that changes nothing.

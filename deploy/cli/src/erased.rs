@@ -1,8 +1,6 @@
-//! Whether a report covers days whose rows are erased, so that it does not claim that nothing happened on them.
+//! Where a report may begin, so that it does not claim that nothing happened on days whose rows are erased.
 //!
 //! Invariant: the day that is named is never too early. Shards erase somewhat later than they may, so earlier rows can remain.
-
-use std::fmt;
 
 use jiff::{Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
 use quorate_client::{AdminClient, Operator};
@@ -31,31 +29,42 @@ pub(crate) enum Source {
     DeskWork,
 }
 
-/// Days of a report that may lack rows. It is displayed as a note for the reader.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Erased {
-    /// The first day that is still complete.
-    pub(crate) complete_from: Date,
-    why: String,
+/// The days that a report covers in full.
+#[derive(Debug)]
+pub(crate) struct Coverage {
+    /// If no first day was named and older rows are erased: the first day that is complete in every program.
+    pub(crate) complete_from: Option<Date>,
+    /// The first complete day of each program whose sales the report could reach back to.
+    programs: Vec<(ProgramId, Date)>,
+    zone: TimeZone,
 }
 
-impl fmt::Display for Erased {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { complete_from, why } = self;
-        write!(
-            formatter,
-            "{why}, so this report may lack rows; the first day that is still complete is {complete_from}"
-        )
+impl Coverage {
+    /// Whether the day of this sale is complete in its own program. A short period of one program must not hide the sales of another.
+    pub(crate) fn has(&self, program: &str, sold_at: Option<prost_types::Timestamp>) -> bool {
+        let at = sold_at.as_ref().and_then(unix_ms);
+        let at = at.and_then(|at_ms| Timestamp::from_millisecond(at_ms).ok());
+        let day = at.map(|at| self.zone.to_datetime(at).date());
+        let mut firsts = self.programs.iter();
+        !firsts.any(|(id, first)| id.as_str() == program && day.is_some_and(|day| day < *first))
     }
 }
 
-/// What is erased of a report from the day `first` on. `None` as `first`: from the beginning; as the result: nothing.
-pub(crate) async fn find(
+/// Why earlier days may lack rows.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Erased {
+    /// The first day that is still complete.
+    complete_from: Date,
+    why: String,
+}
+
+/// Fails if the days from `first` to `last` include erased ones. Without `first`, the report begins where it is complete.
+pub(crate) async fn coverage(
     source: Source,
-    first: Option<Date>,
+    [first, last]: [Option<Date>; 2],
     operator: &Operator,
     context: &CliContext,
-) -> Result<Option<Erased>, Failure> {
+) -> Result<Coverage, Failure> {
     let method = AdminClient::list_programs;
     let listed = operator.call(ListProgramsRequest {}, method, context.time_limit);
     let listed = listed.await?;
@@ -67,18 +76,20 @@ pub(crate) async fn find(
         zone: &context.time_zone,
     };
     let is_covered = |it: &Erased| first.is_none_or(|first| first < it.complete_from);
-    let mut found = Vec::new();
+    let (mut found, mut programs) = (Vec::new(), Vec::new());
     match source {
         Source::Sales(only) => {
             let is_wanted = |it: &&Program| only.is_none_or(|id| it.id() == id);
             for program in stored.programs.iter().filter(is_wanted) {
-                found.extend(calendar.sales(program, program.erase_after_ms() / DAY_MS));
+                let mut erased = calendar.sales(program, program.erase_after_ms() / DAY_MS);
                 // Recent days are complete under any period, so their reports need not read earlier versions.
                 let soonest = calendar.sales(program, ERASE_AFTER_DAYS_MIN.into());
                 if soonest.as_ref().is_some_and(is_covered) {
                     let days = shortest_period(program, operator, context).await?;
-                    found.extend(calendar.sales(program, days));
+                    erased = erased.max(calendar.sales(program, days));
                 }
+                programs.extend(erased.iter().map(|it| (program.id(), it.complete_from)));
+                found.extend(erased);
             }
             // The console can also ask for a program that was removed.
             let has_removed = only.is_none_or(|id| stored.find(id).is_none());
@@ -103,7 +114,23 @@ pub(crate) async fn find(
             );
         }
     }
-    Ok(found.into_iter().max().filter(is_covered))
+    let erased = found.into_iter().max().filter(is_covered);
+    if let Some(Erased { complete_from, why }) = &erased
+        && first.or(last).is_some_and(|named| named < *complete_from)
+    {
+        let what = format!(
+            "{why}, so this report could lack rows: the first day that is still complete is {complete_from}"
+        );
+        return Err(Failure::usage(what).next(match source {
+            Source::Sales(None) => "begin on that day, or name one program with --program",
+            _ => "begin on that day",
+        }));
+    }
+    Ok(Coverage {
+        complete_from: erased.map(|it| it.complete_from),
+        programs,
+        zone: context.time_zone.clone(),
+    })
 }
 
 /// The ledger's time, Unix milliseconds. A gateway of an earlier release does not send it, which leaves this machine's.

@@ -20,8 +20,6 @@ use quorate_common::{
 };
 use unicode_width::UnicodeWidthStr as _;
 
-use crate::erased::Erased;
-
 pub(crate) use quorate_common::ui::workbook::Kind;
 
 /// How rows are printed.
@@ -48,7 +46,7 @@ pub(crate) struct Column {
 }
 
 /// A message that is printed as a row.
-pub(crate) trait Row: Name {
+pub(crate) trait Row: Name + Sized {
     /// Of the table.
     const COLUMNS: &'static [Column];
     /// Columns of the CSV that are newer than its subject and its [further columns](Rows::detailed), and so follow those.
@@ -70,7 +68,12 @@ pub(crate) trait Row: Name {
         String::new()
     }
 
-    /// A line below the row of a [detailed](Rows::detailed) table; empty: none.
+    /// The row as a JSON object.
+    fn json(&self) -> String {
+        json::text(self)
+    }
+
+    /// A line below the row of a table; empty: none.
     fn note(&self) -> String {
         String::new()
     }
@@ -99,6 +102,12 @@ pub(crate) const fn number(name: &'static str, width: usize) -> Column {
     }
 }
 
+/// Adds a field to the end of a JSON object, whose other fields keep their order.
+pub(crate) fn add_field(object: &mut String, name: &str, value: &str) {
+    let field = format!(",\"{name}\":{}", serde_json::json!(value));
+    object.insert_str(object.len() - "}".len(), &field);
+}
+
 /// Prints rows.
 pub(crate) struct Rows<W: Write> {
     layout: Layout<W>,
@@ -108,7 +117,7 @@ pub(crate) struct Rows<W: Write> {
     subject: Option<(&'static str, String)>,
     /// The names of further columns of the CSV.
     details: Vec<String>,
-    /// The first complete day, if the report begins earlier.
+    /// The first complete day, if the report begins there.
     complete_from: Option<Date>,
     warnings: Warnings,
     printed: usize,
@@ -217,16 +226,17 @@ impl<W: Write + Send + 'static> Rows<W> {
         Self { subject, ..self }
     }
 
-    /// Adds these columns to the CSV, after the subject. If there are any, the rows of a table get their notes.
+    /// Adds these columns to the CSV, after the subject.
     pub(crate) fn detailed(self, details: Vec<String>) -> Self {
         Self { details, ..self }
     }
 
-    /// Says that the report covers erased days: in a warning, in a field of each JSON object, and in place of an empty table.
-    pub(crate) fn lacking(mut self, erased: Option<&Erased>) -> Self {
-        self.complete_from = erased.map(|it| it.complete_from);
-        self.warnings.texts.extend(erased.map(Erased::to_string));
-        self
+    /// Says on which day a report without a named first day begins: in a field of each JSON object, and in place of an empty table.
+    pub(crate) fn beginning(self, complete_from: Option<Date>) -> Self {
+        Self {
+            complete_from,
+            ..self
+        }
     }
 
     /// Prints a row, and the header before the first one. False: the reader has closed the pipe.
@@ -257,7 +267,7 @@ impl<W: Write + Send + 'static> Rows<W> {
                     false => String::new(),
                 };
                 let cells = row.cells(&self.zone);
-                let note = Some(row.note()).filter(|it| !it.is_empty() && !self.details.is_empty());
+                let note = Some(row.note()).filter(|it| !it.is_empty());
                 let note = note.map_or_else(String::new, |note| format!("\n  {note}"));
                 writeln!(writer, "{head}{}{note}", line(R::COLUMNS, &cells))
             }
@@ -269,13 +279,12 @@ impl<W: Write + Send + 'static> Rows<W> {
             }
             Layout::Json(writer) => {
                 let before = if first { "[" } else { ",\n" };
-                let mut object = json::text(row);
+                let mut object = row.json();
                 let complete = self
                     .complete_from
                     .map(|it| ("complete_from", it.to_string()));
                 for (name, value) in subject.into_iter().chain(&complete) {
-                    let field = format!(",\"{name}\":{}", serde_json::json!(value));
-                    object.insert_str(object.len() - "}".len(), &field);
+                    add_field(&mut object, name, value);
                 }
                 write!(writer, "{before}{object}")
             }
@@ -307,10 +316,7 @@ impl<W: Write + Send + 'static> Rows<W> {
         let written = match &mut self.layout {
             Layout::Table(writer) if empty => match self.complete_from {
                 None => writeln!(writer, "{nothing}"),
-                Some(day) => writeln!(
-                    writer,
-                    "there are no rows, but those before {day} may have been erased"
-                ),
+                Some(day) => writeln!(writer, "{nothing} from {day} on"),
             },
             Layout::Table(_) | Layout::Csv(_) => Ok(()),
             Layout::Workbook(book) => book.finish(self.warnings.texts.iter().cloned()),

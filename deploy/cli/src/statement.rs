@@ -2,13 +2,20 @@
 
 use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
-use quorate_common::{context::CliContext, exit::Failure, ui::time::parse_date};
+use quorate_common::{
+    context::CliContext,
+    exit::Failure,
+    ui::{json, time::parse_date},
+};
 use quorate_proto::{
     ids::ProgramId,
     v1::{GetStatementRequest, StatementLine},
 };
 
-use crate::rows::{Column, Kind, Row, RowFormat, Rows, number, text};
+use crate::rows::{Column, Kind, Row, RowFormat, Rows, add_field, number, text};
+
+/// A product has at most so many decimals.
+const DECIMALS: usize = 3;
 
 /// The days and the products of a statement.
 #[derive(Args, Debug)]
@@ -63,6 +70,42 @@ impl StatementArgs {
     }
 }
 
+/// What was sold, and is neither returned nor an open authorisation, in thousandths.
+pub(crate) fn handed_over(line: &StatementLine) -> Result<i128, Failure> {
+    Ok(thousandths(&line.sold)? - thousandths(&line.returned)? - thousandths(&line.unsettled)?)
+}
+
+/// Reads a quantity of a statement, which unlike an `Amount` may be negative. An empty one is 0.
+pub(crate) fn thousandths(text: &str) -> Result<i128, Failure> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let digits = format!("{whole}{fraction:0<DECIMALS$}");
+    let value = digits.parse().ok().filter(|_| fraction.len() <= DECIMALS);
+    value.ok_or_else(|| {
+        Failure::usage("this release cannot read a quantity in the statements")
+            .next("use the release of the gateway")
+    })
+}
+
+/// The text of a quantity.
+pub(crate) fn decimal(thousandths: i128) -> String {
+    let sign = if thousandths < 0 { "-" } else { "" };
+    let (whole, fraction) = (thousandths.abs() / 1000, thousandths.abs() % 1000);
+    let text = format!("{sign}{whole}.{fraction:0DECIMALS$}");
+    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+}
+
+/// The quantity to pay the site for. Empty if paying by this line could be wrong.
+fn payable(line: &StatementLine) -> String {
+    let is_mixed = line.program.is_empty() && line.unit.contains(" or ");
+    // Every program with this product reports the unattributed sales, so each would pay for them.
+    let is_shared = !line.program.is_empty() && !matches!(&*line.unattributed, "" | "0");
+    // A gateway of release 1.0.0 does not say what is unsettled.
+    if is_mixed || is_shared || line.unsettled.is_empty() {
+        return String::new();
+    }
+    handed_over(line).map(decimal).unwrap_or_default()
+}
+
 /// Its first day.
 fn parse_month(text: &str) -> Result<Date, &'static str> {
     let first = quorate_proto::time::parse_date(&format!("{text}-01"));
@@ -87,13 +130,14 @@ impl Row for StatementLine {
         text("state", 15),
         number("unsettled", 9),
         text("unit", 4),
-        text("program", 0),
+        text("program", 18),
+        number("payable", 10),
     ];
 
     fn csv_header() -> String {
         "site_code,site_name,site_type,region,product,first_date,last_date,opening,received,adjusted,variance,\
          sold,sold_on_paper,sold_irregular,sold_late,returned,returned_late,closing,is_closed,is_partial,\
-         program,unit,unsettled,unsettled_closing,irregular_cleared,corrected,lost,other_programs,unattributed,recheck_from"
+         program,unit,unsettled,unsettled_closing,irregular_cleared,corrected,lost,other_programs,unattributed,recheck_from,payable"
             .to_owned()
     }
 
@@ -129,8 +173,15 @@ impl Row for StatementLine {
             &self.unsettled,
             &self.unit,
             &self.program,
+            &payable(self),
         ];
         cells.map(String::clone).into()
+    }
+
+    fn json(&self) -> String {
+        let mut object = json::text(self);
+        add_field(&mut object, "payable", &payable(self));
+        object
     }
 
     /// The table has no columns for these, and a script may ignore them.
@@ -184,7 +235,34 @@ impl Row for StatementLine {
             &self.other_programs,
             &self.unattributed,
             &self.recheck_from,
+            &payable(self),
         ];
         cells.map(String::clone).into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_is_settled_and_certain_is_payable() {
+        let line = |[sold, returned, unsettled, program, unit, unattributed]: [&str; 6]| {
+            payable(&StatementLine {
+                sold: sold.into(),
+                returned: returned.into(),
+                unsettled: unsettled.into(),
+                program: program.into(),
+                unit: unit.into(),
+                unattributed: unattributed.into(),
+                ..StatementLine::default()
+            })
+        };
+        assert_eq!(line(["40", "0", "40", "fuel", "L", "0"]), "0");
+        assert_eq!(line(["0", "27.5", "-40", "fuel", "L", "0"]), "12.5");
+        assert_eq!(line(["10", "0", "0", "", "L", "3"]), "10");
+        assert_eq!(line(["10", "0", "0", "fuel", "L", "3"]), "");
+        assert_eq!(line(["10", "0", "0", "", "L or gal", "0"]), "");
+        assert_eq!(line(["10", "0", "", "", "", ""]), "");
     }
 }

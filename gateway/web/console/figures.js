@@ -39,7 +39,7 @@ export function FigureTable({ of, head, rows, unit }) {
     ...further.map((name) => texts.furtherFigures[name]),
   ];
   const cells = rows.map(([title, figures]) => {
-    const handedOver = decimal(millionths(figures.sold) - millionths(figures.returned));
+    const handedOver = decimal(millionths(figures.sold) - millionths(figures.returned) - millionths(figures.unsettled || "0"));
     const values = [...BASIC.map((name) => figures[name]), handedOver, ...further.map((name) => figures[name])];
     return [title, ...values.map((text) => text && quantity(text, unit))];
   });

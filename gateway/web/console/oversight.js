@@ -6,7 +6,7 @@ import { html, number, Wide } from "./format.js";
 import { signal } from "./libraries.js";
 import { allPrograms, day, linesText, loadPrograms, localNow, productsOf } from "./programs.js";
 import { quantity } from "./quantity.js";
-import { Erased, later } from "./reports.js";
+import { later } from "./reports.js";
 import { Section } from "./tables.js";
 import { words } from "./words.js";
 
@@ -23,7 +23,7 @@ const texts = words.oversight;
 
 /** @typedef {Partial<Record<Budget, number>> & { registrars_only: boolean }} Guards */
 /** @typedef {{ first_date: string, last_date: string }} Period */
-/** @typedef {{ days: Day[], file: import("./fields.js").ReportFile, guards: Guards, complete_from: string | null }} Report */
+/** @typedef {{ days: Day[], file: import("./fields.js").ReportFile, guards: Guards }} Report */
 
 /** Days that are shown at first. */
 const USUAL_DAYS = 7;
@@ -105,8 +105,7 @@ export function Oversight() {
         <button class="make">${words.report.show}</button>
         <${SaveButtons} file=${report?.file} /></form>
       <p role="alert" dir="auto">${problem}</p>
-      <p role="status">${isLoading && words.loading}${isEmpty && !report.complete_from && texts.empty}</p>
-      <${Erased} before=${report?.complete_from} />
+      <p role="status">${isLoading && words.loading}${isEmpty && texts.empty}</p>
       ${report && !isEmpty && html`<${Days} days=${report.days} />`}<//>
     ${report && html`<${GuardsInForce} guards=${report.guards} />`}`;
 }

@@ -5,7 +5,7 @@ import { call } from "./calls.js";
 import { Field, newestOnly, SaveButtons, submitted } from "./fields.js";
 import { html, textOf, Wide } from "./format.js";
 import { signal } from "./libraries.js";
-import { day, loadPrograms, localNow, nameOf, ProgramField, ProgramProblem, productsOf, programOf } from "./programs.js";
+import { loadPrograms, localNow, nameOf, ProgramField, ProgramProblem, productsOf, programOf } from "./programs.js";
 import { decimal, millionths, quantity } from "./quantity.js";
 import { locale, words } from "./words.js";
 
@@ -24,7 +24,7 @@ import { locale, words } from "./words.js";
  * @typedef {{ label: string, of: (row: Row) => bigint, unit?: string }} Measure
  */
 
-/** @typedef {{ program: Program, dates: string[], days: Row[], file: import("./fields.js").ReportFile, complete_from: string | null }} Report */
+/** @typedef {{ program: Program, dates: string[], days: Row[], file: import("./fields.js").ReportFile }} Report */
 
 export const DAY_MS = 86_400_000;
 /** Days that are shown at first. */
@@ -53,10 +53,10 @@ async function read(program) {
   const count = (Date.parse(last) - Date.parse(first)) / DAY_MS + 1;
   if (!(count >= 1 && count <= DAYS_MAX)) throw new Error(words.report.wrongRange(DAYS_MAX));
   const request = { program: program.id, first_date: first, last_date: last };
-  const { days, csv, complete_from } = await call("report", request);
+  const { days, csv } = await call("report", request);
   /** @type {Report["file"]} */
   const file = { name: `${program.id}_${first}_${last}`, csv, workbook: ["report-workbook", request] };
-  return { program, dates: Array.from({ length: count }, (_, at) => later(first, at)), days, file, complete_from };
+  return { program, dates: Array.from({ length: count }, (_, at) => later(first, at)), days, file };
 }
 
 function load() {
@@ -190,12 +190,6 @@ function Results({ report }) {
   return html`<dl class="figures">${figures}</dl><${Days} report=${report} rows=${rows} /><${Regions} report=${report} />`;
 }
 
-/**
- * Says that a report covers erased days, if it does.
- * @param {{ before?: string | null }} props
- */
-export const Erased = ({ before }) => before && html`<p class="notice">${words.report.erased(day(before))}</p>`;
-
 export function Reports() {
   const { report, problem, isLoading } = state.value;
   const regions = [...new Set(report?.days.map(({ region }) => region))].sort((a, b) => a.localeCompare(b, locale));
@@ -219,8 +213,7 @@ export function Reports() {
         <button class="make">${words.report.show}</button>
         <${SaveButtons} file=${report?.file} /></form>
       <p role="alert" dir="auto">${problem}</p>
-      <p role="status">${isLoading && words.loading}${isEmpty && !report.complete_from && words.report.empty}</p>
-      <${Erased} before=${report?.complete_from} />
+      <p role="status">${isLoading && words.loading}${isEmpty && words.report.empty}</p>
     </section>
     ${report && !isEmpty && html`<${Results} report=${report} />`}`;
 }

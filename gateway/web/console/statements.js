@@ -17,7 +17,7 @@ import {
   programOrRemoved,
 } from "./programs.js";
 import { quantity } from "./quantity.js";
-import { DAY_MS, Erased, later, regionName } from "./reports.js";
+import { DAY_MS, later, regionName } from "./reports.js";
 import { Section, Table } from "./tables.js";
 import { locale, words } from "./words.js";
 
@@ -190,7 +190,8 @@ function OneShop({ statements, product, unit }) {
 function UnsettledSales({ program, sales, total, complete_from }) {
   const rows = sales.map((sale) => [moment(program, sale.sold_at), linesText(program, [sale]), sale.request_id]);
   return html`<${Section} id="unsettled" title=${texts.unsettled} hint=${texts.unsettledHint} isWide>
-    <p>${total > 0 ? words.desk.listed(sales.length, total) : texts.allSettled}</p><${Erased} before=${complete_from} />
+    <p>${total > 0 ? words.desk.listed(sales.length, total) : texts.allSettled}</p>
+    ${complete_from && html`<p class="notice">${words.report.erased(day(complete_from))}</p>`}
     ${total > 0 && html`<${Table} of="unsettled" heads=${[words.time, texts.authorised, texts.request]} rows=${rows} />`}<//>`;
 }
 

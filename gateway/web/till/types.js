@@ -324,7 +324,8 @@
  * The site's statement. While it is being read, it has neither `lines` nor `refusal`.
  * @typedef {{ firstDate: string, lastDate: string }} Dates
  * @typedef {Record<"product" | "opening" | "received" | "adjusted" | "variance" | "sold" | "soldOnPaper" | "soldIrregular" | "soldLate"
- *   | "returned" | "closing", string> & { unsettledClosing?: string, isClosed: boolean, isPartial: boolean }} StatementLine
+ *   | "returned" | "closing", string> & { unsettled?: string, unsettledClosing?: string, isClosed: boolean,
+ *   isPartial: boolean }} StatementLine
  * @typedef {{ period: Dates, lines?: StatementLine[], refusal?: string | null }} Statement
  */
 

@@ -57,8 +57,9 @@ function Product({ line }) {
   const figures = (...names) => names.map((name) => figure(name, String(line[name])));
   /** @param {(keyof StatementLine)[]} names Most are 0, and the roll is narrow. An older gateway leaves some out. */
   const parts = (...names) => figures(...names.filter((name) => Number(line[name] ?? 0) !== 0));
+  const handedOver = steps(line.sold) - steps(line.returned) - steps(line.unsettled ?? "0");
   return html`<h2>${productName(product)}</h2>
     <dl>${figures("opening", "received", "adjusted")}${parts("variance")}
       ${figures("sold")}${parts("soldOnPaper", "soldIrregular", "soldLate")}${figures("returned", "closing")}</dl>
-    <dl>${figure("handedOver", textOf(steps(line.sold) - steps(line.returned), DECIMALS))}${parts("unsettledClosing")}</dl>`;
+    <dl>${figure("handedOver", textOf(handedOver, DECIMALS))}${parts("unsettledClosing")}</dl>`;
 }

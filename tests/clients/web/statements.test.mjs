@@ -206,7 +206,7 @@ test("an unsettled sale is in the console's figures, in the shop's list, and on 
   const sale = quorate("sell", cardsOf(demo).today("van").card, "--qty", "10", "--or-less").request_id;
   await until(() => lineOf(STATION).unsettled === "10", "the sale does not reach the stock");
   await office.reload();
-  assert.deepEqual((await rowsOf("total"))[0].slice(-3), ["29.75 L", "10 L", "10 L"]);
+  assert.deepEqual((await rowsOf("total"))[0].slice(-3), ["19.75 L", "10 L", "10 L"]);
   await section("irregular").getByRole("button").click();
   assert.deepEqual(
     (await rowsOf("unsettled")).map((row) => row.slice(1)),
@@ -219,7 +219,7 @@ test("an unsettled sale is in the console's figures, in the shop's list, and on 
   await enrol(till, STATION, pages.till);
   await till.getByRole("button", { name: "Menu" }).click();
   await till.getByRole("button", { name: "Statement" }).click();
-  assert.match(await sheet(), /Handed over29\.75 LNot yet settled10 L/);
+  assert.match(await sheet(), /Handed over19\.75 LNot yet settled10 L/);
 });
 
 test("rare figures and their notices appear if there are any, and those that a gateway lacks do not", async () => {

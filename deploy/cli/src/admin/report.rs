@@ -21,7 +21,7 @@ use quorate_common::{
 };
 
 use crate::{
-    erased::{self, Source},
+    erased::{self, Coverage, Source},
     rows::{Row, RowFormat, Rows},
 };
 
@@ -53,7 +53,7 @@ pub(crate) enum ReportCommand {
 /// The options of all reports.
 #[derive(Args, Debug)]
 pub(crate) struct ReportArgs {
-    /// First day, such as 2020-03-09, in the context's time zone
+    /// First day, such as 2020-03-09, in the context's time zone; the report fails if that day is erased [default: the first complete day]
     #[arg(long, value_name = "DATE", value_parser = parse_date)]
     from: Option<Date>,
 
@@ -61,70 +61,35 @@ pub(crate) struct ReportArgs {
     #[arg(long, value_name = "DATE", value_parser = parse_date)]
     to: Option<Date>,
 
-    #[command(flatten)]
-    output: OutputArgs,
-}
-
-/// The options of reports whose rows are erased in time.
-#[derive(Args, Debug)]
-pub(crate) struct OutputArgs {
     /// How rows are printed [default: as -o says]
     #[arg(long, value_name = "FORMAT", value_enum)]
     format: Option<RowFormat>,
-
-    /// Fail instead of warning if rows of the report may have been erased
-    #[arg(long)]
-    strict: bool,
-}
-
-/// The options of reports whose columns depend on the program.
-#[derive(Args, Debug)]
-pub(crate) struct DetailedArgs {
-    #[command(flatten)]
-    report: ReportArgs,
-
-    /// Add the further columns also for a program in the older form
-    #[arg(long)]
-    details: bool,
-}
-
-impl OutputArgs {
-    /// The output of a report that begins on the day `first`, or with the oldest rows.
-    async fn open(
-        &self,
-        source: Source,
-        first: Option<Date>,
-        operator: &Operator,
-        context: &CliContext,
-    ) -> Result<Rows<Stdout>, Failure> {
-        let erased = erased::find(source, first, operator, context).await?;
-        if let Some(erased) = erased.as_ref().filter(|_| self.strict) {
-            let advice = "begin the report on that day";
-            return Err(Failure::usage(erased.to_string()).next(advice));
-        }
-        let out = Rows::to_stdout(context.output, self.format, &context.time_zone)?;
-        Ok(out.lacking(erased.as_ref()))
-    }
 }
 
 impl ReportArgs {
-    async fn output(
+    /// Fails if the named days are in the wrong order, or erased.
+    async fn coverage(
         &self,
         source: Source,
         operator: &Operator,
         context: &CliContext,
-    ) -> Result<Rows<Stdout>, Failure> {
-        self.output.open(source, self.from, operator, context).await
+    ) -> Result<Coverage, Failure> {
+        if let Some((from, to)) = self.from.zip(self.to).filter(|(from, to)| from > to) {
+            let what = format!("the first day, {from}, is after the last, {to}");
+            return Err(Failure::usage(what).next("exchange --from and --to"));
+        }
+        erased::coverage(source, [self.from, self.to], operator, context).await
     }
 
-    fn check(&self) -> Result<(), Failure> {
-        match (self.from, self.to) {
-            (Some(from), Some(to)) if from > to => Err(Failure::usage(format!(
-                "the first day, {from}, is after the last, {to}"
-            ))
-            .next("exchange --from and --to")),
-            _ => Ok(()),
-        }
+    /// The first and the last day, as in a request.
+    fn dates(&self, coverage: &Coverage) -> [String; 2] {
+        [self.from.or(coverage.complete_from), self.to]
+            .map(|date| date.map(|it| it.to_string()).unwrap_or_default())
+    }
+
+    fn output(&self, coverage: &Coverage, context: &CliContext) -> Result<Rows<Stdout>, Failure> {
+        let out = Rows::to_stdout(context.output, self.format, &context.time_zone)?;
+        Ok(out.beginning(coverage.complete_from))
     }
 }
 

@@ -18,8 +18,13 @@ impl Desk {
         request: Value,
         format: RowFormat,
     ) -> Result<Value, Failure> {
-        let request: ReportHelpDeskRequest = message(request)?;
-        let erased = self.erased(Source::DeskWork, &request.first_date).await?;
+        let mut request: ReportHelpDeskRequest = message(request)?;
+        self.begin_report(
+            Source::DeskWork,
+            &mut request.first_date,
+            &request.last_date,
+        )
+        .await?;
         let time_limit = self.context.full_read_time_limit();
         let method = AdminClient::report_help_desk;
         let mut pages = self.operator.pages(request, method, time_limit).await?;
@@ -33,7 +38,6 @@ impl Desk {
             }
         }
         let out = Rows::to_file(self.context.output, format, &self.context.time_zone);
-        let out = out.lacking(erased.as_ref());
         if format == RowFormat::Xlsx {
             return workbook::answer(out, days).await;
         }
@@ -42,9 +46,6 @@ impl Desk {
             .await?;
         let csv = out.text(&days)?;
         let days: Vec<_> = days.iter().map(json::value).collect();
-        let complete_from = erased.map(|it| it.complete_from);
-        Ok(
-            json!({ "days": days, "csv": csv, "guards": in_force["guards"], "complete_from": complete_from }),
-        )
+        Ok(json!({ "days": days, "csv": csv, "guards": in_force["guards"] }))
     }
 }

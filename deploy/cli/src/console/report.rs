@@ -17,10 +17,11 @@ use crate::{
 impl Desk {
     /// For a workbook, the answer has nothing else.
     pub(super) async fn report(&self, request: Value, format: RowFormat) -> Result<Value, Failure> {
-        let request: ReportDailyRequest = message(request)?;
+        let mut request: ReportDailyRequest = message(request)?;
         let program = self.program(&request.program).await?;
-        let erased = self.erased(Source::Counts(program.id()), &request.first_date);
-        let erased = erased.await?;
+        let source = Source::Counts(program.id());
+        self.begin_report(source, &mut request.first_date, &request.last_date)
+            .await?;
         let time_limit = self.context.full_read_time_limit();
         let method = AdminClient::report_daily;
         let mut pages = self.operator.pages(request, method, time_limit).await?;
@@ -34,15 +35,13 @@ impl Desk {
         }
         let out = Rows::to_file(self.context.output, format, program.zone())
             .about("program", program.id().to_string())
-            .detailed(daily::details(&program, &days))
-            .lacking(erased.as_ref());
+            .detailed(daily::details(&program, &days));
         if format == RowFormat::Xlsx {
             return workbook::answer(out, days).await;
         }
         Ok(json!({
             "days": days.iter().map(json::value).collect::<Vec<_>>(),
             "csv": out.text(&days)?,
-            "complete_from": erased.map(|it| it.complete_from),
         }))
     }
 }

@@ -11,10 +11,10 @@ use quorate_proto::{
 use serde_json::{Map, Value, json};
 
 use super::{Desk, limits, message, workbook};
-use crate::rows::{RowFormat, Rows};
-
-/// A product has at most so many decimals.
-const DECIMALS: usize = 3;
+use crate::{
+    rows::{RowFormat, Rows},
+    statement::{decimal, handed_over, thousandths},
+};
 
 /// A name in the contract, and its value in a line.
 type Figure = (&'static str, fn(&StatementLine) -> &str);
@@ -173,7 +173,7 @@ impl Summary {
         supply.sites += 1;
         supply.empty_sites += u64::from(closing <= 0);
         supply.on_hand += closing.max(0);
-        supply.handed_over += thousandths(&line.sold)? - thousandths(&line.returned)?;
+        supply.handed_over += handed_over(line)?;
         supply.handed_over += thousandths(&line.other_programs)?;
         self.irregular
             .offer(thousandths(&line.sold_irregular)?, line);
@@ -229,24 +229,6 @@ impl Ranking {
     fn to_json(&self) -> Value {
         self.0.iter().map(|(_, line)| json::value(line)).collect()
     }
-}
-
-/// Reads a quantity of a statement, which unlike an `Amount` may be negative. An empty one is 0.
-fn thousandths(text: &str) -> Result<i128, Failure> {
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let digits = format!("{whole}{fraction:0<DECIMALS$}");
-    let value = digits.parse().ok().filter(|_| fraction.len() <= DECIMALS);
-    value.ok_or_else(|| {
-        Failure::usage("this release cannot read a quantity in the statements")
-            .next("use the release of the gateway")
-    })
-}
-
-fn decimal(thousandths: i128) -> String {
-    let sign = if thousandths < 0 { "-" } else { "" };
-    let (whole, fraction) = (thousandths.abs() / 1000, thousandths.abs() % 1000);
-    let text = format!("{sign}{whole}.{fraction:0DECIMALS$}");
-    text.trim_end_matches('0').trim_end_matches('.').to_owned()
 }
 
 #[cfg(test)]

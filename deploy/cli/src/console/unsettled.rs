@@ -6,7 +6,7 @@ use quorate_proto::{admin::ReportUnsettledRequest, status::ErrorReason, time::in
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
-use crate::erased::Source;
+use crate::erased::{self, Source};
 
 impl Desk {
     /// The oldest ones, and how many there are; null before cluster version 7. An empty `program` stands for all.
@@ -38,11 +38,12 @@ impl Desk {
             sales.sort_by_key(|sale| instant(sale.sold_at));
             sales.truncate(limits::UNSETTLED_SHOWN_MAX);
         }
-        let erased = self.erased(Source::Sales(program.parse().ok()), "").await?;
+        let source = Source::Sales(program.parse().ok());
+        let coverage = erased::coverage(source, [None; 2], &self.operator, &self.context).await?;
         Ok(json!({
             "sales": sales.iter().map(json::value).collect::<Vec<_>>(),
             "total": total,
-            "complete_from": erased.map(|it| it.complete_from),
+            "complete_from": coverage.complete_from,
         }))
     }
 }

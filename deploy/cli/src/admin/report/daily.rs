@@ -1,12 +1,12 @@
 //! `quorate admin report daily`.
 
 use clap::Args;
-use jiff::{civil::Date, tz::TimeZone};
+use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{daily, show},
+    ui::{daily, json, show},
 };
 use quorate_policy::stored::Stored;
 use quorate_proto::{
@@ -15,7 +15,7 @@ use quorate_proto::{
     v1::DenialReason,
 };
 
-use super::{DetailedArgs, print};
+use super::{ReportArgs, print};
 use crate::{
     erased::Source,
     rows::{Column, Kind, Row, number, text},
@@ -24,7 +24,7 @@ use crate::{
 #[derive(Args, Debug)]
 pub(crate) struct DailyArgs {
     #[command(flatten)]
-    report: DetailedArgs,
+    report: ReportArgs,
 
     /// The program, which defines the days [default: the context's]
     #[arg(long, value_name = "ID")]
@@ -33,31 +33,55 @@ pub(crate) struct DailyArgs {
 
 pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = context.program(args.program)?;
-    let (has_details, args) = (args.report.details, args.report.report);
-    args.check()?;
-    let date = |date: Option<Date>| date.map_or_else(String::new, |date| date.to_string());
+    let (args, operator) = (args.report, context.operator()?);
+    let coverage = args
+        .coverage(Source::Counts(program), &operator, context)
+        .await?;
+    let [first_date, last_date] = args.dates(&coverage);
     let request = ReportDailyRequest {
         program: program.to_string(),
-        first_date: date(args.from),
-        last_date: date(args.to),
+        first_date,
+        last_date,
     };
     let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
-    let operator = context.operator()?;
     let stored = Stored::read(context).await?;
-    // Programs in the older form keep their released columns.
-    let detailed = stored
+    let details = stored
         .find(program)
-        .filter(|it| has_details || it.is_extended());
-    let details = detailed.map_or_else(Vec::new, |it| daily::details(it, &[]));
+        .map_or_else(Vec::new, |it| daily::details(it, &[]));
     let pages = operator.pages(request, method, time_limit).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
-    let out = args.output(Source::Counts(program), &operator, context);
-    let out = out.await?.about("program", program.to_string());
+    let out = args
+        .output(&coverage, context)?
+        .about("program", program.to_string());
     print(pages, |page| page.days, out.detailed(details), &nothing).await
 }
 
 fn denied(day: &DailyCounts) -> u64 {
     day.denials.iter().map(|denials| denials.count).sum()
+}
+
+/// The units that were sold online, sold on paper, and undone; `None` where the figure is not exact.
+///
+/// The ledger counts only the first product of each sale there, rounded up. That loses nothing if the sales have no lines, or if the
+/// day has one product whose exact sum is the same.
+fn units(day: &DailyCounts) -> [Option<u64>; 3] {
+    let (is_sold_exact, is_undone_exact) = match &day.products[..] {
+        [] => (true, true),
+        [only] => {
+            let is_whole = only.sold == (day.online_units + day.paper_units).to_string();
+            (is_whole, only.returned == day.voided_units.to_string())
+        }
+        _ => (false, false),
+    };
+    [
+        (is_sold_exact || day.online_sales == 0).then_some(day.online_units),
+        (is_sold_exact || day.paper_sales == 0).then_some(day.paper_units),
+        (is_undone_exact || day.voids == 0).then_some(day.voided_units),
+    ]
+}
+
+fn cell(figure: Option<u64>) -> String {
+    figure.map(|it| it.to_string()).unwrap_or_default()
 }
 
 impl Row for DailyCounts {
@@ -102,6 +126,7 @@ impl Row for DailyCounts {
 
     fn cells(&self, _: &TimeZone) -> Vec<String> {
         let sales = self.online_sales + self.paper_sales;
+        let [online_units, paper_units, _] = units(self).map(cell);
         vec![
             self.date.clone(),
             match self.region.is_empty() {
@@ -110,9 +135,9 @@ impl Row for DailyCounts {
             },
             self.site_type.clone(),
             self.online_sales.to_string(),
-            self.online_units.to_string(),
+            online_units,
             self.paper_sales.to_string(),
-            self.paper_units.to_string(),
+            paper_units,
             match sales {
                 0 => "-".to_owned(),
                 sales => format!("{:.1}", self.paper_sales as f64 * 100.0 / sales as f64),
@@ -134,6 +159,15 @@ impl Row for DailyCounts {
         }
     }
 
+    fn json(&self) -> String {
+        let mut object = json::value(self);
+        let names = ["online_units", "paper_units", "voided_units"];
+        for (name, figure) in names.into_iter().zip(units(self)) {
+            object[name] = figure.into();
+        }
+        object.to_string()
+    }
+
     fn note(&self) -> String {
         daily::note(self)
     }
@@ -144,36 +178,57 @@ impl Row for DailyCounts {
             self.region.clone(),
             self.site_type.clone(),
         ];
+        let [online_units, paper_units, voided_units] = units(self);
         let counts = [
-            self.online_sales,
-            self.online_units,
-            self.paper_sales,
-            self.paper_units,
-            self.over_quota_sales,
-            self.id_mismatches,
-            self.voids,
-            self.voided_units,
-            denied(self),
+            Some(self.online_sales),
+            online_units,
+            Some(self.paper_sales),
+            paper_units,
+            Some(self.over_quota_sales),
+            Some(self.id_mismatches),
+            Some(self.voids),
+            voided_units,
+            Some(denied(self)),
         ];
         let by_reason = DenialReason::all().map(|reason| {
             let name = reason.as_str_name();
             let found = self.denials.iter().find(|denials| denials.reason == name);
             found.map_or(0, |denials| denials.count)
         });
-        let counts = counts
-            .into_iter()
-            .chain(by_reason)
-            .chain([self.denied_checks]);
-        cells.extend(counts.map(|count| count.to_string()));
+        let denials = by_reason.chain([self.denied_checks]).map(Some);
+        cells.extend(counts.into_iter().chain(denials).map(cell));
         cells
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::admin::DenialCount;
+    use quorate_proto::admin::{DenialCount, ProductCount};
 
     use super::*;
+
+    #[test]
+    fn units_are_exact_or_missing() {
+        let day = |sold: &[&str]| DailyCounts {
+            online_sales: 2,
+            online_units: 7,
+            products: Vec::from_iter(sold.iter().map(|sold| ProductCount {
+                sold: (*sold).to_owned(),
+                returned: "0".to_owned(),
+                ..ProductCount::default()
+            })),
+            ..DailyCounts::default()
+        };
+        for exact in [day(&[]), day(&["7"])] {
+            assert_eq!(units(&exact), [Some(7), Some(0), Some(0)]);
+        }
+        for rounded in [day(&["6.5"]), day(&["6"]), day(&["7", "3"])] {
+            assert_eq!(units(&rounded), [None, Some(0), Some(0)]);
+            assert_eq!(rounded.csv(&TimeZone::UTC)[4], "");
+            assert_eq!(rounded.cells(&TimeZone::UTC)[4], "");
+            assert!(rounded.json().contains("\"online_units\":null"));
+        }
+    }
 
     #[test]
     fn every_reason_has_its_column() {

@@ -5,7 +5,10 @@ use std::time::Duration;
 use jiff::{civil::Date, tz::TimeZone};
 use prost_types::Timestamp;
 use quorate_client::{AdminClient, Operator};
-use quorate_common::{context::CliContext, exit::Failure};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+};
 use quorate_proto::{
     admin::{GetStatusRequest, ShardStatus},
     time::timestamp,
@@ -13,8 +16,6 @@ use quorate_proto::{
 
 use super::ReportArgs;
 
-/// The report waits no longer for sales that have not reached their sites.
-const CATCH_UP_TIME_MAX: Duration = Duration::from_secs(5);
 /// Between two checks of the outboxes.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
@@ -23,13 +24,12 @@ pub(super) fn bounds(
     args: &ReportArgs,
     zone: &TimeZone,
 ) -> Result<(Option<Timestamp>, Option<Timestamp>), Failure> {
-    args.check()?;
     let from = args.from.map(|from| midnight(from, zone));
     let to = args.to.map(|to| midnight(day_after(to)?, zone));
     Ok((from.transpose()?, to.transpose()?))
 }
 
-/// Waits until the slips that were uploaded before now have reached their sites, which list them.
+/// Waits until the slips that were uploaded before now have reached their sites, which list them. Fails after the time limit of a call.
 pub(super) async fn catch_up(operator: &Operator, context: &CliContext) -> Result<(), Failure> {
     let begun = context.env.monotonic();
     loop {
@@ -50,9 +50,12 @@ pub(super) async fn catch_up(operator: &Operator, context: &CliContext) -> Resul
         if behind.is_empty() {
             return Ok(());
         }
-        if waited >= CATCH_UP_TIME_MAX {
-            tracing::warn!(shards = ?behind, "the newest paper sales of these shards may be missing");
-            return Ok(());
+        if waited >= context.time_limit {
+            let what = format!(
+                "the report would lack sales: those of the shards {behind:?} have not all reached their sites"
+            );
+            let next = "run it again once `quorate admin status` shows no problem";
+            return Err(Failure::new(Exit::Unavailable, what).next(next));
         }
         context.env.sleep(CATCH_UP_PAUSE).await;
     }

@@ -15,22 +15,21 @@ use crate::{
 };
 
 pub(super) async fn run(args: ReportArgs, context: &CliContext) -> Result<Exit, Failure> {
-    args.check()?;
-    let [first_date, last_date] =
-        [args.from, args.to].map(|date| date.map(|it| it.to_string()).unwrap_or_default());
+    let operator = context.operator()?;
+    let coverage = args.coverage(Source::DeskWork, &operator, context).await?;
+    let [first_date, last_date] = args.dates(&coverage);
     let request = ReportHelpDeskRequest {
         first_date,
         last_date,
     };
-    let operator = context.operator()?;
     let pages = operator.pages(
         request,
         AdminClient::report_help_desk,
         context.full_read_time_limit(),
     );
     let pages = pages.await?;
-    let out = args.output(Source::DeskWork, &operator, context).await?;
-    let nothing = "no work of the help desk is counted on these days";
+    let out = args.output(&coverage, context)?;
+    let nothing = "no work of the help desk is counted";
     print(pages, |page| page.days, out, nothing).await
 }
 

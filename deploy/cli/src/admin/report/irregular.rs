@@ -39,18 +39,23 @@ pub(super) async fn run(args: IrregularArgs, context: &CliContext) -> Result<Exi
         Stored::read(context).await?.get(program)?;
     }
     let operator = context.operator()?;
+    let coverage = args
+        .coverage(Source::Sales(program), &operator, context)
+        .await?;
     flagged::catch_up(&operator, context).await?;
     let (request, method) = (
         ReportIrregularRequest { from, to },
         AdminClient::report_irregular,
     );
     let pages = operator.pages(request, method, context.full_read_time_limit());
-    let is_wanted = |sale: &IrregularSale| program.is_none_or(|id| sale.program == id.as_str());
+    let is_wanted = |sale: &IrregularSale| {
+        program.is_none_or(|id| sale.program == id.as_str())
+            && coverage.has(&sale.program, sale.sold_at)
+    };
     let sales = |page: ReportIrregularResponse| page.sales.into_iter().filter(is_wanted).collect();
     let nothing = "no paper sale would have been denied online";
     let pages = pages.await?;
-    let out = args.output(Source::Sales(program), &operator, context);
-    print(pages, sales, out.await?, nothing).await
+    print(pages, sales, args.output(&coverage, context)?, nothing).await
 }
 
 impl Row for IrregularSale {

@@ -6,29 +6,25 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{show, time},
+    ui::{json, show, time},
 };
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{OverQuotaSale, ReportOverQuotaRequest, ReportOverQuotaResponse},
     ids::ProgramId,
-    program::Program,
     v1::SaleKind,
 };
 
-use super::{DetailedArgs, flagged, print};
+use super::{ReportArgs, flagged, print};
 use crate::{
     erased::Source,
     rows::{Column, Kind, Row, number, text},
 };
 
-/// The further columns of the CSV.
-const DETAILS: [&str; 3] = ["decimal_quantity", "decimal_over_by", "kind"];
-
 #[derive(Args, Debug)]
 pub(crate) struct OverQuotaArgs {
     #[command(flatten)]
-    report: DetailedArgs,
+    report: ReportArgs,
 
     /// Only the sales of this program [default: those of all]
     #[arg(long, value_name = "ID")]
@@ -36,17 +32,16 @@ pub(crate) struct OverQuotaArgs {
 }
 
 pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (program, has_details, args) = (args.program, args.report.details, args.report.report);
+    let (program, args) = (args.program, args.report);
     let (from, to) = flagged::bounds(&args, &context.time_zone)?;
-    let stored = Stored::read(context).await?;
-    // Programs in the older form keep their released columns.
-    let is_extended = match program {
-        Some(program) => stored.get(program)?.is_extended(),
-        None => stored.programs.iter().any(Program::is_extended),
-    };
-    let details = DETAILS.into_iter().filter(|_| has_details || is_extended);
-    let details = details.map(str::to_owned).collect();
+    if let Some(program) = program {
+        // A mistyped id would give an empty report.
+        Stored::read(context).await?.get(program)?;
+    }
     let operator = context.operator()?;
+    let coverage = args
+        .coverage(Source::Sales(program), &operator, context)
+        .await?;
     flagged::catch_up(&operator, context).await?;
     let request = ReportOverQuotaRequest { from, to };
     let method = AdminClient::report_over_quota;
@@ -55,11 +50,27 @@ pub(super) async fn run(args: OverQuotaArgs, context: &CliContext) -> Result<Exi
     // A gateway of an earlier release names no program.
     let is_wanted = |sale: &OverQuotaSale| {
         program.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
+            // A sale that awaits confirmation needs a decision whatever its age.
+            && (sale.awaits_confirmation || coverage.has(&sale.program, sale.sold_at))
     };
     let sales = |page: ReportOverQuotaResponse| page.sales.into_iter().filter(is_wanted).collect();
     let pages = pages.await?;
-    let out = args.output(Source::Sales(program), &operator, context);
-    print(pages, sales, out.await?.detailed(details), nothing).await
+    print(pages, sales, args.output(&coverage, context)?, nothing).await
+}
+
+/// The quantity and the excess. The whole numbers of the API are rounded up, except at a gateway that knows no decimals.
+fn exact(sale: &OverQuotaSale) -> [String; 2] {
+    [
+        (&sale.decimal_quantity, sale.quantity),
+        (&sale.decimal_over_by, sale.over_by),
+    ]
+    .map(|(exact, whole)| {
+        if exact.is_empty() {
+            whole.to_string()
+        } else {
+            exact.clone()
+        }
+    })
 }
 
 impl Row for OverQuotaSale {
@@ -77,7 +88,8 @@ impl Row for OverQuotaSale {
     ];
 
     fn csv_header() -> String {
-        "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation,program"
+        "sold_at,site_code,site_name,site_type,region,product,quantity,over_by,voided_at,request_id,awaits_confirmation,program,\
+         decimal_quantity,decimal_over_by,kind"
             .to_owned()
     }
 
@@ -91,14 +103,15 @@ impl Row for OverQuotaSale {
     }
 
     fn cells(&self, zone: &TimeZone) -> Vec<String> {
+        let [quantity, over_by] = exact(self);
         vec![
             time::short(self.sold_at, zone),
             self.site_code.clone(),
             self.site_name.clone(),
             self.region.clone(),
             self.product.clone(),
-            self.detail("decimal_quantity"),
-            self.detail("decimal_over_by"),
+            quantity,
+            over_by,
             match self.awaits_confirmation {
                 true => "to be confirmed".to_owned(),
                 false => time::short(self.voided_at, zone),
@@ -108,19 +121,12 @@ impl Row for OverQuotaSale {
         ]
     }
 
-    fn detail(&self, column: &str) -> String {
-        let (exact, whole) = match column {
-            "decimal_quantity" => (&self.decimal_quantity, self.quantity),
-            "decimal_over_by" => (&self.decimal_over_by, self.over_by),
-            _ if self.kind() == SaleKind::Online => return show::sale_kind(SaleKind::Online),
-            _ => return show::sale_kind(SaleKind::Paper),
-        };
-        // A gateway of an earlier release sends whole units only.
-        if exact.is_empty() {
-            whole.to_string()
-        } else {
-            exact.clone()
+    fn json(&self) -> String {
+        let mut object = json::value(self);
+        for (name, figure) in ["quantity", "over_by"].into_iter().zip(exact(self)) {
+            object[name] = serde_json::from_str(&figure).unwrap_or_default();
         }
+        object.to_string()
     }
 
     fn note(&self) -> String {
@@ -134,6 +140,7 @@ impl Row for OverQuotaSale {
     }
 
     fn csv(&self, zone: &TimeZone) -> Vec<String> {
+        let [quantity, over_by] = exact(self);
         vec![
             time::rfc3339(self.sold_at, zone),
             self.site_code.clone(),
@@ -141,12 +148,18 @@ impl Row for OverQuotaSale {
             self.site_type.clone(),
             self.region.clone(),
             self.product.clone(),
-            self.quantity.to_string(),
-            self.over_by.to_string(),
+            quantity.clone(),
+            over_by.clone(),
             time::rfc3339(self.voided_at, zone),
             self.request_id.clone(),
             self.awaits_confirmation.to_string(),
             self.program.clone(),
+            quantity,
+            over_by,
+            show::sale_kind(match self.kind() {
+                SaleKind::Online => SaleKind::Online,
+                SaleKind::Paper | SaleKind::Unspecified => SaleKind::Paper,
+            }),
         ]
     }
 }

@@ -13,10 +13,10 @@ use quorate_proto::{
     ids::SiteCode,
 };
 
-use super::{OutputArgs, flagged, print};
+use super::{flagged, print};
 use crate::{
-    erased::Source,
-    rows::{Column, Kind, Row, RowFormat, number, text},
+    erased::{self, Source},
+    rows::{Column, Kind, Row, RowFormat, Rows, number, text},
 };
 
 #[derive(Args, Debug)]
@@ -41,12 +41,12 @@ pub(super) async fn run(args: UnsettledArgs, context: &CliContext) -> Result<Exi
         context.full_read_time_limit(),
     );
     let pages = pages.await?;
-    // It has no first day, so it could not be strict for long.
-    let (format, strict) = (args.format, false);
-    let output = OutputArgs { format, strict };
-    let out = output.open(Source::Sales(None), None, &operator, context);
-    let nothing = "no authorisation awaits its settlement";
-    print(pages, |page| page.sales, out.await?, nothing).await
+    // An open authorisation needs attention whatever its age, so none is left out.
+    let coverage = erased::coverage(Source::Sales(None), [None; 2], &operator, context).await?;
+    let out = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
+    let out = out.beginning(coverage.complete_from);
+    let nothing = "there is no unsettled authorisation";
+    print(pages, |page| page.sales, out, nothing).await
 }
 
 impl Row for UnsettledSale {

@@ -283,7 +283,7 @@ fn paper_lists<'a>(till: &'a Cli, other: &'a Cli, day: Date) -> Vec<Case<'a>> {
             "a second sale is recorded if somebody says that it is one",
             other,
             other_time,
-            "terminal upload --yes",
+            "terminal upload --yes-for 3",
             0,
             uploaded(&[(2, "DUPLICATE"), (3, "OVER_QUOTA_RECORDED")], &[]),
         ),

@@ -199,7 +199,7 @@ async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<(
         0,
         &format!("settle --sale {} --qty 7.52", sale(&second)?),
     )?;
-    run(cli, 2, &format!("terminal sell {card} --qty 10 --or-less"))?;
+    run(cli, 3, &format!("terminal sell {card} --qty 10 --or-less"))?;
     run(cli, 2, "terminal sell CAB444 --qty 2.25")?;
     run(cli, 0, "terminal sell CAB4444 --qty 2.25")?;
     ensure!(run(cli, 0, "terminal slips")?["waiting"] == 4);
@@ -333,7 +333,7 @@ fn a_line_of_a_list_settles_an_open_sale(cluster: &Cluster, cli: &Cli) -> anyhow
     let tried = upload(0, "--settle --dry-run ", &lines)?;
     ensure!(tried["lines"][0]["settles"] == sale(&sold)?, "{tried}");
     ensure_left(cli, "CAB8000", "4")?;
-    for options in ["--settle ", "", "--yes ", "--settle "] {
+    for options in ["--settle ", "", "--yes-for 2 ", "--settle "] {
         let uploaded = upload(0, options, &lines)?;
         ensure!(
             uploaded["slips"][0]["request_id"] == sale(&sold)?,

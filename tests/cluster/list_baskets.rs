@@ -75,7 +75,7 @@ fn a_basket_is_recorded_once(shop: &Shop) -> anyhow::Result<()> {
         let (line, slip) = (&tried["lines"][index], &first["slips"][index]);
         ensure!(line["request_id"] == slip["request_id"], "{tried} {first}");
     }
-    for (is_elsewhere, options) in [(false, ""), (true, ""), (true, "--yes")] {
+    for (is_elsewhere, options) in [(false, ""), (true, ""), (true, "--yes-for 2,3,4,5")] {
         rows.rotate_left(1);
         if is_elsewhere {
             shop.forget_uploads();
@@ -84,7 +84,11 @@ fn a_basket_is_recorded_once(shop: &Shop) -> anyhow::Result<()> {
     }
     // A shop with one file for each product.
     shop.forget_uploads();
-    let part = shop.upload(0, "--yes", &shop.rows("09:00", "A1000", &BASKET[1..2]))?;
+    let part = shop.upload(
+        0,
+        "--yes-for 2",
+        &shop.rows("09:00", "A1000", &BASKET[1..2]),
+    )?;
     ensure_outcomes(&part, &["DUPLICATE"])?;
     ensure!(part["notes"].to_string().contains("still counts"), "{part}");
     shop.ensure_sales("A1000", &[AS_ONE_SALE])?;
@@ -128,7 +132,7 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
             ensure!(held["bad_lines"].to_string().contains(sale), "{held}");
             ensure!(held.to_string().contains("--yes-for 3"), "{held}");
         }
-        upload(0, "--yes", corrected)?;
+        upload(0, "--yes-for 2", corrected)?;
         upload(0, "", corrected)?;
         shop.ensure_sales(holder, &[expected])?;
     }
@@ -181,7 +185,7 @@ fn a_visit_is_compared_with_an_online_sale(shop: &Shop) -> anyhow::Result<()> {
     shop.upload(2, "--yes-for 5", &with_others)?;
     shop.ensure_sales("A4001", &["rice=1", "rice=1"])?;
     shop.ensure_sales("A4000", &["rice=10 oil=2.5", "sugar=3"])?;
-    shop.upload(0, "--yes", &rows)?;
+    shop.upload(0, "--yes-for 2", &rows)?;
     shop.ensure_sales("A4000", &["oil=2.5 rice=10", "rice=10 oil=2.5", "sugar=3"])
 }
 
@@ -191,8 +195,8 @@ fn a_visit_may_need_several_sales(shop: &Shop) -> anyhow::Result<()> {
     let cases: [(&str, &[&str], &str); 4] = [
         ("A5000", &seven.each_ref().map(String::as_str), ""),
         ("A5001", &["rice,30", "oil,30"], ""),
-        ("A5002", &["rice,4", "oil,2", "rice,6"], "--yes"),
-        ("A5003", &["rice,4", "oil,2", "rice,4"], "--yes"),
+        ("A5002", &["rice,4", "oil,2", "rice,6"], "--yes-for 2"),
+        ("A5003", &["rice,4", "oil,2", "rice,4"], "--yes-for 2"),
     ];
     for (holder, goods, options) in cases {
         let mut rows = shop.rows("12:00", holder, goods);
@@ -231,7 +235,12 @@ async fn lines_of_an_earlier_release_stay_duplicates(
         &["oil=2.5", "rice=10", "sugar=3"],
         &["oil=2.5", "rice=10", "sugar=3"],
     ];
-    let ways = [(false, ""), (false, "--yes"), (true, ""), (true, "--yes")];
+    let ways = [
+        (false, ""),
+        (false, "--yes-for 2"),
+        (true, ""),
+        (true, "--yes-for 2"),
+    ];
     for (way, (is_elsewhere, options)) in ways.into_iter().enumerate() {
         for (count, expected) in (1..).zip(recorded) {
             let holder = &format!("A60{way}{count}");
@@ -260,7 +269,7 @@ fn a_late_visit_is_not_taken_for_new(shop: &Shop) -> anyhow::Result<()> {
     let held = shop.upload(2, "", &rows)?;
     ensure_outcomes(&held, &[])?;
     ensure!(held["bad_lines"].to_string().contains("too old"), "{held}");
-    ensure_outcomes(&shop.upload(3, "--yes", &rows)?, &["REJECTED"; 3])
+    ensure_outcomes(&shop.upload(3, "--yes-for 2", &rows)?, &["REJECTED"; 3])
 }
 
 /// Records lines of 14:00 as 1.1.0 does, and returns what it notes of them.
@@ -336,6 +345,7 @@ impl Shop {
             "program",
             "apply",
             "--now",
+            "--accept=shut-out",
             &program.to_string_lossy(),
         ];
         cluster.cli().run(0, &apply)?;

@@ -46,14 +46,14 @@ fn the_demo_converts_its_directory_and_denies_a_used_ration() -> anyhow::Result<
     );
     cli.run(0, &["admin", "verify"])?;
     let sites = root.join("sites.csv").display().to_string();
-    cli.run(0, &["admin", "sites", "import", "--strict", &sites])?;
+    cli.run(0, &["admin", "sites", "import", &sites])?;
     demo.end()?;
     ensure!(
         root.join("format-1/node-1/data/NODE").exists(),
         "the old disks are kept"
     );
     ensure!(
-        fs::read(root.join("context.toml"))? == context,
+        fs::read(root.join("format-1/context.toml"))? == context,
         "the old program can read the context"
     );
 

@@ -2,7 +2,11 @@
 
 use anyhow::{Context as _, ensure};
 use quorate_client::AdminClient;
-use quorate_harness::{cluster::SITES, shelves::drained, with_cluster};
+use quorate_harness::{
+    cluster::{Cluster, SITES},
+    shelves::drained,
+    with_cluster,
+};
 use quorate_proto::admin::{ListProgramsRequest, PutProgramRequest};
 use serde_json::{Value, json};
 
@@ -64,6 +68,9 @@ fn a_sale_at_another_site_is_denied_and_its_slip_is_irregular() {
         let register = format!(
             "id,class,own_site\nCAR0011,car,{here}\nCAR0012,car,{there}\nCAR0013,car,{there}\nVAN0011,van,{there}\n"
         );
+        // Under another header, the column would not be read, and everybody could buy anywhere.
+        station.import(2, &register.replace("own_site", "Shop code"), 5)?;
+        station.run(3, "check CAR0011 --qty 1")?;
         station.import(0, &register, 5)?;
         for lawful in [
             "CAR0011",
@@ -106,6 +113,43 @@ fn a_sale_at_another_site_is_denied_and_its_slip_is_irregular() {
         ensure_fields(
             petrol.context("no petrol")?,
             &json!({"sold": "14", "sold_irregular": "7"}),
-        )
+        )?;
+        closing_strands_nobody_unasked(cluster, &station).await
     });
+}
+
+async fn closing_strands_nobody_unasked(
+    cluster: &Cluster,
+    station: &Station,
+) -> anyhow::Result<()> {
+    let here = SITES[0];
+    let sites = "code,name,addr,type\nNEW1,Never opened,1 Example Road,01\n";
+    station.with_file(0, "admin sites import", "new.csv", sites)?;
+    station.run(0, "admin sites close NEW1")?;
+
+    let close = format!("admin sites close {here}");
+    let stop = station.error(2, &close)?;
+    ensure!(
+        stop.contains("program fuel") && stop.contains("--strand-holders"),
+        "{stop}"
+    );
+    station.run(0, "check CAR0011")?;
+    station.run(0, &format!("{close} --strand-holders"))?;
+    // The gateway learns of it a moment later.
+    let closed = format!("only at their own site {here}, whose status is closed");
+    let deadline = cluster.env.monotonic() + TIME_LIMIT;
+    while !station.text("admin history CAR0011")?.contains(&closed) {
+        ensure!(
+            cluster.env.monotonic() < deadline,
+            "the help desk is not told"
+        );
+        cluster.env.sleep(TIME_LIMIT / 100).await;
+    }
+    station.run(0, &close)?;
+
+    let moved = format!("admin register set CAR0012 --class car --reason moved --own-site {here}");
+    ensure!(station.error(2, &moved)?.contains("closed"));
+    station
+        .run(0, "admin register set CAR0011 --class van --reason rebuilt")
+        .map(drop)
 }

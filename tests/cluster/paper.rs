@@ -51,8 +51,12 @@ async fn sold_on_paper_and_handed_in(cluster: &mut Cluster, cli: &Cli) -> anyhow
     );
 
     cluster.gateways[0].kill();
-    for citizen in [&hungry, &modest] {
-        let on_paper = cli.run(0, &["terminal", "sell", citizen, "--qty", "2"])?;
+    let error = cli.error(3, &["terminal", "sell", &hungry, "--qty", "2"])?;
+    ensure!(error.contains("--override-stored-rule"), "{error}");
+    for (citizen, option) in [(&hungry, Some("--override-stored-rule")), (&modest, None)] {
+        let mut sell = vec!["terminal", "sell", citizen, "--qty", "2"];
+        sell.extend(option);
+        let on_paper = cli.run(0, &sell)?;
         ensure!(on_paper["paper"] == true, "{on_paper}");
     }
     let waiting = cli.run(0, &["terminal", "slips"])?;
@@ -67,6 +71,9 @@ async fn sold_on_paper_and_handed_in(cluster: &mut Cluster, cli: &Cli) -> anyhow
 
     cluster.gateways[0].start(&[])?;
     cluster.await_whole().await?;
+    // The ledger would grant this, because it lacks the slip.
+    let error = cli.error(3, &["sell", &modest, "--qty", "1"])?;
+    ensure!(error.contains("a slip of this customer waits"), "{error}");
     let handed_in = outcomes(&cli.run(0, &["terminal", "hand-in"])?)?;
     ensure!(
         count(&handed_in, "SLIP_OUTCOME_OVER_QUOTA_RECORDED") == 1,
@@ -122,9 +129,35 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
     ensure!(first.len() == 3, "a line that is typed twice counts twice");
     let again = upload(2)?;
     ensure!(count(&again, "SLIP_OUTCOME_DUPLICATE") == 3, "{again:?}");
-    cli.run(2, &["terminal", "upload", &path, "--yes"])?;
+    cli.run(2, &["terminal", "upload", &path, "--yes-for=5"])?;
     let both = upload(2)?;
     ensure!(count(&both, "SLIP_OUTCOME_DUPLICATE") == 4, "{both:?}");
+    Ok(())
+}
+
+/// Its other lines are sound, and must wait too.
+fn a_doubt_stops_the_whole_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let (file, day) = (cluster.path("doubtful.csv"), yesterday(cluster)?);
+    let [sound, mut mistyped] = [30, 31].map(citizens::number);
+    let other_digit = if mistyped.ends_with('1') { "2" } else { "1" };
+    mistyped.replace_range(12.., other_digit);
+    fs::write(
+        &file,
+        format!("date,time,id,quantity\n{day},08:00,{sound},1\n{day},08:01,{mistyped},1\n"),
+    )?;
+    let upload = ["terminal", "upload", &file.to_string_lossy()];
+    for more in [&["--dry-run"][..], &[]] {
+        let refusal = cli.error(2, &[&upload, more].concat())?;
+        ensure!(
+            refusal.contains("in line 3") && refusal.contains("--accept check-digits"),
+            "{refusal}"
+        );
+    }
+    let uploaded = outcomes(&cli.run(0, &[&upload[..], &["--accept=check-digits"]].concat())?)?;
+    ensure!(
+        count(&uploaded, "SLIP_OUTCOME_ACCEPTED") == 2,
+        "{uploaded:?}"
+    );
     Ok(())
 }
 
@@ -213,7 +246,7 @@ async fn a_line_of_an_earlier_release_counts_once(
         "terminal",
         "upload",
         &file.to_string_lossy(),
-        "--yes",
+        "--yes-for=2",
         "--product",
         product,
     ];
@@ -243,6 +276,7 @@ fn a_terminal_sells_on_paper_and_uploads_later() {
         let cli = cluster.cli();
         sold_on_paper_and_handed_in(cluster, &cli).await?;
         a_list_is_typed_in_twice(cluster, &cli)?;
+        a_doubt_stops_the_whole_list(cluster, &cli)?;
         a_dry_run_records_nothing(cluster, &cli)?;
         a_line_of_an_earlier_release_counts_once(cluster, &cli).await?;
         drained(cluster).await?;

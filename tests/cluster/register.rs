@@ -108,6 +108,14 @@ impl Registrar {
         )
     }
 
+    /// The message of an import that must stop.
+    fn stopped(&self, content: &str, flags: &str) -> Result<String> {
+        let file = self.save("register.csv", content)?;
+        let import = ["admin", "register", "import", &file, "--program", "grain"];
+        let words: Vec<_> = import.into_iter().chain(flags.split_whitespace()).collect();
+        self.cli.error(2, &words)
+    }
+
     /// The rows that were added, replaced, unchanged and outdated.
     fn import(&self, content: &str, dated: &str) -> Result<[u64; 4]> {
         Ok(changes(&self.import_with(
@@ -209,13 +217,18 @@ fn an_import_can_be_repeated_and_continued_and_keeps_what_is_later() {
         registrar.set(1, "--class small")?;
         block_cards(cluster, 2).await?;
         assert_eq!(registrar.import(&whole, LATER)?, [0, 0, all - 1, 1]);
-        assert_eq!(registrar.import(&file(0..3, 9), EARLIER)?, [0, 0, 0, 3]);
+        let older = format!("--dated {EARLIER} --keep-newer-rows");
+        assert_eq!(
+            changes(&registrar.import_with(0, &file(0..3, 9), &older)?),
+            [0, 0, 0, 3]
+        );
         assert_eq!(registrar.import(&file(0..3, 5), LATER)?, [0, 2, 0, 1]);
         assert_eq!(registrar.row(1)?, "small 4");
         assert_eq!(registrar.show(2)?["row"]["card_serial"], 1);
         assert!(sell(cluster, 0, 5).await? && !sell(cluster, 0, 1).await?);
 
-        let continued = registrar.import_with(0, &file(3..7, 6), "--from-line 4")?;
+        let continued =
+            registrar.import_with(0, &file(3..7, 6), &format!("--from-line 4 --dated {LATER}"))?;
         assert_eq!(changes(&continued), [0, 2, 0, 0]);
         assert_eq!(
             [registrar.row(4)?, registrar.row(5)?],
@@ -235,7 +248,11 @@ fn a_damaged_file_cuts_nobody_off_and_no_id_is_repeated() {
 
         // It ends within the number of members of holder 4.
         let end = whole.find(&id(5)).context("no such row")? - "2,,\n".len();
-        let cut = registrar.import_with(2, &whole[..end], &format!("--dated {LATER}"))?;
+        let cut = registrar.import_with(
+            2,
+            &whole[..end],
+            &format!("--dated {LATER} --skip-bad-rows"),
+        )?;
         assert_eq!(
             (changes(&cut), &cut["left_out"][0]["line"]),
             ([0, 0, 4, 0], &json!(6))
@@ -245,7 +262,13 @@ fn a_damaged_file_cuts_nobody_off_and_no_id_is_repeated() {
         let (a, b) = (id(20), id(21));
         let mangled =
             format!("id,class,members\n7.35E+07,small,1\n735001,small,1\n{a},{b},1\n{b},small,1\n");
-        let report = registrar.import_with(2, &mangled, "")?;
+        let refusal = registrar.stopped(&mangled, "")?;
+        assert!(
+            refusal.contains("3 rows are bad") && !refusal.contains("7350"),
+            "{refusal}"
+        );
+        assert_eq!(registrar.row(21)?, "none");
+        let report = registrar.import_with(2, &mangled, "--skip-bad-rows")?;
         assert_eq!(
             (changes(&report), &report["left_out_count"]),
             ([1, 0, 0, 0], &json!(3))
@@ -299,7 +322,11 @@ fn rows_and_blocks_survive_a_split_a_backup_and_a_restore_to_an_instant() {
         archiver.await_current(cluster).await?;
         let instant = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
         cluster.env.sleep(Duration::from_millis(100)).await;
-        assert_eq!(registrar.import(&file(0..500, 6), LATER)?, [100, 400, 0, 0]);
+        let grown = format!("--dated {LATER} --allow-mass-change");
+        assert_eq!(
+            changes(&registrar.import_with(0, &file(0..500, 6), &grown)?),
+            [100, 400, 0, 0]
+        );
         archiver.await_current(cluster).await?;
         archiver.process.kill();
 
@@ -328,11 +355,16 @@ fn an_import_copies_rows_blocks_and_sales_to_a_new_pepper() {
     with_cluster(options(2), async |cluster| {
         let registrar = Registrar::open(cluster.cli())?;
         registrar.import(&file(0..200, 4), EARLIER)?;
+        registrar.import(&file(0..1, 4), EARLIER)?;
         assert!(sell(cluster, 0, 15).await?);
         registrar.set(1, "--class small")?;
         block_cards(cluster, 199).await?;
         pepper::replace(cluster).await?;
         registrar.refused_retirement(&[], "200 rows of the register of grain")?;
+
+        // The file is recognised, although its hash was keyed with the previous pepper.
+        let copy = registrar.import_with(0, &file(0..1, 4), "--dry-run")?;
+        assert_eq!(copy["dated"], EARLIER);
 
         // New holders do not make up for one who is missing.
         assert_eq!(registrar.import(&file(0..199, 4), EARLIER)?, [0, 0, 198, 1]);

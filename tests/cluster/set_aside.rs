@@ -136,7 +136,13 @@ fn one_under_the_previous_pepper_is_rebuilt_by_id() {
         pepper::replace(cluster).await?;
 
         // A row cannot be written before the record is copied, and stops no other row.
-        let imported = station.import(2, "id,class\nCAR0001,van\nNEW0001,car\n", 0)?;
+        let import = "admin register import --dated 2026-03-04 --skip-bad-rows";
+        let imported = station.with_file(
+            2,
+            import,
+            "register.csv",
+            "id,class\nCAR0001,van\nNEW0001,car\n",
+        )?;
         ensure!(
             imported["added"] == 1 && imported.to_string().contains("set aside"),
             "{imported}"

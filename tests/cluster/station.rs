@@ -112,7 +112,12 @@ impl Station {
         }
         let path = self.directory.join("list.csv");
         fs::write(&path, text)?;
-        Ok(format!("terminal upload --yes {}", path.display()))
+        let lines: Vec<_> = (2..sales.len() + 2).map(|it| it.to_string()).collect();
+        Ok(format!(
+            "terminal upload --yes-for {} {}",
+            lines.join(","),
+            path.display()
+        ))
     }
 
     /// Checks what is left of a holder's petrol.

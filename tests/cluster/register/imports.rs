@@ -13,14 +13,6 @@ use super::*;
 const LATEST: &str = "2020-05-03";
 
 impl Registrar {
-    /// The message of an import that must stop.
-    fn stopped(&self, content: &str, flags: &str) -> Result<String> {
-        let file = self.save("register.csv", content)?;
-        let import = ["admin", "register", "import", &file, "--program", "grain"];
-        let words: Vec<_> = import.into_iter().chain(flags.split_whitespace()).collect();
-        self.cli.error(2, &words)
-    }
-
     /// Such as `large 90, other 10`.
     fn classes(&self) -> Result<String> {
         let counted = self.run("register count --program grain")?;
@@ -53,7 +45,13 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
         let rows = rows.map(|(holder, values)| format!("{},{values}\n", id(holder)));
         let wrong = format!("id,class,members\n{}", rows.concat());
 
-        let plan = registrar.import_with(0, &wrong, "--dry-run")?;
+        // A cluster without stored guards has the default ones.
+        assert!(registrar.stopped(&wrong, "")?.contains("--dated"));
+        let plan = registrar.import_with(2, &wrong, &format!("--dated {LATER} --dry-run"))?;
+        assert!(
+            plan["would_stop"].to_string().contains("3 of 6 holders"),
+            "{plan}"
+        );
         let effects = plan["effects"].as_array().context("no effects")?.iter();
         let effects = effects.map(|it| {
             format!(
@@ -71,7 +69,8 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
         );
         assert_eq!(registrar.classes()?, "large 6");
 
-        let done = registrar.import_with(0, &wrong, &format!("--dated {LATER}"))?;
+        let done =
+            registrar.import_with(0, &wrong, &format!("--dated {LATER} --allow-mass-change"))?;
         assert_eq!(
             (&done["effects"], &done["number"]),
             (&plan["effects"], &json!(2))
@@ -82,15 +81,15 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
         );
         assert!(!sell(cluster, 0, 1).await? && sell(cluster, 9, 100).await?);
         // The last good file is older. Where a date is required, a copy of it is no newer.
-        registrar.run("register guards --require-date on")?;
-        for flags in [String::new(), format!("--dated {EARLIER} --strict")] {
+        for flags in [String::new(), format!("--dated {EARLIER}")] {
             assert!(
                 registrar
                     .stopped(&good, &flags)?
                     .contains("older than import 2")
             );
         }
-        let again = registrar.import_with(0, &good, &format!("--dated {EARLIER}"))?;
+        let again =
+            registrar.import_with(0, &good, &format!("--dated {EARLIER} --keep-newer-rows"))?;
         assert_eq!(
             (changes(&again), &again["dated"]),
             ([0, 0, 3, 3], &json!(EARLIER))
@@ -116,10 +115,14 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
             registrar.run("audit list")?.to_string(),
             done["sha256"].as_str().context("no hash")?,
         );
+        let keyed = listed["imports"][1]["file_sha256"]
+            .as_str()
+            .context("no keyed hash")?;
+        assert!(!audited.contains(hash) && !listed.to_string().contains(hash));
         let counts =
             "import 2: 1 added, 2 changed, 1 ended, 0 lacking, 1 unchanged, 0 outdated, 0 refused";
         assert!(
-            audited.contains(&format!("{counts}; sha256 {hash}, file register.csv")),
+            audited.contains(&format!("{counts}; sha256 {keyed}, file register.csv")),
             "{audited}"
         );
         assert!(
@@ -152,7 +155,7 @@ fn a_complete_file_ends_those_it_lacks_but_stops_if_it_is_damaged() {
         );
         // A repeated row hides nobody whom the file lacks.
         let twice = format!("{half}{}", half.split_once('\n').context("no rows")?.1);
-        let plan = registrar.import_with(0, &twice, &format!("{complete} --dry-run"))?;
+        let plan = registrar.import_with(2, &twice, &format!("{complete} --dry-run"))?;
         assert_eq!(
             (&plan["lacking"], &plan["repeated"]),
             (&json!(49), &json!(50))
@@ -202,7 +205,7 @@ fn holds_first_days_and_guards_survive_imports_and_a_restore() {
             "register hold {} --program grain --reason stolen",
             id(0)
         ))?;
-        registrar.run("register guards --mass-change 10 --require-date on")?;
+        registrar.run("register guards --mass-change 11")?;
         let later = format!(
             "id,class,members,first_day\n{},large,5,\n{},small,1,2099-01-01\n",
             id(0),
@@ -244,7 +247,11 @@ fn holds_first_days_and_guards_survive_imports_and_a_restore() {
         let successor = cluster.successor(3).await?;
         archiver.restore(&successor, &[])?;
         let restored = Registrar::new(successor.cli())?;
-        assert_eq!(restored.run("register guards")?["date_required"], true);
+        let guards = restored.run("register guards")?;
+        assert_eq!(
+            (&guards["mass_change_percent"], &guards["date_required"]),
+            (&json!(11), &json!(true))
+        );
         let counted = restored.run("register count --program grain")?;
         assert_eq!(
             (
@@ -277,14 +284,18 @@ fn nightly_files_of_two_schemes_keep_to_their_own_holders() {
             "program apply {} --now",
             registrar.save("grain.yaml", &program)?
         ))?;
-        registrar.run("register guards --mass-change 10")?;
+        let guards = registrar.run("register guards --require-date off")?;
+        assert_eq!(
+            (&guards["mass_change_percent"], &guards["date_required"]),
+            (&json!(10), &json!(false))
+        );
         let books = |more: &str| format!("--id-scheme BOOK --dated {LATER} {more}");
         let limited = |holders| file(holders, 4).replace(",,", ",2099-01-31,");
         registrar.import_with(0, &limited(0..30), &books(""))?;
         let passes = "id,class,members\nA1,small,1\nA2,small,1\nA3,small,1\nA4,small,1\n";
         registrar.import_with(0, passes, &format!("--id-scheme PASS --dated {EARLIER}"))?;
 
-        for flags in ["--complete --dry-run --strict", "--complete"] {
+        for flags in ["--complete --dry-run", "--complete"] {
             assert_eq!(
                 registrar.import_with(0, &limited(0..29), &books(flags))?["lacking"],
                 1
@@ -296,7 +307,7 @@ fn nightly_files_of_two_schemes_keep_to_their_own_holders() {
                 .stopped(&file(0..29, 4), &books(""))?
                 .contains("make permanent 29 of 29")
         );
-        registrar.import_with(2, &file(0..29, 4), &books("--dry-run --strict"))?;
+        registrar.import_with(2, &file(0..29, 4), &books("--dry-run"))?;
 
         // Import 3 has stated all rows of import 1 again.
         let undone = registrar.undo(1, "")?;
@@ -343,7 +354,7 @@ fn a_second_operator_approves_exactly_the_rows_that_are_written() {
             Registrar::new(cluster.cli_as("second")?)?,
         );
         first.run("register guards --second-operator on")?;
-        let proposed = first.import_with(0, &file(0..5, 4), &format!("--dated {EARLIER}"))?;
+        let proposed = first.import_with(2, &file(0..5, 4), &format!("--dated {EARLIER}"))?;
         assert_eq!(
             (&proposed["awaits_approval"], first.row(0)?.as_str()),
             (&json!(true), "none")

@@ -19,7 +19,7 @@ fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
             "--dry-run --refuse-unknown-columns --ignore-column address --save-dialect {dialect}"
         );
         registrar.import_with(0, &whole, &save)?;
-        let job = format!("--dialect {dialect} --dated {LATER} --complete --strict --count-gains");
+        let job = format!("--dialect {dialect} --dated {LATER} --complete");
         let first = job.replace(LATER, EARLIER);
         assert_eq!(registrar.import_with(0, &whole, &first)?["added"], 100);
 
@@ -29,28 +29,64 @@ fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
             .replacen("soon", "lapses on", 1);
         for (content, cause) in [
             (cut, "cut off in line 97"),
-            (&*export(48), "add or change 100 holders"),
+            (&*export(48), "100 of 100 holders"),
             (&*widened, "whether to read `lapses on`"),
         ] {
-            let file = registrar.save("register.csv", content)?;
-            let import = ["admin", "register", "import", &file, "--program", "grain"];
-            let words: Vec<_> = import.into_iter().chain(job.split_whitespace()).collect();
-            let refusal = registrar.cli.error(2, &words)?;
+            let refusal = registrar.stopped(content, &job)?;
             assert!(refusal.contains(cause), "{refusal}");
             assert_eq!(registrar.row(99)?, "large 4");
         }
 
         // Without the dialect, nothing says that the export ends with a line break.
-        let plain = format!("--dated {LATER} --complete --strict --dry-run");
+        let plain = format!("--dated {LATER} --complete --dry-run");
         assert_eq!(registrar.import_with(0, cut, &plain)?["lacking"], 4);
-        let lenient = format!("--dialect {dialect} --dated {LATER} --dry-run");
-        let planned = registrar.import_with(0, cut, &lenient)?;
+        let early_cut = &whole[..whole.find(" Road 88").context("no such row")?];
+        let planned =
+            registrar.import_with(2, early_cut, &format!("{plain} --allow-mass-change"))?;
         assert!(
-            planned["would_stop"].is_null() && planned["notes"].to_string().contains("cut off")
+            planned["would_stop"]
+                .to_string()
+                .contains("--accept cut-off"),
+            "{planned}"
         );
         registrar.import_with(2, cut, &format!("{job} --dry-run --accept hidden-rows"))?;
         let accepted = registrar.import_with(0, cut, &format!("{job} --accept cut-off"))?;
         assert_eq!(accepted["lacking"], 4);
-        Ok(())
+        sound_files_pass_without_a_dialect(&registrar)
     });
+}
+
+/// The register has the holders 0 to 95. These files never end with a line break.
+fn sound_files_pass_without_a_dialect(registrar: &Registrar) -> Result<()> {
+    let job = "--dated 2020-05-03 --complete";
+    let renewal = |until: &str| {
+        let row = |holder| {
+            let members = match holder {
+                ..6 => 5,
+                149 => 12,
+                _ => 4,
+            };
+            format!("\n{},large,{until},{members}", id(holder))
+        };
+        format!(
+            "id,class,until,members{}",
+            (3..150).map(row).collect::<String>()
+        )
+    };
+    let limited = renewal("2098-12-31")
+        .replace(",5\n", ",4\n")
+        .replace("\n73500003,", "\n73500000,large,,4\n73500003,");
+    registrar.import_with(0, &limited, &format!("{job} --allow-mass-change"))?;
+    // Every permit is renewed, three households grow, and one holder has left.
+    let renewed = renewal("2099-12-31");
+    let done = registrar.import_with(0, &renewed, job)?;
+    assert_eq!(
+        (changes(&done), &done["lacking"]),
+        ([0, 147, 0, 0], &json!(1))
+    );
+
+    let refusal = registrar.stopped(&renewed[..renewed.len() - 1], job)?;
+    assert!(refusal.contains("its last `members`"), "{refusal}");
+    assert_eq!(registrar.row(149)?, "large 12");
+    Ok(())
 }

@@ -28,7 +28,8 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
             format!("{lost},large,1,2020-01-01,,NO-SUCH-SITE\n"),
         ];
         let content = format!("{HEADER}{}", rows.concat());
-        let done = registrar.import_with(2, &content, &format!("--dated {EARLIER}"))?;
+        let done =
+            registrar.import_with(2, &content, &format!("--dated {EARLIER} --skip-bad-rows"))?;
         let refused = &done["left_out"][0];
         assert_eq!(
             (&refused["line"], &refused["column"]),
@@ -43,7 +44,8 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         // The next permit has begun since the date of the file.
         assert_eq!(registrar.row(1)?, "large 3");
         assert!(!sell(cluster, 1, 16).await? && sell(cluster, 1, 15).await?);
-        let later = registrar.import_with(2, &content, &format!("--dated {LATER}"))?;
+        let later =
+            registrar.import_with(2, &content, &format!("--dated {LATER} --skip-bad-rows"))?;
         assert_eq!(changes(&later), [0, 0, 2, 0]);
 
         // A file without these columns keeps both, and one with first days withdraws the permit that it lacks.

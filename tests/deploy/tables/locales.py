@@ -106,7 +106,7 @@ class Demo:
             return list(csv.DictReader(file))
 
     def read_register(self, path: Path, options: list[str]) -> object:
-        answer = self.run("admin", "register", "import", path, *options)
+        answer = self.run("admin", "register", "import", path, "--dated=2026-03-04", *options)
         return answer["valid"], answer["unchanged"]
 
     def read_sites(self, path: Path, options: list[str]) -> object:

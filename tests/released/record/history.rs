@@ -321,8 +321,13 @@ impl History {
             list += &format!("2020-06-01,{time},{Frequent},1,\n");
         }
         fs::write(self.path("terminals/list.csv"), list)?;
+        let lines: Vec<_> = (2..LISTED_SALES + 2).map(|it| it.to_string()).collect();
         self.run_all(&[
-            (PHARMACY, OK, format!("{UPLOAD_LIST} --yes")),
+            (
+                PHARMACY,
+                OK,
+                format!("{UPLOAD_LIST} --yes-for {}", lines.join(",")),
+            ),
             // The journal gets the sealing key with an online sale.
             (PHARMACY, OK, format!("terminal {}", Unanswered.buys(2, 1))),
             (PHARMACY, OK, OnPaper.buys_on_paper(2, 1)),

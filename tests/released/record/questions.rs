@@ -290,7 +290,11 @@ impl List {
     fn fuel(&mut self, issued: &Issued) {
         self.shows = "an extended program is kept, with its register, sales and stock";
         self.ask(OPERATOR, OK, "admin program show fuel");
-        self.ask(OPERATOR, OK, IMPORT_REGISTER);
+        self.ask(
+            OPERATOR,
+            OK,
+            &format!("{IMPORT_REGISTER} --keep-newer-rows"),
+        );
         for vehicle in Vehicle::ALL {
             self.ask(OPERATOR, OK, format!("admin history {vehicle}"));
         }
@@ -379,7 +383,7 @@ impl List {
         self.shows = "a line that has settled a sale is recognised";
         self.ask(PUMP, OK, UPLOAD_PUMPED);
         self.shows = "the journal remembers a refusal";
-        let slip = Held.buys("--qty 1 --on-paper", 4);
+        let slip = Held.buys("--qty 1 --on-paper --override-stored-rule", 4);
         self.ask(PUMP, OK, format!("terminal {slip}"));
     }
 

@@ -34,6 +34,11 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "terminal sell 5001201000009 --qty 1 --request-id 5e1ea5ed-0000-4000-8000-000000001401 --on-paper",
         r#".output.objections was [], and is ["OVER_LIMIT"]"#,
     ),
+    // A new import was stored with the plain hash of its file.
+    (
+        "admin register imports --program fuel",
+        ".output.imports[0].file_sha256 was ",
+    ),
     // Retiring the pepper on that day erased sales before their time.
     ("admin pepper status", ".output.previous_needed_until was "),
     // A slip that awaits confirmation lacked the name of its site.
@@ -95,8 +100,19 @@ impl Exchange {
     async fn repeat(&self, scene: &Scene) -> anyhow::Result<Vec<String>> {
         let env = &scene.cluster.env;
         let deadline = env.monotonic() + PUBLIC_DELAY_MAX;
+        let mut command = self.command.clone();
+        // Up to 1.2.0, a slip against the stored rule needed no option. The answer still lists the objections.
+        // Nor did `sell` check a customer with a waiting slip first, which the daily report counts.
+        let may_be_objected = command.starts_with("sell ") || command.contains("--on-paper");
+        if may_be_objected && !command.contains("--override-stored-rule") {
+            command += " --override-stored-rule";
+        }
+        // The same for a file that is older than some of the register's rows.
+        if command.starts_with("admin register import ") && !command.contains("--keep-newer-rows") {
+            command += " --keep-newer-rows";
+        }
         loop {
-            let again = Self::ask(scene, &self.shows, &self.by, &self.command).await?;
+            let again = Self::ask(scene, &self.shows, &self.by, &command).await?;
             let mut answers = [self.answer.clone(), again.answer];
             if self.by == PUBLIC {
                 answers.iter_mut().for_each(forget_seconds_of_changes);

@@ -39,6 +39,9 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "has --bootstrap",
         "an earlier release's entry",
     ),
+    ("CHANGELOG.md", "has --count-gains", "says that it is gone"),
+    ("CHANGELOG.md", "has --strict", "says that it is gone"),
+    ("CHANGELOG.md", "has --details", "says that it is gone"),
     ("CHANGELOG.md", "has --grounds", "says that it is gone"),
     ("CHANGELOG.md", "has --lang", "says that it is gone"),
     (

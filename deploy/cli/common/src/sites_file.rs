@@ -8,10 +8,10 @@ use quorate_tables::{
     sites::{self, SitesFile, Types},
 };
 
-use crate::{exit::Failure, sheet_args::SheetArgs};
+use crate::{exit::Failure, sheet_args::SheetArgs, table_args};
 
 /// Reads the file of sites at `path`, which `source` has opened. Bad rows are listed, not fatal. The caller shows them, the dialect
-/// and the notes.
+/// and the notes, and stops at the signs of damage.
 ///
 /// # Errors
 /// It cannot be read, its header lacks a column, or it holds no valid site.
@@ -33,7 +33,7 @@ pub fn read_source(
     Ok(file)
 }
 
-/// For commands that have no options for the dialect of the table. Logs it.
+/// For commands that have no options for the dialect of the table. Logs it, and fails at a sign of damage.
 fn read_plainly(
     path: &Path,
     sheets: &SheetArgs,
@@ -49,6 +49,7 @@ fn read_plainly(
             default: None,
         },
     )?;
+    table_args::refuse_damage(path, &file.suspicions)?;
     log_dialect(path, &file.dialect);
     Ok(file)
 }

@@ -7,11 +7,15 @@ use std::{
 
 use clap::Args;
 use quorate_tables::{
-    Calendar, DateCells, DateOrder, DecimalMark, Dialect, MonthCells, Separator, Source,
-    TableOptions, TextEncoding,
+    Calendar, Damage, DateCells, DateOrder, DecimalMark, Dialect, MonthCells, Separator, Source,
+    Suspicions, TableOptions, TextEncoding,
 };
 
-use crate::{config_file, exit::Failure};
+use crate::{
+    config_file,
+    exit::Failure,
+    hazard::{self, Hazard},
+};
 
 const HEADING: &str = "How the table is written";
 
@@ -63,6 +67,10 @@ pub struct TableArgs {
     #[arg(long, help_heading = HEADING)]
     refuse_unknown_columns: bool,
 
+    /// Go on despite this sign of damage, which the stop names, such as hidden-rows; can be repeated
+    #[arg(long, value_name = "SIGN", help_heading = HEADING)]
+    accept: Vec<Damage>,
+
     /// Take these options from a file that --save-dialect wrote; those on the command line replace its values
     #[arg(long, value_name = "FILE", help_heading = HEADING)]
     dialect: Option<PathBuf>,
@@ -80,7 +88,10 @@ impl TableArgs {
     pub fn open(&self, path: &Path) -> Result<Source<'static>, Failure> {
         for (at, (name, _)) in self.column.iter().enumerate() {
             if self.column[..at].iter().any(|it| it.0 == *name) {
-                tracing::warn!("--column names `{name}` several times, and only the last counts");
+                return Err(
+                    Failure::usage(format!("--column names `{name}` several times"))
+                        .next("give each column one header"),
+                );
             }
         }
         let source = Source::file(path)
@@ -88,7 +99,28 @@ impl TableArgs {
         Ok(source.options(self.options()?))
     }
 
-    /// Writes the file of `--save-dialect`, if there is one. Call it when the table has been read.
+    /// One hazard for each sign of damage. This is the only way from a sign to the user.
+    pub fn hazards(&self, suspicions: &Suspicions) -> Vec<Hazard> {
+        let hazard = |(damage, effect): (&Damage, &String)| {
+            Hazard::new(
+                effect,
+                format!("--accept {damage}"),
+                self.accept.contains(damage),
+            )
+        };
+        suspicions.iter().map(hazard).collect()
+    }
+
+    /// Stops at the signs of damage, and then saves the dialect. For a command that has neither a dry run nor hazards of its own.
+    ///
+    /// # Errors
+    /// A sign is not accepted, or see [`Self::save`].
+    pub fn confirm(&self, suspicions: &Suspicions, dialect: &Dialect) -> Result<(), Failure> {
+        hazard::confirm(self.hazards(suspicions))?;
+        self.save(dialect)
+    }
+
+    /// Writes the file of `--save-dialect`, if there is one. Call it after the stops: the dialect of a damaged file would excuse later ones.
     ///
     /// # Errors
     /// It cannot be written, or it exists and holds something else.
@@ -133,6 +165,20 @@ impl TableArgs {
             ..options
         })
     }
+}
+
+/// The same stops for a command that has no options for its table.
+///
+/// # Errors
+/// The table has a sign of damage.
+pub fn refuse_damage(path: &Path, suspicions: &Suspicions) -> Result<(), Failure> {
+    if suspicions.is_empty() {
+        return Ok(());
+    }
+    let effects: Vec<_> = suspicions.values().map(String::as_str).collect();
+    let what = format!("{}: {}", path.display(), effects.join("; "));
+    Err(Failure::usage(what)
+        .next("correct the table, or leave it out and import it on its own later"))
 }
 
 fn saved(path: &Path) -> Result<TableOptions, Failure> {
@@ -195,6 +241,21 @@ mod tests {
             (changed.columns.len(), changed.ignore_columns.len()),
             (2, 0)
         );
+    }
+
+    #[test]
+    fn each_sign_stops_until_it_is_accepted_by_name() {
+        let signs = [Damage::HiddenRows, Damage::RoundIds].map(|it| (it, format!("it has {it}")));
+        let signs = Suspicions::from(signs);
+        let stop = |words| hazard::refuse(args(words).hazards(&signs)).err();
+        let said = stop(&["--accept=hidden-rows"]).unwrap().to_string();
+        assert!(
+            said.ends_with("add --accept round-ids") && !said.contains("hidden"),
+            "{said}"
+        );
+        assert!(stop(&["--accept=hidden-rows", "--accept=round-ids"]).is_none());
+        assert!(refuse_damage(Path::new("sites.csv"), &signs).is_err());
+        assert!(refuse_damage(Path::new("sites.csv"), &Suspicions::new()).is_ok());
     }
 
     #[test]

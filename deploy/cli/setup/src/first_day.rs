@@ -5,12 +5,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use quorate_common::{context::CliContext, context_file, exit::Failure, sites_file};
+use quorate_common::{context::CliContext, context_file, exit::Failure, sites_file, table_args};
 use quorate_link::Env;
 use quorate_proto::program::Program;
 use quorate_tables::{
     Findings, Source,
-    register::{self, RegisterContext},
+    register::{RegisterContext, Repeats, Room},
 };
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,7 @@ impl FirstDay {
 }
 
 impl Register {
-    /// Reads the whole table. A bad row is an error.
+    /// Reads the whole table. A bad row or a sign of damage is an error.
     pub(crate) fn check(&self, program: &Program, env: &Env) -> Result<(), Failure> {
         let context = RegisterContext {
             program,
@@ -74,7 +74,10 @@ impl Register {
             rows += 1;
             ControlFlow::Continue(())
         };
-        let findings = register::read(self.source()?, &context, count);
+        let source = self.source()?;
+        let dated = day_of(&self.file, program, context.now_ms);
+        let repeats = Repeats::find(&source, &context, Room::TwoPermits { dated });
+        let findings = repeats.and_then(|it| it.read(source, &context, count));
         self.accept(&findings.map_err(|error| unreadable(&self.file, &error))?)?;
         if rows == 0 {
             return Err(Failure::usage(format!(
@@ -92,6 +95,8 @@ impl Register {
         context: &CliContext,
     ) -> Result<u64, Failure> {
         let env = context.file.on_cluster_clock(&context.env);
+        // The table may have changed since the cluster's directory was made.
+        self.check(program, &env)?;
         let history = register_import::history(program, context).await?;
         let importer = Importer {
             context,
@@ -114,7 +119,6 @@ impl Register {
         } else {
             importer.write_unnumbered(false, &mut done).await?;
         }
-        self.accept(&done.findings)?;
         match done.refused.first() {
             None => Ok(done.rows()),
             Some(row) => {
@@ -130,6 +134,7 @@ impl Register {
     }
 
     fn accept(&self, findings: &Findings) -> Result<(), Failure> {
+        table_args::refuse_damage(&self.file, &findings.suspicions)?;
         sites_file::log_dialect(&self.file, &findings.dialect);
         sites_file::log_notes(&self.file, &findings.notes());
         let Some(bad) = findings.bad_lines.first() else {

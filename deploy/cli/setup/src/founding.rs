@@ -102,7 +102,7 @@ impl Founder {
         }
     }
 
-    /// Turns on the stops before an import that only new clusters have by default. A cluster of an earlier version works without them.
+    /// Stores the default guards of imports, so that the API shows them.
     pub(crate) async fn guard_imports(&self) {
         let request = SetImportGuardsRequest {
             approval_required: None,
@@ -113,7 +113,7 @@ impl Founder {
             .operator
             .change(request, AdminClient::set_import_guards, self.time_limit);
         if let Err(failure) = self.with_latest_version(set).await {
-            tracing::warn!(%failure, "imports have no guards yet: see `quorate admin register guards`");
+            tracing::debug!(%failure, "the guards of imports are not stored, so the defaults apply");
         }
     }
 

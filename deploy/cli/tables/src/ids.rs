@@ -97,10 +97,15 @@ impl Ids {
 
     /// Reports what only the file as a whole shows.
     pub(crate) fn conclude(&self, findings: &mut Findings) {
-        let (round, valid) = (self.round, self.valid);
-        if round >= DOUBTFUL_IDS_MIN && round * 2 > valid {
+        // Under a check digit, most rounded IDs are bad rows, and the others are valid by chance.
+        let bad_lines = findings.bad_lines.iter();
+        let refused = bad_lines
+            .filter(|it| it.message == defined::ROUNDED)
+            .count() as u64;
+        let (round, all) = (self.round + refused, self.valid + refused);
+        if self.round > 0 && round >= DOUBTFUL_IDS_MIN && round * 2 > all {
             findings.suspect(Damage::RoundIds, || {
-                format!("{round} of {valid} IDs end in zeros, as if a spreadsheet had rounded them: export the column again, as text")
+                format!("{round} of {all} IDs end in zeros, as if a spreadsheet had rounded them: export the column again, as text")
             });
         }
         // Among IDs such as `4587-22-13`, some look like dates by chance. A spreadsheet writes those again, in its own way.

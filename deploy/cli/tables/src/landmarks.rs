@@ -77,6 +77,8 @@ pub fn read<'a>(source: impl Into<Source<'a>>) -> Result<LandmarksFile, Landmark
         return Err(LandmarksError::Row(bad.to_string()));
     }
     let mut notes = findings.notes();
+    // A landmark only helps a search, so a doubt about one must not keep a gateway from starting.
+    notes.extend(findings.suspicions.into_values());
     notes.extend(
         findings
             .bad_lines

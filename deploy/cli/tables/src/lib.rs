@@ -30,5 +30,5 @@ pub mod written;
 
 pub use table::{
     BadLine, Calendar, Damage, DateCells, DateOrder, DecimalMark, Dialect, Findings, MonthCells,
-    SavedHeader, Separator, Sheets, Source, TableError, TableOptions, TextEncoding,
+    SavedHeader, Separator, Sheets, Source, Suspicions, TableError, TableOptions, TextEncoding,
 };

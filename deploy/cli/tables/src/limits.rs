@@ -22,6 +22,12 @@ pub(crate) const PIPE_BYTES_MAX: u64 = 512 << 20;
 /// Lines of one paper list: every sale of a busy site in five weeks.
 pub(crate) const PAPER_LINES_MAX: usize = 100_000;
 
+/// Lines of a paper list with one ID and one time: six full baskets. Dividing them into sales takes quadratic time.
+pub(crate) const VISIT_LINES_MAX: usize = 36;
+
+/// Lines with a wrong check digit that a message names: what a person compares with the paper at once.
+pub(crate) const MISFITS_LISTED_MAX: usize = 20;
+
 /// Largest workbook once it is unpacked, bytes: twice the size of 270,000 sites as `.ods`, which is read into memory.
 pub(crate) const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 
@@ -36,6 +42,25 @@ pub(crate) const XLS_SHEETS_MAX: usize = 1 << 16;
 
 /// Largest list of a workbook's styles, bytes. Excel allows 65,490 styles, and each takes more memory than text.
 pub(crate) const STYLES_BYTES_MAX: u64 = 16 << 20;
+
+/// Elements in that list: sixteen for each style that Excel allows.
+pub(crate) const STYLE_ELEMENTS_MAX: u64 = 1 << 20;
+
+/// Styles of cells: what Excel allows, and as many named ones.
+pub(crate) const STYLES_MAX: u64 = 2 << 16;
+
+/// The longest text of a style times the number of styles, bytes. The library copies a format and a font's name into each style that
+/// uses them. Excel's largest list of styles fits, with its longest format of 255 characters.
+pub(crate) const STYLE_COPIES_BYTES_MAX: u64 = 32 << 20;
+
+/// Different texts of an `.xlsx` file, about 56 bytes each: eight columns of a full sheet. They are all read into memory.
+pub(crate) const SHARED_TEXTS_MAX: u64 = 8 << 20;
+
+/// Longest of those texts, bytes: Excel's 32,767 characters, each written as an entity. It is copied for each cell that has it.
+pub(crate) const SHARED_TEXT_BYTES_MAX: u64 = 256 << 10;
+
+/// Sheets of a workbook: one for each day of ten years. Choosing among them takes quadratic time.
+pub(crate) const SHEETS_MAX: usize = 4096;
 
 /// Lines of one sheet in a run over all sheets: ten times what Excel has. As a power of ten, it shows the sheet in a line's number.
 pub(crate) const SHEET_LINES_MAX: u64 = 10_000_000;

@@ -24,9 +24,9 @@ use zeroize::Zeroizing;
 use crate::{
     counts, dates,
     ids::Ids,
-    limits::{LIST_BYTES_MAX, PAPER_LINES_MAX},
+    limits::{LIST_BYTES_MAX, MISFITS_LISTED_MAX, PAPER_LINES_MAX},
     named,
-    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
 };
 
 pub use baskets::{Basket, Baskets};
@@ -172,8 +172,6 @@ pub struct Line {
     pub repeats: Option<u64>,
     /// Under which earlier releases may have recorded this line.
     pub former_ids: Vec<RequestId>,
-    /// Whether they derive the first of those from the same file and options.
-    pub id_has_changed: bool,
     /// Whether its product or ground is from a column that they do not read, so that they record another sale.
     pub sale_has_changed: bool,
 }
@@ -222,7 +220,7 @@ pub fn read<'a>(
     } else {
         &LAYOUT_OF_ONE_PRODUCT
     };
-    let (mut entries, mut unnamed) = (Vec::new(), products::Unnamed::default());
+    let mut entries = Vec::new();
     let mut rows = visits::Rows::default();
     let program = context.extended.map(|it| it.program);
     let mut ids = Ids::of_list(context.scheme, program, context.now_ms);
@@ -234,7 +232,6 @@ pub fn read<'a>(
             ""
         };
         rows.look_at(row, context);
-        unnamed.look_at(row, product, context);
         products::check_sheet(row, product, context)?;
         let entry = entry(row, product, &ids, context)?;
         if !entry.citizen.is_card() {
@@ -244,10 +241,32 @@ pub fn read<'a>(
         Ok(())
     })?;
     ids.conclude(&mut findings);
-    unnamed.settle(&mut entries, context, &mut findings);
+    visits::leave_out_overlong(&mut entries, &mut findings);
+    suspect_check_digits(&entries, context, &mut findings);
     let mut lines = request_ids::assign(&entries, context, &mut findings);
     rows.assign(&entries, &mut lines);
     Ok(PaperList { lines, findings })
+}
+
+/// A mistyped ID charges a stranger and leaves the buyer's ration unused. Newer Korean numbers have no check digit, so it is no bad line.
+fn suspect_check_digits(entries: &[Entry], context: &ListContext, findings: &mut Findings) {
+    let misfits = |entry: &&Entry| {
+        let reading = entry.citizen.read(context.now_ms).ok().flatten();
+        reading.is_some_and(|it| !it.check_digit_fits)
+    };
+    let lines: Vec<_> = entries.iter().filter(misfits).map(|it| it.line).collect();
+    let listed = lines.iter().take(MISFITS_LISTED_MAX);
+    let mut listed: Vec<_> = listed.map(|it| findings.sheets.line(*it)).collect();
+    let more = lines.len() - listed.len();
+    listed.extend((more > 0).then(|| format!("and {more} more")));
+    if !listed.is_empty() {
+        findings.suspect(Damage::CheckDigits, || {
+            format!(
+                "the check digit of the ID does not fit in {}: compare with the paper",
+                listed.join(", ")
+            )
+        });
+    }
 }
 
 /// What a line says.
@@ -265,7 +284,6 @@ struct Entry {
     proxy_ground: Option<GroundId>,
     /// Whether earlier releases knew the name of the ground's column.
     ground_was_read: bool,
-    names_product: bool,
     /// What earlier releases record if the program takes lines: they know fewer names of columns, and none of grounds.
     formerly: (ProductId, Option<GroundId>),
 }
@@ -323,7 +341,6 @@ fn entry(row: &Row<'_>, product: &str, ids: &Ids, context: &ListContext) -> Resu
         exact,
         exception,
         product,
-        names_product,
         formerly,
         proxy_ground,
         ground_was_read: row.title(PROXY).is_some_and(is_exact),

@@ -54,6 +54,8 @@ pub struct Record {
     pub transitions: Vec<Transition>,
     /// What was not read, or may be damaged.
     pub notes: Vec<String>,
+    /// What must stop the replay.
+    pub suspicions: crate::Suspicions,
     /// How it was read.
     pub dialect: crate::Dialect,
 }
@@ -151,6 +153,7 @@ pub fn read<'a>(source: impl Into<Source<'a>>, only: Option<Only>) -> Result<Rec
     Ok(Record {
         transitions,
         notes,
+        suspicions: findings.suspicions,
         dialect: findings.dialect,
     })
 }

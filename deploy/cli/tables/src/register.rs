@@ -83,6 +83,7 @@ pub fn read<'a>(
     let (mut ids, classes) = (Ids::of_register(context), Classes::of(program));
     // One row is held back, with whether it is short, until it is known whether the file ends within it.
     let (mut last, is_wanted) = (None, Cell::new(true));
+    let mut last_column = None;
     let read_row = |row: &mut Row<'_>| {
         let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
         let read = FileRow {
@@ -94,6 +95,7 @@ pub fn read<'a>(
         check_last_day(row, read.values.as_ref().and_then(|it| it.until.as_deref()));
         let mut read = HolderRow::from(read);
         read.additions = additions(row)?;
+        last_column = row.last_column();
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
         }
@@ -108,6 +110,7 @@ pub fn read<'a>(
         } else {
             let _last = take(row);
             if is_open {
+                findings.open_column = last_column;
                 findings.note_open_end();
             }
         }
@@ -129,12 +132,17 @@ fn check_last_day(row: &mut Row<'_>, until: Option<&str>) {
     }
 }
 
+/// Whether the size of a household changes a ration of this program.
+#[must_use]
+pub fn counts_members(program: &Program) -> bool {
+    per_member(program).next().is_some()
+}
+
 fn layout(program: &Program) -> Layout {
     let has_classes = !program.classes().is_empty();
-    let counts_members = per_member(program).next().is_some();
     Layout {
         name: "register",
-        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members)],
+        columns: &COLUMNS[usize::from(has_classes)][usize::from(counts_members(program))],
         bytes_max: REGISTER_BYTES_MAX,
         rows_max: usize::MAX,
     }

@@ -18,6 +18,7 @@ pub(crate) fn of_register(context: &RegisterContext) -> Setting {
         setting.add_choice("class", id, name, false);
         setting.add_choice("then", id, name, false);
     }
+    setting.needs_own_site = program.requires_own_sites();
     let ids = Ids::of_register(context);
     setting.is_id = Some(Arc::new(move |cell| ids.read(cell).is_ok()));
     setting

@@ -23,7 +23,9 @@ use crate::{
     coordinates, counts, dates,
     limits::FILE_BYTES_MAX,
     named,
-    table::{self, BadLine, Column, Fault, Layout, Row, Sheets, Source, TableError},
+    table::{
+        self, BadLine, Column, Damage, Fault, Layout, Row, Sheets, Source, Suspicions, TableError,
+    },
 };
 
 /// The columns of a full list, in any order. The public list of sites, saved as CSV, has them as well, with
@@ -76,8 +78,10 @@ pub struct SitesFile {
     pub bad_rows: Vec<BadRow>,
     /// All rows that were left out.
     pub bad_count: usize,
-    /// What else was not read, or may be damaged.
+    /// What else was not read, or is unusual.
     pub notes: Vec<String>,
+    /// What must stop an import.
+    pub suspicions: Suspicions,
     /// How it was read.
     pub dialect: crate::Dialect,
     /// Names the lines.
@@ -197,6 +201,7 @@ fn read_sites(
         sites,
         origins,
         notes: findings.notes(),
+        suspicions: findings.suspicions,
         dialect: findings.dialect,
         bad_count: findings.bad_count,
         bad_rows: findings.bad_lines.into_iter().map(BadRow::from).collect(),
@@ -370,12 +375,13 @@ fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, F
         return Err(row.fault(column, "is empty"));
     }
     if words.contains("??") {
-        row.note(
+        row.suspect(
+            Damage::LostLetters,
             column,
             "question marks stand for lost letters: save the original as `CSV UTF-8`",
         );
     } else if has_sign_in_word(words) {
-        row.note(
+        row.suspect(Damage::LostLetters,
             column,
             "a sign within a word may be a letter of another encoding: save the original as `CSV UTF-8`",
         );
@@ -728,7 +734,12 @@ mod tests {
         ] {
             let file = parse_text(&format!("{HEAD}{row}\n"));
             assert!(
-                file.sites.len() == 1 && file.notes[0].contains(note),
+                file.sites.len() == 1
+                    && file
+                        .suspicions
+                        .values()
+                        .chain(&file.notes)
+                        .any(|it| it.contains(note)),
                 "{file:?}"
             );
         }

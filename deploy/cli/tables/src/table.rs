@@ -25,7 +25,7 @@ mod workbook;
 
 use std::{collections::BTreeSet, io, ops::ControlFlow};
 
-pub use damage::Damage;
+pub use damage::{Damage, Suspicions};
 pub use dialect::Dialect;
 use dialect::{Survey, Translator, UsedColumn};
 pub(crate) use encoding::encoding_of;
@@ -45,7 +45,9 @@ use sheets::Choice;
 pub use sheets::Sheets;
 pub use source::Source;
 
-use crate::limits::{BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, SHEET_LINES_MAX, UNPACKED_BYTES_MAX};
+use crate::limits::{
+    BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, SHEET_LINES_MAX, SHEETS_MAX, UNPACKED_BYTES_MAX,
+};
 
 /// Why a file cannot be read as a table.
 #[derive(Debug, thiserror::Error)]
@@ -61,7 +63,7 @@ pub enum TableError {
     TooManyRows(usize),
     /// The workbook is too large once it is unpacked.
     #[error(
-        "the workbook unpacks to more than {} MiB, or has too many styles or cells: save it as `CSV UTF-8`",
+        "the workbook unpacks to more than {} MiB, or has too many styles, sheets or cells: save it as `CSV UTF-8`",
         UNPACKED_BYTES_MAX >> 20
     )]
     Expands,
@@ -223,7 +225,8 @@ pub(crate) fn read_while(
             refuses_unknown: options.as_ref().is_some_and(|it| it.refuse_unknown_columns),
             hidden: grid.hidden_rows(view)?,
             hidden_taken: None,
-            width_before: 0,
+            long_line: None,
+            has_fitting_row: false,
             taken,
         };
         header.describe(&mut reader.findings);
@@ -250,6 +253,7 @@ pub(crate) fn read_while(
             return Err(TableError::TooManyRows(layout.rows_max));
         }
         reader.suspect_hidden_rows();
+        reader.suspect_long_rows();
         (findings, taken) = (reader.findings, reader.taken);
         if let Some(doubt) = grid.doubt() {
             findings.suspect(Damage::FullSheet, || doubt.to_owned());
@@ -301,6 +305,9 @@ fn find_headers(
     findings: &mut Findings,
 ) -> Result<Vec<(usize, Header)>, TableError> {
     let views = grid.views();
+    if views.len() > SHEETS_MAX {
+        return Err(TableError::Expands);
+    }
     choice.check(&views)?;
     let mut search = header::Search::new(names);
     let mut found = Vec::new();
@@ -360,8 +367,10 @@ struct Reader<'a> {
     hidden: HiddenRows,
     /// The first hidden line that was taken, and the number of all of them.
     hidden_taken: Option<(u64, u64)>,
-    /// Cells in the last row that was taken.
-    width_before: usize,
+    /// The first line that was taken although a separator may have shifted its cells.
+    long_line: Option<u64>,
+    /// Whether a row was taken that has no more cells than the header.
+    has_fitting_row: bool,
     taken: usize,
 }
 
@@ -440,12 +449,27 @@ impl Reader<'_> {
         }
         // If the last cell of a row is empty, a separator in another cell pushes nothing beyond the header.
         let width = self.header.width();
-        let is_wider = cells.len() > width.max(self.width_before);
-        if is_wider && !self.header.is_used(width - 1) && !cells[width - 1].is_empty() {
-            self.findings.note(|| {
-                format!("line {line} has more cells than the header: is there a separator in a cell without quotation marks?")
-            });
+        if cells.len() <= width {
+            self.has_fitting_row = true;
+        } else if !self.header.is_used(width - 1) && !cells[width - 1].is_empty() {
+            self.long_line.get_or_insert(line);
         }
-        self.width_before = cells.len();
+    }
+
+    fn suspect_long_rows(&mut self) {
+        let Some(line) = self.long_line else {
+            return;
+        };
+        let text = || {
+            format!(
+                "line {line} has more cells than the header: put quotation marks around a cell with a separator"
+            )
+        };
+        // Some programs end every row with a separator.
+        if self.has_fitting_row {
+            self.findings.suspect(Damage::LongRows, text);
+        } else {
+            self.findings.note(text);
+        }
     }
 }

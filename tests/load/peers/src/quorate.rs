@@ -113,8 +113,8 @@ pub(crate) async fn upload(program: &Path, directory: &Path) -> anyhow::Result<f
     let path = directory.join("slips.csv");
     fs::write(&path, list)?;
     let mut command = Command::new(program);
-    // Without `--yes`, the terminal first looks up every person, to find lines that were typed twice.
-    command.args(["terminal", "upload", "--yes", "--context"]);
+    // The IDs are only counted up. The time includes a look-up of each, which finds lines that were typed twice.
+    command.args(["terminal", "upload", "--accept=check-digits", "--context"]);
     command.arg(&cluster.context).arg(path);
     let start = Instant::now();
     let report = json(command).await?;

@@ -100,7 +100,6 @@ pub(super) async fn run(
     let findings =
         findings.map_err(|_| Failure::unexpected("the reader of the table has failed"))?;
     tally.add(findings.map_err(|error| Failure::usage(format!("{}: {error}", table.display())))?);
-    args.table.save(&tally.dialect)?;
     let names = if tally.issued > 0 {
         files.finish()?;
         names
@@ -128,7 +127,7 @@ pub(super) async fn run(
 
 type Read = oneshot::Receiver<Result<Findings, TableError>>;
 
-/// Reads the table on a thread of its own, one request ahead. It ends when the first receiver is dropped.
+/// Stops at a sign of damage, and then reads the table again on a thread of its own, one request ahead. That ends when the first receiver is dropped.
 fn read(
     table: &Path,
     args: &IssueArgs,
@@ -136,9 +135,23 @@ fn read(
     context: &CliContext,
 ) -> Result<(mpsc::Receiver<Holder>, Read), Failure> {
     let scheme = scheme(args.person.citizen.named_scheme(), program, context)?;
+    let unreadable = |error| Failure::usage(format!("{}: {error}", table.display()));
     let source = args.sheets.choose(args.table.open(table)?);
+    let source = source.buffered().map_err(unreadable)?;
     let program = program.clone();
     let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+    let first_pass = RegisterContext {
+        program: &program,
+        scheme: &scheme,
+        now_ms,
+    };
+    let seen = register::read_ids(
+        source.clone(),
+        &first_pass,
+        |_, _| ControlFlow::Continue(()),
+    );
+    let seen = seen.map_err(unreadable)?;
+    args.table.confirm(&seen.suspicions, &seen.dialect)?;
     let (found, holders) = mpsc::channel(HOLDERS_AT_ONCE);
     let (end, findings) = oneshot::channel();
     let reader = move || {

@@ -56,7 +56,7 @@ pub(super) fn read(
         });
         return Err(Failure::usage(format!("{shown} holds no valid site{why}")));
     }
-    table.save(&findings.dialect)?;
+    table.confirm(&findings.suspicions, &findings.dialect)?;
     let left_out = LeftOut {
         notes: findings.notes(),
         dialect: Some(findings.dialect),

@@ -20,8 +20,8 @@ pub(crate) struct GuardsArgs {
     #[arg(long, value_name = "SWITCH")]
     second_operator: Option<Switch>,
 
-    /// Stop an import that ends, reduces, reclassifies or makes permanent more than this share of the holders; 0 stops only complete files
-    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
+    /// Stop an import that ends, reduces, enlarges, reclassifies or makes permanent more than this share of the holders
+    #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(1..=100))]
     mass_change: Option<u32>,
 
     /// Whether an import that changes stored rows must be told the date of its file
@@ -30,23 +30,36 @@ pub(crate) struct GuardsArgs {
 }
 
 pub(super) async fn run(args: GuardsArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let request = SetImportGuardsRequest {
+    let mut request = SetImportGuardsRequest {
         approval_required: args.second_operator.map(|it| it == Switch::On),
         mass_change_percent: args.mass_change,
         date_required: args.require_date.map(|it| it == Switch::On),
     };
-    let guards = if request == SetImportGuardsRequest::default() {
-        let listed = context.admin(ListImportsRequest::default(), AdminClient::list_imports);
-        listed.await?.guards
-    } else {
-        context
-            .change(request, AdminClient::set_import_guards)
-            .await?
-            .guards
-    };
-    let guards = guards.unwrap_or_default();
+    let listed = context.admin(ListImportsRequest::default(), AdminClient::list_imports);
+    let mut guards = in_force(listed.await?.guards);
+    if request != SetImportGuardsRequest::default() {
+        // Storing one of the two must not turn off the default of the other.
+        if args.mass_change.is_some() || args.require_date.is_some() {
+            request
+                .mass_change_percent
+                .get_or_insert(guards.mass_change_percent);
+            request.date_required.get_or_insert(guards.date_required);
+        }
+        let set = context.change(request, AdminClient::set_import_guards);
+        guards = in_force(set.await?.guards);
+    }
     context.output.print_message(&guards, |_| render(&guards))?;
     Ok(Exit::Ok)
+}
+
+/// A cluster in which no operator has chosen a share has the default guards.
+pub(super) fn in_force(stored: Option<ImportGuards>) -> ImportGuards {
+    let mut guards = stored.unwrap_or_default();
+    if guards.mass_change_percent == 0 {
+        guards.mass_change_percent = MASS_CHANGE_PERCENT_DEFAULT.into();
+        guards.date_required = true;
+    }
+    guards
 }
 
 fn render(guards: &ImportGuards) -> String {
@@ -57,12 +70,10 @@ fn render(guards: &ImportGuards) -> String {
             "still needed: {first} has asked to turn this off, and another operator must ask, too"
         ),
     };
-    let mass = match guards.mass_change_percent {
-        0 => format!(
-            "stops only a complete file, beyond {MASS_CHANGE_PERCENT_DEFAULT} % of the holders"
-        ),
-        percent => format!("stops any file beyond {percent} % of the holders"),
-    };
+    let mass = format!(
+        "stops any file beyond {} % of the holders",
+        guards.mass_change_percent
+    );
     let date = if guards.date_required {
         "must be given with `quorate admin register import --dated` to change stored rows"
     } else {

@@ -2,6 +2,7 @@
 //!
 //! Invariant: every stop but the last comes before the first row is written. The last one comes before the first holder is ended.
 
+mod cut_off;
 mod report;
 mod stops;
 
@@ -13,10 +14,14 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     process,
     sheet_args::SheetArgs,
     table_args::TableArgs,
-    ui::{output::counted, time},
+    ui::{
+        output::{counted, counted_as},
+        time,
+    },
 };
 use quorate_proto::{
     admin::{
@@ -30,7 +35,7 @@ use quorate_setup::{
     register_file::{RegisterFile, day_of, unreadable},
     register_import::{self, Importer, Pass},
 };
-use quorate_tables::Damage;
+use quorate_tables::{Damage, register::counts_members};
 
 use self::{report::Report, stops::Stops};
 use super::count::{self, Counts};
@@ -68,27 +73,21 @@ pub(crate) struct ImportArgs {
     #[arg(long, conflicts_with = "from_line")]
     complete: bool,
 
-    /// Go on even if a large share of the holders is ended, reduced, given another class or made permanent
+    /// Go on even if a large share of the holders is ended, reduced, given more members or another class, or made permanent
     #[arg(long)]
     allow_mass_change: bool,
-
-    /// Also stop if a large share of the holders is added or changed in any way, as by more members or a renewal
-    #[arg(long)]
-    count_gains: bool,
 
     /// With --complete: go on even if holders are ended whose rows do not know their ID scheme
     #[arg(long)]
     allow_unknown_schemes: bool,
 
-    /// Write nothing if a row is bad, the file seems to be damaged, rows contradict each other, a column of the dialect is missing,
-    /// or a later file has other values. Also end with exit code 2 if a dry run finds a stop, or the import awaits approval
-    #[arg(long)]
-    strict: bool,
+    /// Import the valid rows although others are bad. The exit code is still 2
+    #[arg(long, conflicts_with = "complete")]
+    skip_bad_rows: bool,
 
-    /// With --strict: go on despite this sign of damage: cut-off, short-rows, full-sheet, hidden-rows, round-ids, date-ids, odd-last-days or
-    /// nameless-columns; can be repeated
-    #[arg(long, value_name = "SIGN", requires = "strict")]
-    accept: Vec<Damage>,
+    /// Go on although a file of a later day has other values for some rows, which then stay
+    #[arg(long)]
+    keep_newer_rows: bool,
 
     /// As the second operator: approve and make the import with this number, from your own copy of its file
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(1..))]
@@ -154,7 +153,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     context
         .output
         .print(report, |painter| report.render(painter))?;
-    let is_held_up = args.strict && (report.would_stop.is_some() || report.awaits_approval);
+    let is_held_up = report.would_stop.is_some() || report.awaits_approval;
     Ok(if report.left_out_count == 0 && !is_held_up {
         Exit::Ok
     } else {
@@ -193,9 +192,9 @@ impl Run<'_> {
         else {
             return self.import_unnumbered().await;
         };
-        let guards = guards.unwrap_or_default();
-        let dated_by = self.recall(&imports, guards.date_required)?;
-        let plan = self.importer.plan().await?;
+        let guards = super::guards::in_force(guards);
+        let dated_by = self.recall(&imports, guards.date_required).await?;
+        let mut plan = self.importer.plan().await?;
         self.note(&plan)?;
         if plan.rows() == 0 {
             return Ok(());
@@ -204,15 +203,13 @@ impl Run<'_> {
         let has_schemes = self.importer.file.program.id_scheme_names().count() > 1;
         let stops = Stops {
             guards,
-            is_strict: self.args.strict,
-            accepted: self.args.accept.clone(),
-            counts_gains: self.args.count_gains,
+            counts_members: counts_members(&self.importer.file.program),
+            keeps_newer_rows: self.args.keep_newer_rows,
             newer: standing()
                 .find(|it| it.dated > self.importer.dated)
                 .map(|it| (it.number, it.dated.clone())),
-            doubts_schemes: has_schemes
-                && !self.args.allow_unknown_schemes
-                && !standing().any(|it| it.is_complete),
+            doubts_schemes: has_schemes && !standing().any(|it| it.is_complete),
+            allows_unknown_schemes: self.args.allow_unknown_schemes,
             is_complete: self.report.complete,
             allows_mass_change: self.args.allow_mass_change,
             dated_by,
@@ -228,16 +225,26 @@ impl Run<'_> {
         }
         self.report.note_date(dated_by);
         let lacking = self.report.lacking;
-        let checked = stops
-            .check_schemes(lacking.min(register.of_unknown_scheme))
-            .and_then(|()| stops.check(&plan, lacking, register.holders()));
+        let holders = register.holders();
+        if let Some(sign) = cut_off::sign(&self.importer, &plan, lacking, holders).await? {
+            plan.findings.suspect(Damage::CutOff, || sign);
+        }
+        let hazards = stops.check(&plan, lacking).map(|()| {
+            let mut hazards = self.hazards_of_file(&plan);
+            hazards.extend(stops.outdated(&plan));
+            hazards.extend(stops.unknown_schemes(lacking.min(register.of_unknown_scheme)));
+            hazards.extend(stops.mass_change(&plan, lacking, holders));
+            hazards
+        });
+        if !self.args.dry_run {
+            let may_stop = !hazards.clone().is_ok_and(|it| hazard::refuse(it).is_ok());
+            let output = self.importer.context.output;
+            output.print_progress(&self.report.render_plan(may_stop));
+        }
+        self.decide(hazards, &plan)?;
         if self.args.dry_run {
-            self.report.would_stop = checked.err().map(|stop| stop.to_string());
             return Ok(());
         }
-        let output = self.importer.context.output;
-        output.print_progress(&self.report.render_plan(checked.is_err()));
-        checked?;
         let (sha256, approves) = (&self.report.sha256, self.args.approve.unwrap_or(0));
         let begun = self
             .importer
@@ -253,31 +260,60 @@ impl Run<'_> {
             .await?;
         self.report.set_rows(&self.done);
         if stops.is_complete {
-            self.end_lacking(&import, &stops, register.holders())
-                .await?;
+            self.end_lacking(&import, &stops, holders).await?;
         }
         Ok(())
     }
 
     async fn import_unnumbered(&mut self) -> Result<(), Failure> {
         let args = self.args;
-        if args.complete || args.strict || args.count_gains || args.approve.is_some() {
-            let what = "--count-gains, --strict, --complete and --approve need cluster version 6";
+        if args.complete || args.approve.is_some() {
+            let what = "--complete and --approve need cluster version 6";
             return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
         }
-        let importer = &self.importer;
-        importer
-            .write_unnumbered(self.args.dry_run, &mut self.done)
-            .await?;
-        let done = std::mem::take(&mut self.done);
-        self.note(&done)?;
+        let mut plan = Pass::default();
+        self.importer.write_unnumbered(true, &mut plan).await?;
+        self.note(&plan)?;
         self.report.note_earlier_version();
+        self.decide(Ok(self.hazards_of_file(&plan)), &plan)?;
+        if !args.dry_run {
+            self.importer
+                .write_unnumbered(false, &mut self.done)
+                .await?;
+            self.report.set_rows(&self.done);
+        }
         Ok(())
+    }
+
+    /// What is wrong with the file, whatever the register holds.
+    fn hazards_of_file(&self, plan: &Pass) -> Vec<Hazard> {
+        let mut hazards = self.args.table.hazards(&plan.findings.suspicions);
+        hazards.extend(self.report.first_bad_row().map(|first| {
+            let rows = counted_as(plan.left_out(), "row is", "rows are");
+            let effect = format!("{rows} bad, the first at {first}");
+            Hazard::new(effect, "--skip-bad-rows", self.args.skip_bad_rows)
+        }));
+        hazards
+    }
+
+    /// Fails if the import must stop. A dry run puts the reason into its report instead, which still shows the effect.
+    fn decide(
+        &mut self,
+        hazards: Result<Vec<Hazard>, Failure>,
+        plan: &Pass,
+    ) -> Result<(), Failure> {
+        if !self.args.dry_run {
+            hazard::confirm(hazards?)?;
+        } else if let Err(stop) = hazards.and_then(hazard::refuse) {
+            self.report.would_stop = Some(stop.to_string());
+            return Ok(());
+        }
+        self.args.table.save(&plan.findings.dialect)
     }
 
     /// Takes the date and whether the file is complete from a proposal. If the file system may not date the file, an earlier import of
     /// the same bytes does.
-    fn recall(
+    async fn recall(
         &mut self,
         newest_first: &[RegisterImport],
         is_date_required: bool,
@@ -299,10 +335,9 @@ impl Run<'_> {
         if args.dated.is_some() || args.approve.is_some() {
             return Ok(DatedBy::Operator);
         }
-        let Some(original) = newest_first
-            .iter()
-            .find(|it| is_date_required && it.file_sha256 == *sha256)
-        else {
+        let Importer { file, context, .. } = &self.importer;
+        let original = register_import::original(&file.program, sha256, context).await?;
+        let Some(original) = original.filter(|_| is_date_required) else {
             return Ok(DatedBy::FileSystem);
         };
         self.importer.dated.clone_from(&original.dated);
@@ -325,7 +360,7 @@ impl Run<'_> {
         if pass.rows() == 0 && file.program.id_scheme_names().count() > 1 {
             self.report.note_scheme(&file.scheme);
         }
-        self.args.table.save(&pass.findings.dialect)
+        Ok(())
     }
 
     /// The register may have changed since the plan, so the holders that the file lacks are counted again.
@@ -336,8 +371,13 @@ impl Run<'_> {
         holders: u64,
     ) -> Result<(), Failure> {
         let lacking = self.count(Only::LackingIn(import.number)).await?;
+        let planned = self.report.lacking;
         self.report.set_lacking(lacking);
-        stops.check_ending(&self.done, self.report.lacking, holders)?;
+        stops.check_complete(&self.done)?;
+        // The operator has already answered for the planned number.
+        if self.report.lacking > planned {
+            hazard::confirm(stops.mass_change(&self.done, self.report.lacking, holders))?;
+        }
         if import.state() == ImportState::Done && self.report.lacking == 0 {
             return Ok(());
         }

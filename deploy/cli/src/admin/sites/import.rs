@@ -7,6 +7,7 @@ use quorate_client::{AdminClient, AdminError, Operator};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard,
     sheet_args::SheetArgs,
     sites_file,
     table_args::TableArgs,
@@ -42,17 +43,13 @@ pub(crate) struct ImportArgs {
     #[arg(long, value_name = "TYPE")]
     default_type: Option<String>,
 
-    /// What a new code means that differs only in leading zeros from that of a site with the same name or address [default: stop]
+    /// What a new code means whose row looks like another site, as if a spreadsheet had changed the code [default: stop]
     #[arg(long, value_name = "MEANING", value_enum)]
     similar_codes: Option<Meaning>,
 
     /// Count what would be added and replaced, and change nothing
     #[arg(long)]
     dry_run: bool,
-
-    /// Has no effect: a row that was left out always gives exit code 2
-    #[arg(long = "strict")]
-    _strict: bool,
 
     #[command(flatten)]
     table: TableArgs,
@@ -76,17 +73,8 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     };
     let mut file = sites_file::read_source(&args.file, args.sheets.choose(source), types)?;
     languages?;
-    args.table.save(&file.dialect)?;
     let operator = context.operator()?;
-    let stored = match stored_sites(&operator, context).await {
-        // A gateway of 0.2.0 has no such call.
-        Err(AdminError::Rejected(refusal)) if refusal.reason.is_none() && !args.dry_run => {
-            let note = "the gateway cannot list its sites, so the file was not compared with them";
-            file.notes.push(note.to_owned());
-            Vec::new()
-        }
-        stored => stored?,
-    };
+    let stored = stored_sites(&operator, context).await?;
     let meaning = args.similar_codes.map(|it| match it {
         Meaning::Same => SimilarCodes::Same,
         Meaning::New => SimilarCodes::New,
@@ -95,6 +83,13 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
         .compare(&stored, meaning)
         .map_err(|error| stopped_by(&error))?;
     drop(stored);
+    let hazards = args.table.hazards(&file.suspicions);
+    if args.dry_run {
+        hazard::refuse(hazards)?;
+    } else {
+        hazard::confirm(hazards)?;
+    }
+    args.table.save(&file.dialect)?;
     let changes = if args.dry_run {
         planned
     } else {

@@ -2,11 +2,12 @@
 //!
 //! Visits are compared with the ledger and recorded a few at a time, the oldest first. The new lines of a visit become one sale.
 //! Invariants: uploading the same file again, also from another terminal of the site or after an upgrade, counts no line twice; a
-//! line that was corrected since, or typed twice, adds a second sale only with `--yes`; a sale that this terminal has undone stays
-//! undone; a line beside an open sale settles it with `--settle`, and is added to it only with `--yes`.
+//! line that was corrected since, or typed twice, adds a second sale only with `--yes-for`; a sale that this terminal has undone stays
+//! undone; a line beside an open sale settles it with `--settle`, and is added to it only with `--yes-for`.
 
 mod dry_run;
 mod earlier_sales;
+mod hazards;
 mod list_baskets;
 mod packing;
 mod pump_sales;
@@ -25,6 +26,7 @@ use quorate_client::{NationalId, PaperSale, RationClient, ReadError, SignedSlip,
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard,
     sheet_args::SheetArgs,
     table_args::TableArgs,
     ui::progress,
@@ -68,11 +70,13 @@ A header names the columns: date, time, id, quantity and, if needed, proxy_reaso
 and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
 does it. If the program allows it, a quantity may have decimals, and a column exception may name a ground.
 Lines with the same ID and time are one visit, and are recorded as one basket if the program allows that.
+If the program has several products, each line needs one. A sign of damage, such as rounded IDs or hidden
+rows, stops the whole list before anything is recorded.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
 another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
---yes-for uploads it as a sale of its own, and --yes all such lines. The check looks up every person, and the
+--yes-for uploads it as a sale of its own. The check looks up every person, and the
 gateway limits that: by default, after 120 visits that were not recorded, each further one takes a second.
 
 A line is also held back if this site has an open sale of that product to the same person, such as a pump that was
@@ -99,7 +103,7 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "ID")]
     product: Option<ProductId>,
 
-    /// The product of the lines that name none [default: the program's first, unless the list names another]
+    /// The product of the lines that name none [default: the program's only one]
     #[arg(long, value_name = "ID", conflicts_with = "product")]
     default_product: Option<ProductId>,
 
@@ -107,22 +111,21 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "SCHEME")]
     id_scheme: Option<String>,
 
-    /// Upload also all lines that seem to be recorded already
-    #[arg(long)]
-    yes: bool,
-
-    /// The same only for the visits of these lines, as in "7,12", or "Lima:7" on a sheet
-    #[arg(
-        long,
-        value_name = "LINE,…",
-        value_delimiter = ',',
-        conflicts_with = "yes"
-    )]
+    /// Upload the visits of these lines although they seem to be recorded already, as in "7,12", or "Lima:7" on a sheet
+    #[arg(long, value_name = "LINE,…", value_delimiter = ',')]
     yes_for: Vec<String>,
 
     /// Let a line settle the open sale of the same person and product, instead of holding it back
     #[arg(long)]
     settle: bool,
+
+    /// Go on although the times are read in the context's time zone, and the program's zone has another time
+    #[arg(long)]
+    other_time_zone: bool,
+
+    /// Go on although this terminal's notes of earlier uploads cannot be read, so that a corrected ID would count as a second sale
+    #[arg(long)]
+    without_earlier_uploads: bool,
 
     /// Show how each line is read, and record nothing
     #[arg(long)]
@@ -145,7 +148,17 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         .await
         .map_err(refused_login)?;
     let program = program(&args, &terminal, context)?;
-    let (mut lines, mut left_out, baskets) = read(&args, &program, &terminal, context)?;
+    let (list, baskets) = read(&args, &program, &terminal, context)?;
+    let path = uploaded_lines::path(context)?;
+    let (before, unreadable) = uploaded_lines::read(&path);
+    let hazards = hazards::of_list(&list, unreadable, &args, &program, context);
+    if args.dry_run {
+        hazard::refuse(hazards)?;
+    } else {
+        hazard::confirm(hazards)?;
+    }
+    args.table.save(&list.findings.dialect)?;
+    let (mut lines, mut left_out) = (list.lines, LeftOut::new(list.findings));
     let baskets = match baskets {
         Some(baskets) => Some(with_rule(baskets, &program, &terminal, context).await?),
         None => None,
@@ -155,8 +168,6 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         file = %args.file.display(),
         "this file contains readable national IDs; delete it when every line is recorded"
     );
-    let path = uploaded_lines::path(context)?;
-    let before = uploaded_lines::read(&path);
     let confirmed = confirmed_visits(&args.yes_for, &lines, &left_out)?;
     let earlier = EarlierSales::new(&before, &mut lines, baskets, &args, &terminal, context);
     let earlier = earlier.with_confirmed(confirmed);
@@ -270,7 +281,7 @@ fn read(
     program: &ProgramSummary,
     terminal: &Terminal,
     context: &CliContext,
-) -> Result<(Vec<Line>, LeftOut, Option<Baskets>), Failure> {
+) -> Result<(PaperList, Option<Baskets>), Failure> {
     let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
     let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
@@ -290,18 +301,9 @@ fn read(
     };
     let source = args.sheets.choose(args.table.open(&args.file)?);
     let read = paper_list::read(source, &list);
-    let PaperList { lines, findings } = read
+    let read = read
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;
-    args.table.save(&findings.dialect)?;
-    let mut left_out = LeftOut::new(findings);
-    let (own_zone, zone) = (&context.file.value.time_zone, &program.time_zone);
-    if !zone.is_empty() && own_zone != zone {
-        let note = format!(
-            "times are read in {own_zone}, the context's time zone; the program's is {zone}"
-        );
-        left_out.notes.push(note);
-    }
-    Ok((lines, left_out, Baskets::new(&list)))
+    Ok((read, Baskets::new(&list)))
 }
 
 /// Reads the rule that says how many lines one sale may have.

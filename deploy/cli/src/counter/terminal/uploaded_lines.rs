@@ -63,35 +63,30 @@ pub(super) fn path(context: &CliContext) -> Result<PathBuf, Failure> {
     Ok(context.file.journal()?.with_file_name(FILE_NAME))
 }
 
-/// The lines of earlier uploads, each as it was last recorded. Without the file, or with a damaged one, there are none.
-pub(super) fn read(path: &Path) -> Vec<UploadedLine> {
+/// The lines of earlier uploads, each as it was last recorded. The error says why some may be missing.
+pub(super) fn read(path: &Path) -> (Vec<UploadedLine>, Option<io::Error>) {
     let appended = fs::read_to_string(appended_path(path)).unwrap_or_default();
     let appended = appended
         .lines()
         .flat_map(serde_json::from_str::<UploadedLine>);
-    let mut lines = read_merged(path);
+    let (mut lines, error) = match read_merged(path) {
+        Ok(lines) => (lines, None),
+        Err(error) => (Vec::new(), Some(error)),
+    };
     lines.extend(appended);
     // A line of an undone basket may have been recorded again in another sale.
     let mut known = BTreeSet::new();
     lines.reverse();
     lines.retain(|line| known.insert(line.request_id.clone()));
     lines.reverse();
-    lines
+    (lines, error)
 }
 
-fn read_merged(path: &Path) -> Vec<UploadedLine> {
-    let bytes = match fs::read(path) {
-        Ok(bytes) => bytes,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Vec::new(),
-        Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "corrected lines may not be noticed");
-            return Vec::new();
-        }
-    };
-    serde_json::from_slice(&bytes).unwrap_or_else(|error| {
-        tracing::warn!(path = %path.display(), %error, "corrected lines may not be noticed");
-        Vec::new()
-    })
+fn read_merged(path: &Path) -> io::Result<Vec<UploadedLine>> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        bytes => Ok(serde_json::from_slice(&bytes?)?),
+    }
 }
 
 /// Notes lines that were recorded just now.
@@ -115,7 +110,8 @@ fn appended_path(path: &Path) -> PathBuf {
 /// Keeps each line once, and drops those that the cluster has forgotten. This machine's clock may be wrong, so their age is
 /// counted from the newest line.
 pub(super) fn merge(path: &Path) {
-    let mut lines = read(path);
+    // The user has accepted the loss of a damaged file before the upload.
+    let (mut lines, _) = read(path);
     let newest_ms = lines.iter().map(|line| line.sold_at_ms).max().unwrap_or(0);
     lines.retain(|line| line.sold_at_ms > newest_ms.saturating_sub(RETENTION_MS));
     let written = serde_json::to_vec(&lines)
@@ -125,7 +121,7 @@ pub(super) fn merge(path: &Path) {
         // If it stays, its lines are merged again.
         Ok(()) => drop(fs::remove_file(appended_path(path))),
         Err(error) => {
-            tracing::warn!(path = %path.display(), %error, "corrected lines may not be noticed later");
+            tracing::warn!(path = %path.display(), %error, "the uploaded lines cannot be saved, so a later correction may not be noticed");
         }
     }
 }
@@ -193,18 +189,18 @@ mod tests {
     fn lines_are_kept_once_and_not_for_ever() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(FILE_NAME);
-        assert_eq!(read(&path), []);
+        assert_eq!(read(&path).0, []);
         let (old, new) = (line("old", 5), line("new", RETENTION_MS));
         append(&path, &[old.clone(), new.clone()]);
-        assert_eq!(read(&path).len(), 2, "also if the upload is interrupted");
+        assert_eq!(read(&path).0.len(), 2, "also if the upload is interrupted");
         append(&path, std::slice::from_ref(&new));
         merge(&path);
-        assert_eq!(read(&path), [old, new.clone()]);
+        assert_eq!(read(&path).0, [old, new.clone()]);
         let newest = line("newest", RETENTION_MS + 5);
         append(&path, std::slice::from_ref(&newest));
         merge(&path);
-        assert_eq!(read(&path), [new, newest]);
+        assert_eq!(read(&path).0, [new, newest]);
         fs::write(&path, "[{").unwrap();
-        assert_eq!(read(&path), []);
+        assert!(read(&path).1.is_some());
     }
 }

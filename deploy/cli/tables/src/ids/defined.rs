@@ -9,7 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::{counts, table::plain};
 
-const ROUNDED: &str = "it is not valid and ends in zeros, as if a spreadsheet had rounded it: export the column again, as text";
+pub(super) const ROUNDED: &str = "it is not valid and ends in zeros, as if a spreadsheet had rounded it: export the column again, as text";
 const ZEROS_LOST: &str = "it is too short, as if a spreadsheet had removed its leading zeros: export the column again, as text";
 const DECIMALS: &str = "it is unclear whether the zeros after the point belong to the ID: export the column again, as text";
 

@@ -211,7 +211,7 @@ mod tests {
                 card_keys: &[],
             }),
             product: None,
-            unnamed_product: None,
+            unnamed_product: products[0].id.parse().ok(),
             scheme: "PLATE",
             zone: &TimeZone::UTC,
             now_ms: 1_584_241_200_000,

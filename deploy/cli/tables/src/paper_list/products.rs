@@ -1,75 +1,14 @@
 //! The product of a line.
 //!
-//! Invariant: a line that names no product gets the program's first only if nothing in the list names another.
+//! Invariant: if the program has several products, a line gets one only from its cell, its sheet or an option.
 
 use quorate_proto::ids::ProductId;
 
-use super::{Entry, LAYOUT, ListContext, PRODUCT};
+use super::{ListContext, PRODUCT};
 use crate::{
     named,
-    table::{Fault, Findings, Row, folded, plain},
+    table::{Fault, Row, folded, plain},
 };
-
-/// Decides about the lines that name no product, once all lines are known.
-#[derive(Default)]
-pub(super) struct Unnamed {
-    /// The first reason to doubt that they are for the first product.
-    doubt: Option<String>,
-    /// The sheet whose name and headers were looked at last. A text has one, without a name.
-    sheet: Option<String>,
-}
-
-impl Unnamed {
-    /// `name` is that of the row's product. Rows that turn out to be bad count as well, and so do titles.
-    pub(super) fn look_at(&mut self, row: &Row<'_>, name: &str, context: &ListContext) {
-        if self.doubt.is_some() || !is_left_open(context) {
-            return;
-        }
-        let (first, sheet) = (context.first_product(), row.sheet().unwrap_or(""));
-        let mut headings: Vec<_> = row.as_title().iter().map(String::as_str).collect();
-        if self.sheet.as_deref() != Some(sheet) {
-            self.sheet = Some(sheet.to_owned());
-            headings.extend(row.unread_headers().chain([sheet]));
-        }
-        let mut mentioned = headings.iter().flat_map(|it| mentioned_in(it, context));
-        self.doubt = if !name.is_empty() && !row.has(PRODUCT) {
-            Some("another sheet has the name of its product".to_owned())
-        } else if !name.is_empty() && find(name, context) != Some(first) {
-            Some(format!(
-                "{} is not for {first}",
-                row.sheets().line(row.line)
-            ))
-        } else {
-            let other = mentioned.find(|it| *it != first.as_str());
-            other.map(|it| format!("a sheet, a title or a header names {it}"))
-        };
-    }
-
-    /// Makes those lines bad ones, or notes what they are read as.
-    pub(super) fn settle(
-        self,
-        entries: &mut Vec<Entry>,
-        context: &ListContext,
-        findings: &mut Findings,
-    ) {
-        if !is_left_open(context) || entries.iter().all(|it| it.names_product) {
-            return;
-        }
-        let first = context.first_product();
-        let Some(doubt) = self.doubt else {
-            return findings.note(|| {
-                format!("lines without a product are read as {first}, the program's first: --default-product names another, but lines that are recorded already must be undone first")
-            });
-        };
-        for entry in entries.extract_if(.., |it| !it.names_product) {
-            let why = format!(
-                "is missing, and {doubt}: name it in every line, also below a merged cell, or give --default-product"
-            );
-            findings.add_bad(entry.line, Fault::new(LAYOUT.columns[PRODUCT].name(), why));
-        }
-        findings.bad_lines.sort_by_key(|it| it.line);
-    }
-}
 
 /// The name of a row's product: that in its cell. Without such a column, that of its sheet, if a product has that name.
 pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
@@ -79,12 +18,11 @@ pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
 
 /// Refuses a row without a product whose sheet has another in its name than the one that the row would get.
 pub(super) fn check_sheet(row: &Row<'_>, name: &str, context: &ListContext) -> Result<(), Fault> {
-    let is_open = name.is_empty() && context.product.is_none() && context.products.len() > 1;
-    let sheet = row.sheet().filter(|_| is_open);
-    let mentioned = sheet.map_or_else(Vec::new, |it| mentioned_in(it, context));
-    let default = context
-        .unnamed_product
-        .unwrap_or_else(|| context.first_product());
+    let is_open = name.is_empty() && context.products.len() > 1;
+    let (true, Some(sheet), Some(default)) = (is_open, row.sheet(), context.unnamed_product) else {
+        return Ok(());
+    };
+    let mentioned = mentioned_in(sheet, context);
     match mentioned.first() {
         Some(other) if !mentioned.contains(&default.as_str()) => {
             let why = format!(
@@ -100,7 +38,10 @@ pub(super) fn check_sheet(row: &Row<'_>, name: &str, context: &ListContext) -> R
 pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, String> {
     if cell.is_empty() {
         let named = context.product.or(context.unnamed_product);
-        return Ok(named.unwrap_or_else(|| context.first_product()));
+        let only = (context.products.len() <= 1).then(|| context.first_product());
+        return named.or(only).ok_or_else(|| {
+            "is missing, and the program has several: name it in every line, also below a merged cell, or give --product for all lines or --default-product for those without one".to_owned()
+        });
     }
     let Some(product) = find(cell, context) else {
         let ids: Vec<_> = context.products.iter().map(|it| &*it.id).collect();
@@ -112,11 +53,6 @@ pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, St
         }
         _ => Ok(product),
     }
-}
-
-/// Whether there are several products, and no option says which one an empty cell stands for.
-const fn is_left_open(context: &ListContext) -> bool {
-    context.products.len() > 1 && context.product.is_none() && context.unnamed_product.is_none()
 }
 
 /// The product with this id, or else with this name, or else with this name in one of the program's languages.
@@ -258,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_cell_is_no_product_if_the_list_has_another_than_the_first() {
+    fn an_empty_cell_is_no_product_unless_an_option_names_one() {
         for (lines, expected) in [
             (["sugar", "", "rice"], "sugar rice 3"),
             (["", "rice", "sugar"], "rice sugar 2"),
@@ -276,36 +212,30 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_knows_no_other_product_is_for_the_first_and_says_so() {
-        for list in [
-            list("remark", &["paid", ""], None),
-            list("product", &["rice", ""], None),
-        ] {
-            assert_eq!(seen(&list), "rice rice");
-            assert!(
-                list.findings
-                    .notes()
-                    .last()
-                    .unwrap()
-                    .contains("read as rice")
-            );
-            assert!(list.lines.iter().all(|it| it.former_ids.is_empty()));
-        }
+    fn a_line_never_gets_the_first_product_unasked() {
+        assert_eq!(seen(&list("remark", &["paid", ""], None)), "2 3");
+        assert_eq!(seen(&list("product", &["rice", ""], None)), "rice 3");
+        let named = list("remark", &["paid", ""], Some("rice"));
+        assert_eq!(seen(&named), "rice rice");
+        assert!(named.lines.iter().all(|it| it.former_ids.is_empty()));
     }
 
     #[test]
-    fn a_sheet_gives_its_product_and_any_other_hint_of_one_stops_the_lines() {
+    fn a_sheet_gives_its_product_and_a_hint_of_another_outranks_the_default() {
         const HEADER: &[&str] = &["date", "time", "id", "quantity"];
         const SALE: &[&str] = &["2020-03-11", "09:00", "850303-1970011", "1"];
         const LATER: &[&str] = &["2020-03-11", "09:05", "850303-1970011", "1"];
-        let alone = |name, sheet| seen(&read_source(xlsx(&[(name, sheet)])[..].into(), None));
+        let alone = |name, sheet| {
+            seen(&read_source(
+                xlsx(&[(name, sheet)])[..].into(),
+                Some("rice"),
+            ))
+        };
         assert_eq!(alone("AZUCAR", &[HEADER, SALE]), "sugar");
         assert_eq!(alone("March", &[HEADER, SALE]), "rice");
         assert_eq!(alone("Azúcares, marzo", &[HEADER, SALE]), "2");
         assert_eq!(alone("Sugar2026", &[HEADER, SALE]), "2");
         assert_eq!(alone("Sugarloaf", &[HEADER, SALE]), "rice");
-        assert_eq!(alone("March", &[&["Sales of sugar"], HEADER, SALE]), "3");
-        assert_eq!(seen(&list("Sugar (kg)", &["2"], None)), "2");
 
         let book = xlsx(&[("Arroz", &[HEADER, SALE]), ("Noodles", &[HEADER, LATER])]);
         let all = Source::from(&book[..]).all_sheets(&[""; 0]);
@@ -332,17 +262,17 @@ mod tests {
     fn a_line_that_is_read_differently_now_has_its_former_request_id() {
         let first = |columns, cells, unnamed| list(columns, &[cells], unnamed).lines.remove(0);
         let (before, now) = (
-            first("product", "", None),
+            first("product", "", Some("rice")),
             first("product", "", Some("sugar")),
         );
         assert_eq!(now.former_ids, [before.sale.request_id]);
-        assert!(now.id_has_changed && now.sale_has_changed);
+        assert!(now.sale_has_changed);
         // The name `Familiar` has the form of an id, and was recorded as one.
         let (by_id, named) = (
-            first("proxy_reason", "family", None),
-            first("proxy_reason", "Familiar", None),
+            first("proxy_reason", "family", Some("rice")),
+            first("proxy_reason", "Familiar", Some("rice")),
         );
         assert_eq!((by_id.former_ids.len(), named.former_ids.len()), (0, 1));
-        assert!(named.id_has_changed && named.sale_has_changed);
+        assert!(named.sale_has_changed);
     }
 }

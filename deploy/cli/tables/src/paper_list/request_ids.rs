@@ -92,7 +92,6 @@ impl Numbering<'_> {
             exception: entry.exception,
             repeats: Some(first).filter(|first| *first != entry.line),
             former_ids: Vec::new(),
-            id_has_changed: false,
             sale_has_changed: false,
         }
     }
@@ -109,7 +108,7 @@ impl Numbering<'_> {
                     ..current
                 };
                 line.former_ids.push(self.next_id(&former, entry).0);
-                (line.id_has_changed, line.sale_has_changed) = (true, true);
+                line.sale_has_changed = true;
             }
             return;
         }
@@ -126,7 +125,6 @@ impl Numbering<'_> {
             (other.product, other.number, other.proxy_ground)
                 != (current.product, current.number, current.proxy_ground)
         };
-        line.id_has_changed = is_changed(&former);
         line.sale_has_changed = entry.product != self.context.default_product()
             || entry.proxy_ground != former.proxy_ground;
         let first = self.context.first_product();

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
+use crate::limits::VISIT_LINES_MAX;
 use crate::table::tests::{encoded, ods, xlsx};
 
 fn read_text(text: &str) -> Result<PaperList, String> {
@@ -41,7 +42,7 @@ fn read_source(
         products: &products,
         extended: None,
         product: None,
-        unnamed_product: None,
+        unnamed_product: "adult".parse().ok(),
         scheme: NationalId::KR_RRN,
         zone: &zone,
         // 2020-03-15 12:00 in Korea.
@@ -308,7 +309,7 @@ fn product_and_ground_are_read_and_keep_the_id_that_ignored_them() {
         released_id("child", number, "family", 1)
     );
     assert_eq!(adult.sale.request_id, released_id("", number, "", 1));
-    assert!(child.id_has_changed && !adult.id_has_changed);
+    assert!(child.sale_has_changed && !adult.sale_has_changed);
     assert_eq!(child.former_ids[0], released_id("", number, "", 2));
 }
 
@@ -326,9 +327,43 @@ fn naming_the_first_product_changes_no_request_id() {
             line.former_ids,
             [released_id("adult", "8503031970011", "", 1)]
         );
-        assert_eq!(line.id_has_changed, product.is_some());
         assert_eq!(line.sale.sale.product, "adult".parse().ok());
     }
+}
+
+#[test]
+fn a_visit_with_too_many_lines_is_left_out() {
+    for (count, valid) in [
+        (VISIT_LINES_MAX, VISIT_LINES_MAX + 1),
+        (VISIT_LINES_MAX + 1, 1),
+    ] {
+        let visit = "2020-03-11,09:05,850303-1970011,1\n".repeat(count);
+        let text = format!("date,time,id,quantity\n2020-03-11,09:00,850303-1970011,1\n{visit}");
+        let list = read_text(&text).unwrap();
+        assert_eq!(
+            (list.lines.len(), list.findings.bad_count),
+            (valid, count + 1 - valid)
+        );
+        assert!(
+            list.findings
+                .bad_lines
+                .iter()
+                .all(|it| it.message.contains("from line 3 on"))
+        );
+    }
+}
+
+#[test]
+fn a_check_digit_that_does_not_fit_is_suspected() {
+    let is_suspected = |digit: &u8| {
+        let text = format!("date,time,id,quantity\n2020-03-11,09:00,850303-197001{digit},1\n");
+        read_text(&text)
+            .unwrap()
+            .findings
+            .suspicions
+            .contains_key(&Damage::CheckDigits)
+    };
+    assert_eq!((0..10).filter(is_suspected).count(), 9);
 }
 
 #[test]
@@ -338,13 +373,15 @@ fn an_id_in_lower_case_has_its_former_request_id() {
     let line = &list.lines[0];
     assert_eq!(line.sale.request_id, released_id("", "A100000001", "", 1));
     assert_eq!(line.former_ids[0], released_id("", "a100000001", "", 1));
-    assert!(line.id_has_changed);
 }
 
 #[test]
 fn a_program_with_one_product_names_the_column_as_not_read() {
     let text = "date,time,id,quantity,품목\n2020-03-11,09:05,850303-1970011,1,KF94\n";
-    let list = read_with(text.as_bytes(), |context| context.products = &[]).unwrap();
+    let list = read_with(text.as_bytes(), |context| {
+        (context.products, context.unnamed_product) = (&[], None)
+    })
+    .unwrap();
     assert_eq!(list.findings.notes(), ["the column `품목` is not read"]);
     assert_eq!(list.lines[0].sale.sale.product, "mask".parse().ok());
 }

@@ -6,7 +6,36 @@ use quorate_proto::national_id;
 use zeroize::Zeroizing;
 
 use super::{Entry, ID, Line, ListContext, sold_at_ms};
-use crate::table::Row;
+use crate::{
+    limits::VISIT_LINES_MAX,
+    table::{Fault, Findings, Row},
+};
+
+/// Makes bad lines of the visits that nobody can have made.
+pub(super) fn leave_out_overlong(entries: &mut Vec<Entry>, findings: &mut Findings) {
+    let holders: Vec<_> = entries
+        .iter()
+        .map(|it| national_id::normalize(&it.number))
+        .collect();
+    let mut visits: HashMap<_, Vec<_>> = HashMap::new();
+    for (entry, holder) in entries.iter().zip(&holders) {
+        let visit = visits.entry((entry.sold_at_ms, holder.as_str()));
+        visit.or_default().push(entry.line);
+    }
+    let overlong = visits.values().filter(|it| it.len() > VISIT_LINES_MAX);
+    let visit_of: HashMap<_, _> = overlong
+        .flat_map(|visit| visit.iter().map(move |line| (*line, visit)))
+        .collect();
+    for entry in entries.extract_if(.., |it| visit_of.contains_key(&it.line)) {
+        let visit = visit_of[&entry.line];
+        let (count, first) = (visit.len(), findings.sheets.line(visit[0]));
+        let why = format!(
+            "{count} lines from {first} on have this ID and time, and a visit has at most {VISIT_LINES_MAX}: was the ID filled down?"
+        );
+        findings.add_bad(entry.line, Fault::new("id", why));
+    }
+    findings.bad_lines.sort_by_key(|it| it.line);
+}
 
 /// The rows that have a valid time, whatever their other cells are. Empty unless the program has baskets.
 #[derive(Default)]

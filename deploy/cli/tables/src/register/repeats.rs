@@ -17,7 +17,7 @@ use super::{
     only_ids::read_column,
     permits::{self, Conflict, Stated},
 };
-use crate::{Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX};
+use crate::{Damage, Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX};
 
 /// What a row of the cluster's register can hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,14 +130,13 @@ impl Repeats {
             .iter()
             .filter(|(_, values)| values.is_none())
             .count() as u64;
-        findings.conflicts = self
-            .conflicts
-            .iter()
-            .filter(|it| it.0 == Conflict::Contradiction)
-            .count() as u64;
         for alike in self.conflicts.chunk_by(|one, other| one.0 == other.0) {
             let note = note(alike, self.room, &findings.sheets);
-            findings.note(|| note);
+            if alike[0].0 == Conflict::Contradiction {
+                findings.suspect(Damage::Contradictions, || note);
+            } else {
+                findings.note(|| note);
+            }
         }
         Ok(findings)
     }

@@ -184,12 +184,8 @@ fn two_rows_of_one_holder_are_noted_if_they_differ() {
     })
     .unwrap();
     assert_eq!(taken, ["4 large", "5 small", "6 small"]);
-    assert_eq!((findings.repeats, findings.conflicts), (2, 1));
-    let notes = findings.notes();
-    assert!(
-        notes.len() == 1 && notes[0].ends_with(": 2 and 4"),
-        "{notes:?}"
-    );
+    assert_eq!((findings.repeats, findings.notes().len()), (2, 0));
+    assert!(findings.suspicions[&Damage::Contradictions].ends_with(": 2 and 4"));
 }
 
 #[test]
@@ -241,20 +237,20 @@ fn an_id_that_is_written_like_a_date_is_noted() {
 }
 
 #[test]
-fn a_last_day_that_stands_for_none_is_noted() {
+fn a_last_day_that_stands_for_none_is_suspected() {
     let (_, findings) = read_text(&["A{2}9"], &format!("{HEADER}AB1,small,1,1999-12-31,\n"));
-    assert!(findings.notes()[0].contains("may stand for none"));
+    assert!(findings.suspicions[&Damage::OddLastDays].contains("may stand for none"));
 }
 
 #[test]
-fn a_file_of_rounded_ids_is_noted_although_each_is_valid() {
-    let notes = |end: &str| {
+fn a_file_of_rounded_ids_is_suspected_although_each_is_valid() {
+    let signs = |end: &str| {
         let rows = (0..6).map(|n| format!("12345678901234{n}{end},small,1,,\n"));
         let text = format!("{HEADER}{}", rows.collect::<String>());
-        read_text(&["9{16}"], &text).1.notes()
+        read_text(&["9{16}"], &text).1.suspicions
     };
-    assert!(notes("0")[0].starts_with("6 of 6 IDs end in zeros"));
-    assert!(notes("7").is_empty());
+    assert!(signs("0")[&Damage::RoundIds].starts_with("6 of 6 IDs end in zeros"));
+    assert!(signs("7").is_empty());
 }
 
 #[test]

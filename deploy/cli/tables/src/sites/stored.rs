@@ -1,7 +1,7 @@
 //! Compares a file of sites with those that the cluster has.
 //!
-//! Invariants: what a row does not have, or has exactly as it is stored, stays as it is stored; a code that has lost or regained its
-//! leading zeros adds no site without a word.
+//! Invariants: what a row does not have, or has exactly as it is stored, stays as it is stored; a code that a spreadsheet has
+//! changed does not add a stored site a second time.
 
 use std::collections::{HashMap, HashSet};
 
@@ -9,12 +9,12 @@ use quorate_places::region::region_of;
 use quorate_proto::admin::{ImportSitesResponse, Site};
 
 use super::{ADDRESS, NAME, PLACE, REGION, SitesFile, TYPE};
-use crate::table::Row;
+use crate::table::{Damage, Row};
 
 /// Codes that an error names.
 const SIMILAR_LISTED_MAX: usize = 5;
 
-/// What a new code means that differs only in its leading zeros from that of a site with the same name or address.
+/// What a new code means whose row looks like another site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SimilarCodes {
     /// That site, which keeps its code.
@@ -46,7 +46,8 @@ pub(super) struct Origin {
     written: Option<Box<[String; 3]>>,
 }
 
-/// A new site, and those whose codes differ from its code only in leading zeros and which look like it.
+/// A new site, and those that it may be: they have its name or address and its code with other leading zeros, or they have its
+/// name and its address and are missing from the file.
 struct Similar {
     /// Into the sites of the file.
     index: usize,
@@ -95,14 +96,21 @@ impl SitesFile {
                 without_place.push(origin.line);
             }
         }
-        self.note_lines(
-            "sites that lose their region, because its cell is empty",
-            &without_region,
-        );
-        self.note_lines(
-            "sites that lose their coordinates, because the row has none",
-            &without_place,
-        );
+        let emptied = [
+            self.count_lines(
+                "sites that would lose their region, because its cell is empty",
+                &without_region,
+            ),
+            self.count_lines(
+                "sites that would lose their coordinates, because the row has none",
+                &without_place,
+            ),
+        ];
+        let emptied: Vec<_> = emptied.into_iter().flatten().collect();
+        if !emptied.is_empty() {
+            self.suspicions
+                .insert(Damage::EmptiedCells, emptied.join("; "));
+        }
         Ok(changes)
     }
 
@@ -111,14 +119,20 @@ impl SitesFile {
         let in_file: HashSet<_> = self.sites.iter().map(|site| &*site.code).collect();
         let is_listed = |site: &Site| in_file.contains(&*site.code);
         let unlisted = stored.iter().filter(|site| !is_listed(site));
-        let places: HashSet<_> = unlisted.map(|it| (&it.name, &it.address)).collect();
+        let mut by_place: HashMap<_, Vec<_>> = HashMap::new();
+        for site in unlisted {
+            by_place
+                .entry((&site.name, &site.address))
+                .or_default()
+                .push(&site.code);
+        }
         let mut by_number: HashMap<_, Vec<_>> = HashMap::new();
         for site in stored {
             if let Some(number) = without_zeros(&site.code) {
                 by_number.entry(number).or_default().push(site);
             }
         }
-        let (mut similar, mut same_number, mut same_place) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut similar, mut same_number) = (Vec::new(), Vec::new());
         for (index, (site, origin)) in self.sites.iter().zip(&self.origins).enumerate() {
             if by_code.contains_key(&*site.code) {
                 continue;
@@ -144,20 +158,22 @@ impl SitesFile {
                 .collect();
             if !codes.is_empty() {
                 similar.push(Similar { index, codes });
+            } else if let Some(codes) = by_place.get(&(&site.name, &site.address)) {
+                let codes = codes
+                    .iter()
+                    .take(SIMILAR_LISTED_MAX)
+                    .copied()
+                    .cloned()
+                    .collect();
+                similar.push(Similar { index, codes });
             } else if twins.iter().any(|twin| !is_listed(twin)) {
                 same_number.push(origin.line);
-            } else if places.contains(&(&site.name, &site.address)) {
-                same_place.push(origin.line);
             }
             twins.push(site);
         }
         self.note_lines(
             "new sites whose codes differ from those of other sites only in leading zeros",
             &same_number,
-        );
-        self.note_lines(
-            "new sites with the name and the address of a site that the file lacks",
-            &same_place,
         );
         similar
     }
@@ -195,17 +211,18 @@ impl SitesFile {
         let more = similar.len() - listed.len();
         listed.extend((more > 0).then(|| format!("and {more} more")));
         format!(
-            "a new code differs only in leading zeros from that of a site with the same name or address, as if a spreadsheet had removed them: {}",
+            "a new code would add a site a second time, as if a spreadsheet had removed its leading zeros, rounded it or made a date of it: {}",
             listed.join("; ")
         )
     }
 
     fn note_lines(&mut self, what: &str, lines: &[u64]) {
-        if let Some(first) = lines.first() {
-            let (count, first) = (lines.len(), self.sheets.line(*first));
-            self.notes
-                .push(format!("{what}: {count}; the first is on {first}"));
-        }
+        self.notes.extend(self.count_lines(what, lines));
+    }
+
+    fn count_lines(&self, what: &str, lines: &[u64]) -> Option<String> {
+        let (count, first) = (lines.len(), self.sheets.line(*lines.first()?));
+        Some(format!("{what}: {count}, the first on {first}"))
     }
 }
 
@@ -310,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_cell_erases_with_a_note_and_a_missing_one_does_not() {
+    fn an_empty_cell_that_erases_is_suspected_and_a_missing_one_erases_nothing() {
         let mut stored = file(&["1,a,x,Lima", "2,b,y,Lima"]).sites;
         (stored[1].latitude, stored[1].longitude) = (Some(1.5), Some(2.5));
         let mut file = file(&["1,a,x,", "2,b,y"]);
@@ -319,21 +336,29 @@ mod tests {
             (&*file.sites[0].region, &*file.sites[1].region),
             ("", "Lima")
         );
+        let said = &file.suspicions[&Damage::EmptiedCells];
         assert!(
-            file.notes[0].contains("lose their region")
-                && file.notes[0].ends_with("1; the first is on line 2")
+            said.contains("region, because its cell is empty: 1, the first on line 2"),
+            "{said}"
         );
         assert!(
-            file.notes[1].contains("lose their coordinates") && file.notes[1].ends_with("line 3")
+            said.contains("lose their coordinates") && said.ends_with("line 3"),
+            "{said}"
         );
     }
 
     #[test]
-    fn a_code_with_other_leading_zeros_stops_the_import_until_its_meaning_is_given() {
+    fn a_changed_code_stops_the_import_until_its_meaning_is_given() {
         for (stored, row, code) in [
             ("0145089902,a,x", "145089902,a,x", "0145089902"),
             ("0145089902,a,x", "145089902,renamed,x", "0145089902"),
             ("145089902,a,x", "0145089902,a,moved", "145089902"),
+            ("3-12,a,x", "12-Mar,a,x", "3-12"),
+            (
+                "1234567890123456,a,x",
+                "1234567890123450,a,x",
+                "1234567890123456",
+            ),
         ] {
             let error = compared(&[stored], &[row], None).unwrap_err();
             assert!(matches!(error, SimilarCodesError::Undecided(_)));
@@ -370,12 +395,7 @@ mod tests {
     fn a_weaker_likeness_is_a_note_and_a_file_may_have_both_codes() {
         let notes = |rows| compared(&["01,a,x"], rows, None).unwrap().notes;
         assert!(notes(&["1,b,y"])[0].contains("only in leading zeros"));
-        assert!(
-            notes(&["Jan-01,a,x"])
-                .last()
-                .unwrap()
-                .contains("the name and the address")
-        );
+        assert_eq!(notes(&["2,a,y", "3,b,x"]), [""; 0]);
         assert_eq!(notes(&["01,a,x", "1,a,y"]), [""; 0]);
     }
 }

@@ -1,10 +1,10 @@
 //! What was not used of a table, and what is doubtful in it.
 
-use std::{collections::BTreeMap, fmt};
+use std::fmt;
 
 use quorate_proto::text;
 
-use super::{Damage, Dialect, Fault, Sheets};
+use super::{Damage, Dialect, Fault, Sheets, Suspicions};
 use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
 
 /// Characters of a name that a message repeats.
@@ -25,16 +25,14 @@ pub struct Findings {
     pub missed_sheet: Option<String>,
     /// Of a register: the rows that are not passed on, because their holder has a later one.
     pub repeats: u64,
-    /// Of those holders, the ones whose rows contradict each other.
-    pub conflicts: u64,
-    /// The columns that the saved dialect reads, and that the file lacks.
-    pub lost_columns: u64,
-    /// The first note about each kind of damage that the file may have.
-    pub suspicions: BTreeMap<Damage, String>,
+    /// What must stop the command.
+    pub suspicions: Suspicions,
     /// The name of the sheet that is being read.
     pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.
-    pub(crate) open_line: Option<u64>,
+    pub open_line: Option<u64>,
+    /// Of a register with an `open_line`: the column in which the file ends, if that column is read.
+    pub open_column: Option<&'static str>,
     /// The line of the first valid row that has fewer cells than the header.
     pub(super) short_line: Option<u64>,
     /// Gives the number of a line its sheet.
@@ -57,22 +55,17 @@ pub struct BadLine {
 }
 
 impl Findings {
-    /// Sheets, columns and lines that were not read, and cells that were read but may be damaged.
+    /// Sheets, columns and lines that were not read, and how unusual cells were read.
     #[must_use]
     pub fn notes(&self) -> Vec<String> {
-        // No number of other notes may displace a suspicion.
-        let displaced = self
-            .suspicions
-            .values()
-            .filter(|it| !self.notes.contains(it));
-        let more = self.note_count - self.notes.len() - displaced.clone().count();
+        let more = self.note_count - self.notes.len();
         let noun = if more == 1 { "note" } else { "notes" };
         let more = (more > 0).then(|| format!("and {more} more {noun}"));
         let rest = self.gave_up_at.map(|line| {
             let line = self.sheets.short(line);
             format!("the lines after {line} are not read, because none before them is valid")
         });
-        let listed = self.notes.iter().chain(displaced).cloned();
+        let listed = self.notes.iter().cloned();
         listed.chain(more).chain(rest).collect()
     }
 
@@ -89,11 +82,10 @@ impl Findings {
         }
     }
 
-    /// Notes a sign of damage. Unlike other notes, it stops a strict import.
-    pub(crate) fn suspect(&mut self, damage: Damage, text: impl Fn() -> String) {
+    /// Records a sign of damage, unless the file has shown it before.
+    pub fn suspect(&mut self, damage: Damage, text: impl FnOnce() -> String) {
         let first = self.suspicions.entry(damage);
         first.or_insert_with(|| format!("{}{}", self.note_prefix, text()));
-        self.note(text);
     }
 
     /// Notes that no line break ends a text. Many programs write none, so without a dialect that says otherwise it is no sign of damage.

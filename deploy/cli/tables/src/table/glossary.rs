@@ -239,6 +239,13 @@ static ENTRIES: &[Entry] = &[
         ..TEXT
     },
     Entry {
+        name: "own_site",
+        hints: "site sitecode siteid sitename shop shopcode shopid shopno shopname store outlet station dealer retailer pharmacy \
+            depot branch bakery fps fpscode fpsid tienda bodega estacion farmacia sitio laden geschaft filiale magasin boutique kedai \
+            판매처 약국 매장 商店 متجر مخبز منفذ दुकान",
+        ..TEXT
+    },
+    Entry {
         name: "addr",
         translations: &[
             ("es", "dirección|domicilio"), ("de", "adresse|anschrift"), ("fr", "adresse"), ("ar", "العنوان"), ("hi", "पता"),

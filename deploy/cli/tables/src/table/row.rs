@@ -133,31 +133,24 @@ impl<'a> Row<'a> {
         self.findings.sheet.as_deref()
     }
 
-    /// Its cells, if it stands above the header.
-    pub(crate) fn as_title(&self) -> &'a [String] {
-        let is_title = self.line < self.findings.sheets.number(self.header.line);
-        if is_title { self.cells } else { &[] }
-    }
-
-    /// The headers of the columns that are not read.
-    pub(crate) fn unread_headers(&self) -> impl Iterator<Item = &str> {
-        let cells = self.header.cells.iter().enumerate();
-        cells
-            .filter(|(index, _)| !self.header.is_used(*index))
-            .map(|(_, cell)| &**cell)
+    /// The English name of the header's last column. `None`: that column is not read.
+    pub(crate) fn last_column(&self) -> Option<&'static str> {
+        let last = Some(self.header.width() - 1);
+        let column = self.header.places.iter().position(|it| *it == last)?;
+        Some(self.header.columns[column].name())
     }
 
     pub(crate) fn fault(&self, column: usize, message: impl Into<Cow<'static, str>>) -> Fault {
         Fault::new(self.header.columns[column].name(), message)
     }
 
-    /// Points out a cell that is used although it may be damaged.
+    /// Points out an unusual cell that is used.
     pub(crate) fn note(&mut self, column: usize, message: impl Display) {
         let place = self.place(column);
         self.findings.note(|| format!("{place}: {message}"));
     }
 
-    /// As [`Self::note`], for a cell that is probably damaged.
+    /// Records a cell that is probably damaged.
     pub(crate) fn suspect(&mut self, damage: Damage, column: usize, message: impl Display) {
         let place = self.place(column);
         self.findings

@@ -34,6 +34,8 @@ pub(crate) struct Setting {
     pub(crate) has_three_decimals: bool,
     /// Whether the user has named the product of a whole list.
     pub(crate) has_named_product: bool,
+    /// Whether a rule ties holders to the site in their row.
+    pub(crate) needs_own_site: bool,
     /// The only column whose cells the reader uses. `None`: it uses all.
     pub(crate) only_column: Option<usize>,
 }

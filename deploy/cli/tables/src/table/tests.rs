@@ -256,9 +256,9 @@ fn whatever_is_not_read_is_named() {
         "line 1 is above the header",
         "column D has no name",
         "line 5 repeats the header",
-        "line 6 has more cells than the header",
         "line 7 is a total",
     ];
+    assert!(findings.suspicions[&Damage::LongRows].starts_with("line 6 has more cells"));
     let notes = findings.notes();
     assert_eq!(
         (notes.len(), findings.bad_count),
@@ -310,7 +310,22 @@ fn the_sheet_with_the_columns_is_read_and_the_others_are_named() {
 #[test]
 fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
     let styles = " ".repeat(STYLES_BYTES_MAX as usize + 1);
+    let part = |name: &str, content: String| archive(&[(format!("xl/{name}.xml"), content)]);
+    let (long, uses) = ("0".repeat(300_000), "<xf/>".repeat(200));
     for (bytes, cause) in [
+        (
+            part("styles", format!("<numFmt formatCode='{long}'/>{uses}")),
+            "too many styles",
+        ),
+        (
+            part("styles", format!("{uses}<font><name val='{long}'/></font>")),
+            "too many styles",
+        ),
+        (part("styles", uses.repeat(700)), "too many styles"),
+        (
+            part("sharedStrings", format!("<si><t>{long}</t></si>")),
+            "unpacks to more",
+        ),
         (b"PK\x03\x04\x14\0".to_vec(), "damaged"),
         (b"\xd0\xcf\x11\xe0\xa1".to_vec(), "password"),
         (b"a,\xff\n".to_vec(), "CSV UTF-8"),

@@ -77,7 +77,12 @@ pub(crate) async fn import(
         (Purpose::Plan(Stamp::planned(dated_ms)), admitted)
     } else {
         let import = imports::find(&shared, program.id(), first.number, &call.admitted).await?;
-        if BatchDigest::of_all(&first.batch_digests) != import.file.content {
+        let content = BatchDigest::of_all(&first.batch_digests);
+        if !shared
+            .auth
+            .keys()
+            .is_same_digest(&import.file.content, &content)
+        {
             let why = format!("these are not the digests of import {}", first.number);
             return Err(errors::invalid("batch_digests", why));
         }
@@ -256,10 +261,11 @@ fn counts(response: &ImportRowsResponse) -> RowCounts {
     counts
 }
 
-/// The rows of a batch, by their effect and today's classes.
+/// The rows of a batch, by their effect and today's classes. Changed rows whose household grows are counted apart from the others,
+/// so that a client can tell by an example whether an effect is growth or, say, a renewal.
 struct Effects {
     today: Date,
-    by_kind: BTreeMap<(EffectKind, ClassId, ClassId), ImportEffect>,
+    by_kind: BTreeMap<(EffectKind, ClassId, ClassId, bool), ImportEffect>,
 }
 
 impl Effects {
@@ -273,6 +279,7 @@ impl Effects {
     fn add(&mut self, line: u64, row: &RowEffect) {
         let (kind, today) = (row.kind(self.today), self.today);
         let (class, becomes) = (row.before.class_on(today), row.after().class_on(today));
+        let grows = kind == EffectKind::Changed && row.after().members > row.before.members;
         let new = || ImportEffect {
             kind: kind.into(),
             class: class.to_string(),
@@ -281,7 +288,7 @@ impl Effects {
         };
         let effect = self
             .by_kind
-            .entry((kind, class, becomes))
+            .entry((kind, class, becomes, grows))
             .or_insert_with(new);
         effect.holders += 1;
         effect.endable += u64::from(row.was_endable);

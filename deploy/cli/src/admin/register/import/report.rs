@@ -132,6 +132,20 @@ impl Report {
         self.left_out_count = pass.left_out();
     }
 
+    /// Such as `line 7, class: is empty`.
+    pub(super) fn first_bad_row(&self) -> Option<String> {
+        let LeftOut {
+            line,
+            column,
+            message,
+        } = self.left_out.first()?;
+        let comma = if column.is_empty() { "" } else { ", " };
+        Some(format!(
+            "{}{comma}{column}: {message}",
+            self.sheets.line(*line)
+        ))
+    }
+
     /// `register`: the holders whom a complete file can end.
     pub(super) fn plan_lacking(&mut self, register: &Counts, plan: &Pass) {
         self.lacking_by_class = register.without(plan);
@@ -244,10 +258,12 @@ impl Report {
             .chain(&self.version_note)
             .chain(&outdated)
             .map(|note| format!("note: {note}"));
-        let stop = self
-            .would_stop
-            .iter()
-            .map(|why| format!("the import would stop: {why}"));
+        let stop = self.would_stop.iter().map(|why| {
+            format!(
+                "the import would stop: {}",
+                why.trim_start_matches("nothing was changed: ")
+            )
+        });
         let notes = notes
             .chain(stop)
             .map(|it| format!("\n{}", painter.paint(Style::Warning, &it)));

@@ -2,49 +2,44 @@
 
 use quorate_common::{
     exit::Failure,
+    hazard::Hazard,
     ui::output::{counted, counted_as, thousands},
 };
 use quorate_proto::{
     admin::{EffectKind, ImportEffect, ImportGuards},
     ids::ClassId,
-    limits::MASS_CHANGE_PERCENT_DEFAULT,
 };
 use quorate_setup::register_import::Pass;
-use quorate_tables::Damage;
 
 use super::DatedBy;
 
 /// A change of so few holders is never a mass change, however small the register is.
 const FEW_HOLDERS: u64 = 2;
 
-const ALLOW_MASS_CHANGE: &str = "check the file; if it is right, add --allow-mass-change";
-
 /// What the cluster demands, and what the operator has said.
 pub(super) struct Stops {
     pub(super) guards: ImportGuards,
     pub(super) is_complete: bool,
-    pub(super) allows_mass_change: bool,
     pub(super) dated_by: DatedBy,
-    pub(super) is_strict: bool,
-    /// The signs of damage that do not stop a strict import.
-    pub(super) accepted: Vec<Damage>,
-    pub(super) counts_gains: bool,
+    /// Whether a larger household gets a larger ration.
+    pub(super) counts_members: bool,
     /// The number and the date of an import of a later day.
     pub(super) newer: Option<(u32, String)>,
     /// Whether rows that do not know their ID scheme may have another. An earlier complete file would have ended those.
     pub(super) doubts_schemes: bool,
+    pub(super) allows_mass_change: bool,
+    pub(super) allows_unknown_schemes: bool,
+    pub(super) keeps_newer_rows: bool,
 }
 
 impl Stops {
     /// Whether the register must be counted, which reads all of it.
     pub(super) fn needs_count(&self, plan: &Pass) -> bool {
-        self.is_complete
-            || self.percent().is_some() && affected(plan) > FEW_HOLDERS
-            || self.percent_of_gains().is_some() && gaining(plan) > FEW_HOLDERS
+        self.is_complete || !self.allows_mass_change && self.affected(plan) > FEW_HOLDERS
     }
 
-    /// `lacking`: the holders that a complete file would end. `holders`: all who have a ration.
-    pub(super) fn check(&self, plan: &Pass, lacking: u64, holders: u64) -> Result<(), Failure> {
+    /// The faults that no option accepts. `lacking`: the holders that a complete file would end.
+    pub(super) fn check(&self, plan: &Pass, lacking: u64) -> Result<(), Failure> {
         let changed = plan.count(&[EffectKind::Ended, EffectKind::Reduced, EffectKind::Changed]);
         let is_undated = self.guards.date_required && self.dated_by == DatedBy::FileSystem;
         if is_undated && changed + lacking > 0 {
@@ -54,156 +49,86 @@ impl Stops {
             );
             return Err(Failure::usage(what).next("give the day whose state it has with --dated"));
         }
-        self.check_outdated(plan, changed + lacking + plan.count(&[EffectKind::Added]))?;
-        let faults = [
-            (
-                plan.findings.lost_columns,
-                "column of the dialect is missing",
-                "columns of the dialect are missing",
-            ),
-            (plan.left_out(), "row is bad", "rows are bad"),
-            (
-                plan.findings.conflicts,
-                "holder has rows that contradict each other",
-                "holders have rows that contradict each other",
-            ),
-        ];
-        if let Some((count, one, many)) = faults.into_iter().find(|it| self.is_strict && it.0 > 0) {
-            return Err(Failure::usage(counted_as(count, one, many))
-                .next("correct what is named above; the permits of one holder are best sorted with the oldest first"));
-        }
-        self.check_damage(plan)?;
-        self.check_ending(plan, lacking, holders)?;
-        self.check_gains(plan, holders)
+        self.check_complete(plan)
     }
 
-    /// Nobody reads the notes of a job that has succeeded.
-    fn check_damage(&self, plan: &Pass) -> Result<(), Failure> {
-        let mut suspicions = plan.findings.suspicions.iter();
-        match suspicions.find(|(damage, _)| self.is_strict && !self.accepted.contains(damage)) {
-            Some((damage, note)) => Err(Failure::usage(note.clone())
-                .next(format!("if the file is right, add --accept {damage}"))),
-            None => Ok(()),
-        }
-    }
-
-    /// The first file of a register adds all its holders, so it is no mass change.
-    fn check_gains(&self, plan: &Pass, holders: u64) -> Result<(), Failure> {
-        let gaining = gaining(plan);
-        let is_first = holders == 0 && gaining == plan.count(&[EffectKind::Added]);
-        match self.percent_of_gains() {
-            Some(percent) if !is_first && is_mass(gaining, holders, percent) => {
-                let what = format!(
-                    "the file would add or change {}, which is more than {percent} % of the {} whose rations it can change",
-                    counted(gaining, "holder"),
-                    thousands(holders)
-                );
-                Err(Failure::usage(what).next(ALLOW_MASS_CHANGE))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
-    pub(super) fn check_schemes(&self, unknown: u64) -> Result<(), Failure> {
-        if unknown == 0 || !self.doubts_schemes {
+    /// Fails if a complete file would end holders whom it has.
+    pub(super) fn check_complete(&self, rows: &Pass) -> Result<(), Failure> {
+        if !self.is_complete {
             return Ok(());
         }
-        let what = format!(
-            "the file would end up to {} whose ID scheme the register does not know",
-            counted(unknown, "holder")
-        );
-        Err(Failure::usage(what).next("under cluster version 7, import the files of the other schemes again; if this stop remains, add --allow-unknown-schemes"))
-    }
-
-    /// An operator who gives an old date expects newer rows to stay. A date that was only guessed must not hide a whole file.
-    fn check_outdated(&self, plan: &Pass, changed: u64) -> Result<(), Failure> {
-        let outdated = plan.count(&[EffectKind::Outdated]);
-        let is_hidden = changed == 0 && self.dated_by != DatedBy::Operator;
-        let Some((number, dated)) = self
-            .newer
-            .as_ref()
-            .filter(|_| outdated > 0 && (is_hidden || self.is_strict))
-        else {
-            return Ok(());
-        };
-        let what = format!(
-            "the file is older than import {number} of {dated}, so {} not be applied",
-            counted_as(outdated, "row would", "rows would")
-        );
-        let next = format!(
-            "if it is newer, give its day with --dated; to take the other file back, run `quorate admin register undo {number}`"
-        );
-        Err(Failure::usage(what).next(next))
-    }
-
-    /// The same, without what only concerns the start.
-    pub(super) fn check_ending(
-        &self,
-        rows: &Pass,
-        lacking: u64,
-        holders: u64,
-    ) -> Result<(), Failure> {
-        if self.is_complete && rows.left_out() > 0 {
+        if rows.left_out() > 0 {
             let left_out = counted_as(rows.left_out(), "row is", "rows are");
             let what = format!("{left_out} left out, and a complete file would end their holders");
             return Err(
                 Failure::usage(what).next("correct them, or import the file without --complete")
             );
         }
-        if let Some(sheet) = rows
-            .findings
-            .missed_sheet
-            .as_ref()
-            .filter(|_| self.is_complete)
-        {
-            let what =
-                format!("the sheet {sheet} is not read, and a complete file would end its holders");
-            let next =
-                "read it with --all-sheets, or name the only sheet with holders with --sheet";
-            return Err(Failure::usage(what).next(next));
-        }
-        let affected = affected(rows) + lacking;
-        match self.percent() {
-            Some(percent) if is_mass(affected, holders, percent) => {
-                let what = format!(
-                    "the file would end, reduce, reclassify or make permanent {} of {} whose rations it can change, which is more than {percent} %",
-                    thousands(affected),
-                    counted(holders.max(affected), "holder")
-                );
-                Err(Failure::usage(what).next(ALLOW_MASS_CHANGE))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// `None`: no share is too large.
-    fn percent(&self) -> Option<u64> {
-        let percent = match self.guards.mass_change_percent {
-            0 if self.is_complete => MASS_CHANGE_PERCENT_DEFAULT.into(),
-            percent => percent.into(),
+        let Some(sheet) = &rows.findings.missed_sheet else {
+            return Ok(());
         };
-        (percent > 0 && !self.allows_mass_change).then_some(percent)
+        let what =
+            format!("the sheet {sheet} is not read, and a complete file would end its holders");
+        let next = "read it with --all-sheets, or name the only sheet with holders with --sheet";
+        Err(Failure::usage(what).next(next))
     }
 
-    /// The same for gains. The option must not be without effect where the cluster has no guard.
-    fn percent_of_gains(&self) -> Option<u64> {
-        let percent = self.percent().unwrap_or(MASS_CHANGE_PERCENT_DEFAULT.into());
-        (self.counts_gains && !self.allows_mass_change).then_some(percent)
+    /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
+    pub(super) fn unknown_schemes(&self, unknown: u64) -> Option<Hazard> {
+        (unknown > 0 && self.doubts_schemes).then(|| {
+            let effect = format!(
+                "the file would end up to {} whose ID scheme the register does not know",
+                counted(unknown, "holder")
+            );
+            Hazard::new(
+                effect,
+                "--allow-unknown-schemes",
+                self.allows_unknown_schemes,
+            )
+            .remedy("under cluster version 7, import the files of the other schemes again")
+        })
     }
-}
 
-const fn is_mass(changed: u64, holders: u64, percent: u64) -> bool {
-    changed > FEW_HOLDERS && changed * 100 > holders * percent
-}
+    /// Rows that only a correction outranks are no hazard: every nightly file may have some.
+    pub(super) fn outdated(&self, plan: &Pass) -> Option<Hazard> {
+        let outdated = plan.count(&[EffectKind::Outdated]);
+        let (number, dated) = self.newer.as_ref().filter(|_| outdated > 0)?;
+        let effect = format!(
+            "the file is older than import {number} of {dated}, so {} not be applied",
+            counted_as(outdated, "row would", "rows would")
+        );
+        let remedy = format!(
+            "if it is newer, give its day with --dated; to take the other file back, run `quorate admin register undo {number}`"
+        );
+        Some(Hazard::new(effect, "--keep-newer-rows", self.keeps_newer_rows).remedy(remedy))
+    }
 
-/// The holders who may get more: by a new row, another class, more members or a later last day.
-fn gaining(rows: &Pass) -> u64 {
-    rows.count(&[EffectKind::Added, EffectKind::Changed])
+    /// `holders`: all who have a ration.
+    pub(super) fn mass_change(&self, rows: &Pass, lacking: u64, holders: u64) -> Option<Hazard> {
+        let (affected, percent) = (
+            self.affected(rows) + lacking,
+            self.guards.mass_change_percent,
+        );
+        // Permits that have yet to begin are affected, but their holders have no ration.
+        let holders = holders.max(affected);
+        (affected > FEW_HOLDERS && affected * 100 > holders * u64::from(percent)).then(|| {
+            let effect = format!(
+                "the file would end, reduce, enlarge, reclassify or make permanent {} of {} whose rations it can change, which is more than {percent} %",
+                thousands(affected),
+                counted(holders, "holder")
+            );
+            Hazard::new(effect, "--allow-mass-change", self.allows_mass_change).remedy("check the file")
+        })
+    }
+
+    /// New holders and renewals do not count, or sound files would stop during a launch.
+    fn affected(&self, rows: &Pass) -> u64 {
+        losing(rows) + if self.counts_members { rows.grown } else { 0 }
+    }
 }
 
 /// The holders who may get less, or whose permits become permanent. Nothing here knows which of two classes gets more.
-fn affected(rows: &Pass) -> u64 {
+fn losing(rows: &Pass) -> u64 {
     let may_lose = |it: &ImportEffect| match it.kind() {
         EffectKind::Ended | EffectKind::Reduced => true,
         EffectKind::Changed => it.class != it.becomes && it.class != ClassId::other().as_str(),
@@ -246,9 +171,9 @@ mod tests {
             is_complete,
             allows_mass_change: false,
             dated_by: DatedBy::FileSystem,
-            is_strict: false,
-            accepted: Vec::new(),
-            counts_gains: false,
+            counts_members: true,
+            allows_unknown_schemes: false,
+            keeps_newer_rows: false,
             newer: None,
             doubts_schemes: false,
         }
@@ -267,52 +192,42 @@ mod tests {
             (plan(Added, "other", "van", 1000), false),
         ] {
             assert_eq!(
-                stops(10, false).check(&plan, 0, 100).is_err(),
+                stops(10, false).mass_change(&plan, 0, 100).is_some(),
                 is_mass,
                 "{plan:?}"
             );
-            assert!(stops(0, false).check(&plan, 0, 100).is_ok());
+            assert!(stops(100, false).mass_change(&plan, 0, 5).is_none());
         }
     }
 
     #[test]
-    fn a_mass_gain_stops_only_if_gains_count() {
-        use EffectKind::{Added, Changed, Unchanged};
-        for (plan, holders, is_mass) in [
-            (plan(Changed, "van", "van", 11), 100, true),
-            (plan(Changed, "van", "van", 10), 100, false),
-            (plan(Changed, "other", "van", 11), 100, true),
-            (plan(Changed, "other", "van", 11), 0, true),
-            (plan(Added, "other", "van", 11), 100, true),
-            (plan(Added, "other", "van", 2), 3, false),
-            (plan(Added, "other", "van", 1000), 0, false),
-            (plan(Unchanged, "van", "van", 100), 100, false),
-        ] {
-            for guard in [0, 10] {
-                let mut stops = stops(guard, false);
-                assert!(stops.check(&plan, 0, holders).is_ok());
-                stops.counts_gains = true;
-                assert_eq!(stops.check(&plan, 0, holders).is_err(), is_mass, "{plan:?}");
-                assert!(stops.needs_count(&plan) || !is_mass);
-                stops.allows_mass_change = true;
-                assert!(stops.check(&plan, 0, holders).is_ok());
-            }
+    fn growing_households_count_if_the_ration_is_for_each_member() {
+        let (mut plan, mut stops) = (
+            plan(EffectKind::Changed, "van", "van", 100),
+            stops(10, false),
+        );
+        for (grown, counts_members, is_mass) in
+            [(11, true, true), (10, true, false), (100, false, false)]
+        {
+            (plan.grown, stops.counts_members) = (grown, counts_members);
+            assert_eq!(stops.mass_change(&plan, 0, 100).is_some(), is_mass);
+            assert!(stops.needs_count(&plan) || !is_mass);
         }
     }
 
     #[test]
-    fn a_complete_file_stops_also_where_the_cluster_has_no_guard() {
+    fn the_holders_that_a_complete_file_lacks_count_too() {
         let plan = plan(EffectKind::Ended, "van", "other", 5);
-        assert!(stops(0, true).check(&plan, 5, 100).is_ok());
-        assert!(stops(0, true).check(&plan, 6, 100).is_err());
-        assert!(stops(20, true).check(&plan, 6, 100).is_ok());
+        assert!(stops(10, true).mass_change(&plan, 5, 100).is_none());
+        assert!(stops(10, true).mass_change(&plan, 6, 100).is_some());
+        assert!(stops(20, true).mass_change(&plan, 6, 100).is_none());
     }
 
     #[test]
     fn a_workbook_is_not_complete_without_one_of_its_sheets() {
         let mut plan = Pass::default();
         plan.findings.missed_sheet = Some("`South`".to_owned());
-        assert!(stops(10, true).check(&plan, 1, 100).is_err());
-        assert!(stops(10, false).check(&plan, 0, 100).is_ok());
+        assert!(stops(10, true).check_complete(&plan).is_err());
+        assert!(stops(10, false).check_complete(&plan).is_ok());
     }
 }

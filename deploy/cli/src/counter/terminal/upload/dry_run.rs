@@ -72,17 +72,6 @@ pub(super) async fn run(
     context: &CliContext,
 ) -> Result<Exit, Failure> {
     let now_ms = open::env(context).unix_ms();
-    let typed = lines
-        .iter()
-        .map(|line| &line.sale.sale.citizen)
-        .find(|id| !id.is_card());
-    let scheme = typed.map(|id| id.scheme().to_owned());
-    if let Some(scheme) =
-        scheme.filter(|it| !program.id_schemes.is_empty() && !program.id_schemes.contains(it))
-    {
-        let note = format!("the program accepts no IDs of the scheme {scheme}");
-        left_out.notes.push(note);
-    }
     lines.retain(|line| {
         let rejection = rejection(line, now_ms).filter(|_| !earlier.is_uploaded(line));
         if let Some(rejection) = rejection {

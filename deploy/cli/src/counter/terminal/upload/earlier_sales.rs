@@ -104,14 +104,14 @@ impl<'a> EarlierSales<'a> {
         this
     }
 
-    /// Treats these visits as `--yes` treats all.
+    /// Takes these visits for sales of their own, even if they seem to be recorded.
     pub(super) fn with_confirmed(self, confirmed: BTreeSet<u64>) -> Self {
         Self { confirmed, ..self }
     }
 
     /// Whether the user has said that this line is a sale of its own.
     fn is_confirmed(&self, line: &Line) -> bool {
-        self.args.yes || self.confirmed.contains(&line.visit)
+        self.confirmed.contains(&line.visit)
     }
 
     /// A line counts as uploaded only if the list still has the rest of its basket, without which the slip cannot be sent again.
@@ -223,12 +223,9 @@ impl<'a> EarlierSales<'a> {
         basket.map(|it| it.request_id).or(settled).unwrap_or(line)
     }
 
-    /// With `--yes`, the request id alone keeps a line from counting twice, unless an earlier release gave it another, or the
-    /// program has baskets: only the ledger knows with which lines it was recorded.
+    /// Whether the visit has a line that this terminal has not recorded.
     pub(super) fn needs_look_up(&self, visit: &[Line]) -> bool {
-        let always = !self.args.yes || self.args.settle || self.baskets.is_some();
-        let is_unknown = |line: &Line| !self.is_uploaded(line) && (always || line.id_has_changed);
-        visit.iter().any(is_unknown)
+        !visit.iter().all(|line| self.is_uploaded(line))
     }
 
     /// What the ledger has of each line of these visits, by its number. A line that is there under a former request id gets that
@@ -276,14 +273,9 @@ impl<'a> EarlierSales<'a> {
         bar: &ProgressBar,
     ) -> Result<ListSalesResponse, ReadError> {
         let explain = || {
-            let advice = if self.baskets.is_some() {
-                ""
-            } else {
-                "; --yes uploads without the check for corrected lines"
-            };
             tracing::warn!(
                 "the gateway limits how many people a device looks up without recording a sale, so checking a person now takes \
-                 about a second{advice}"
+                 about a second"
             );
         };
         loop {

@@ -110,8 +110,7 @@ impl LeftOut {
         self.bad_lines.insert(line, bad);
     }
 
-    /// Advice in `why` names the line as `--yes-for LINE`, and gets its number here. `--yes` would also upload all other lines that are
-    /// held back, such as one that was sold online.
+    /// Advice in `why` names the line as `--yes-for LINE`, and gets its number here.
     pub(super) fn hold_back(&mut self, line: u64, why: &str) {
         let mut name = self.sheets.short(line);
         if !self.sheets.is_empty() {

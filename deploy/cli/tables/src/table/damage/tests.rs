@@ -92,7 +92,7 @@ fn read_list(shape: &str, ids: &[String]) -> PaperList {
 fn signs(findings: &Findings) -> Vec<Damage> {
     let notes = findings.notes();
     assert!(
-        findings.suspicions.values().all(|it| notes.contains(it)),
+        findings.suspicions.values().all(|it| !notes.contains(it)),
         "{notes:?}"
     );
     findings.suspicions.keys().copied().collect()
@@ -148,6 +148,27 @@ fn a_short_row_is_suspected_only_under_the_dialect_of_whole_rows() {
         assert_eq!(signs(&read_with(short, &dialect)), expected);
         assert_eq!(signs(&read_with(whole, &dialect)), []);
     }
+}
+
+#[test]
+fn a_long_row_is_suspected_unless_all_rows_end_with_a_separator() {
+    let with_end = |end| {
+        read(format!(
+            "id,class,remark\n10000001,small,paid,\n10000002,small,{end}\n"
+        ))
+    };
+    assert_eq!(signs(&with_end("paid")), [LongRows]);
+    assert_eq!(signs(&with_end("paid,")), []);
+}
+
+#[test]
+fn a_column_that_the_dialect_reads_is_missed() {
+    let whole = "id,class,until\n10000001,small,2031-05-14\n";
+    let dialect = read(whole).dialect.added_to(TableOptions::default());
+    assert_eq!(
+        signs(&read_with("id,class\n10000001,small\n", &dialect)),
+        [MissingColumns]
+    );
 }
 
 #[test]
@@ -220,6 +241,19 @@ fn a_register_and_a_paper_list_say_the_same_about_their_ids() {
     for (shape, ids, expected, bad_count) in [
         ("9{16}", ending(0), &[RoundIds][..], 0),
         ("9{16}", ending(7), &[], 0),
+        // Only one of these is valid, as under a check digit.
+        (
+            "9{16}",
+            given(&[
+                "1234567890123450",
+                "100000000000",
+                "200000000000",
+                "300000000000",
+                "400000000000",
+            ]),
+            &[RoundIds],
+            4,
+        ),
         ("9{8}", given(&["4587-22-13", "01/12/2024"]), &[DateIds], 0),
         ("9{8}", given(&["4587-22-13", "2024-12-01"]), &[], 0),
         ("9{8}", given(&["2024-12-01"]), &[], 0),

@@ -5,7 +5,7 @@ use super::{
     suspects::Suspect,
 };
 use crate::table::{
-    Findings, SavedHeader,
+    Damage, Findings, SavedHeader,
     findings::quoted,
     header::Header,
     names::{Names, folded},
@@ -76,9 +76,14 @@ impl Columns {
         suspects: &[Suspect],
         findings: &mut Findings,
     ) -> SavedHeader {
-        for name in self.gone(names) {
-            findings.lost_columns += 1;
-            findings.note(|| format!("the dialect has a column `{name}`, which this file lacks"));
+        let gone: Vec<_> = self.gone(names).collect();
+        if !gone.is_empty() {
+            findings.suspect(Damage::MissingColumns, || {
+                format!(
+                    "the file lacks `{}`, which its dialect reads",
+                    gone.join("`, `")
+                )
+            });
         }
         for suspect in suspects
             .iter()

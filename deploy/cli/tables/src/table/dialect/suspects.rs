@@ -125,6 +125,7 @@ impl Suspect {
             }
             // A program that depends on the members requires their column.
             None if name == "members" => return None,
+            None if name == "own_site" && !names.setting.needs_own_site => return None,
             None if is_named => Hint::Clear,
             None => match hint(title, entry.hints) {
                 Hint::None if entry.needs_hint => return None,

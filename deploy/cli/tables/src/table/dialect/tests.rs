@@ -165,7 +165,7 @@ fn sales(
             card_keys: &[],
         }),
         product: None,
-        unnamed_product: None,
+        unnamed_product: products[0].id.parse().ok(),
         scheme: "PERMIT",
         zone,
         now_ms: NOW_MS,

@@ -1,13 +1,16 @@
 //! Refuses a workbook that is small as a file and too large in memory, before the library reads it.
 
-use std::io::{self, BufRead, BufReader, Read as _};
+use std::io::{self, BufReader, Read};
 
 use quick_xml::events::{BytesStart, Event};
 use zip::ZipArchive;
 
 use super::{Format, ODS_CONTENT, repetitions, unreadable};
 use crate::{
-    limits::{STYLES_BYTES_MAX, UNPACKED_BYTES_MAX},
+    limits::{
+        SHARED_TEXT_BYTES_MAX, SHARED_TEXTS_MAX, STYLE_COPIES_BYTES_MAX, STYLE_ELEMENTS_MAX,
+        STYLES_BYTES_MAX, STYLES_MAX, UNPACKED_BYTES_MAX,
+    },
     table::{TableError, source::Input},
 };
 
@@ -20,10 +23,8 @@ pub(super) fn check(input: &mut Input<'_>) -> Result<Format, TableError> {
     let mut room = UNPACKED_BYTES_MAX;
     for index in 0..archive.len() {
         let part = archive.by_index(index).map_err(unreadable)?;
-        let is_styles = part
-            .name_raw()
-            .to_ascii_lowercase()
-            .ends_with(b"styles.xml");
+        let name = part.name_raw().to_ascii_lowercase();
+        let is_styles = name.ends_with(b"styles.xml");
         let bytes_max = if is_styles { STYLES_BYTES_MAX } else { room };
         let stated = part.size();
         if stated > bytes_max.min(room) {
@@ -35,31 +36,82 @@ pub(super) fn check(input: &mut Input<'_>) -> Result<Format, TableError> {
             return Err(TableError::Workbook);
         }
         room -= stated;
+        if is_styles {
+            check_styles(archive.by_index(index).map_err(unreadable)?)?;
+        } else if name.ends_with(b"sharedstrings.xml") {
+            check_shared_texts(archive.by_index(index).map_err(unreadable)?)?;
+        }
     }
     let Ok(content) = archive.by_name(ODS_CONTENT) else {
         return Ok(Format::Xlsx);
     };
-    check_repetitions(BufReader::new(content))?;
+    check_repetitions(content)?;
     Ok(Format::Ods)
+}
+
+fn check_styles(part: impl Read) -> Result<(), TableError> {
+    let (mut elements, mut styles, mut longest_bytes) = (0, 0, 0);
+    check_events(part, |event| {
+        if let Event::Start(element) | Event::Empty(element) = event {
+            elements += 1;
+            styles += u64::from(element.local_name().as_ref() == "xf");
+            for attribute in element.attributes().with_checks(false).flatten() {
+                longest_bytes = longest_bytes.max(attribute.value.len() as u64);
+            }
+        }
+        elements <= STYLE_ELEMENTS_MAX
+            && styles <= STYLES_MAX
+            && styles * longest_bytes <= STYLE_COPIES_BYTES_MAX
+    })
+}
+
+fn check_shared_texts(part: impl Read) -> Result<(), TableError> {
+    let (mut texts, mut bytes) = (0, 0);
+    check_events(part, |event| {
+        match event {
+            Event::Start(it) | Event::Empty(it) if it.local_name().as_ref() == "si" => {
+                (texts, bytes) = (texts + 1, 0)
+            }
+            Event::Text(text) => bytes += text.len() as u64,
+            Event::CData(text) => bytes += text.len() as u64,
+            Event::GeneralRef(_) => bytes += 1,
+            _ => {}
+        }
+        texts <= SHARED_TEXTS_MAX && bytes <= SHARED_TEXT_BYTES_MAX
+    })
 }
 
 /// An `.ods` file can repeat rows, cells and spaces by a number. The library writes them out, and fills the rectangle around a
 /// sheet's content with empty cells.
-fn check_repetitions(content: impl BufRead) -> Result<(), TableError> {
-    let mut xml = quick_xml::Reader::from_reader(content);
-    xml.config_mut().check_end_names = false;
-    let (mut size, mut buffer) = (WrittenOut::default(), Vec::new());
-    while size.bytes() <= UNPACKED_BYTES_MAX {
-        buffer.clear();
-        match xml.read_event_into(&mut buffer).map_err(unreadable)? {
-            Event::Start(element) | Event::Empty(element) => size.element(&element),
+fn check_repetitions(content: impl Read) -> Result<(), TableError> {
+    let mut size = WrittenOut::default();
+    check_events(content, |event| {
+        match event {
+            Event::Start(element) | Event::Empty(element) => size.element(element),
             Event::Text(text) => size.add_text(text.len() as u64),
             Event::GeneralRef(_) => size.add_text(1),
-            Event::Eof => return Ok(()),
             _ => {}
         }
+        size.bytes() <= UNPACKED_BYTES_MAX
+    })
+}
+
+/// Fails at the first event of a part after which `still_fits` returns false.
+fn check_events(
+    part: impl Read,
+    mut still_fits: impl FnMut(&Event<'_>) -> bool,
+) -> Result<(), TableError> {
+    let mut xml = quick_xml::Reader::from_reader(BufReader::new(part));
+    xml.config_mut().check_end_names = false;
+    let mut buffer = Vec::new();
+    loop {
+        buffer.clear();
+        match xml.read_event_into(&mut buffer).map_err(unreadable)? {
+            Event::Eof => return Ok(()),
+            event if still_fits(&event) => {}
+            _ => return Err(TableError::Expands),
+        }
     }
-    Err(TableError::Expands)
 }
 
 /// The size of the sheets so far. Counts are at most `u32::MAX`, so sums of them do not overflow.

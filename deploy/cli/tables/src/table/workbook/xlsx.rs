@@ -23,6 +23,8 @@ pub(super) struct Book<'a> {
     values: Xlsx<Input<'a>>,
     /// By the name of the sheet.
     hidden: BTreeMap<String, HiddenRows>,
+    /// By style: its format, and whether that shows a month without a day. All sheets share them, so the first scan sets them.
+    formats: Option<Vec<(Option<DigitFormat>, bool)>>,
 }
 
 impl<'a> Book<'a> {
@@ -35,6 +37,7 @@ impl<'a> Book<'a> {
         Ok(Self {
             hidden: names.into_iter().zip(hidden).collect(),
             values,
+            formats: None,
         })
     }
 }
@@ -68,28 +71,27 @@ impl Grid for Book<'_> {
         let mut rows = Rows::new(header, merged, visit);
         let mut uncomputed = uncomputed.into_iter().peekable();
         let mut cells = book.worksheet_cells_reader(&name).map_err(unreadable)?;
-        let formats = cells
-            .styles()
-            .iter()
-            .map(|style| DigitFormat::parse(&style.number_format.as_ref()?.format_code));
-        let formats: Vec<_> = formats.collect();
-        let codes = cells
-            .styles()
-            .iter()
-            .map(|style| style.number_format.as_ref());
-        let hides_day: Vec<_> = codes
-            .map(|it| it.is_some_and(|it| date_format::hides_day(&it.format_code)))
-            .collect();
+        let formats = self.formats.get_or_insert_with(|| {
+            let formats = cells.styles().iter().map(|it| it.number_format.as_ref());
+            let codes = formats.map(|it| it.map_or("", |it| &it.format_code));
+            codes
+                .map(|code| (DigitFormat::parse(code), date_format::hides_day(code)))
+                .collect()
+        });
         let holds = |column, what| header.and_then(|it| it.holds(column as usize)) == Some(what);
         while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(unreadable)? {
             let (position, value) = (cell.get_position(), Data::from(cell.get_value().clone()));
             let shown = match (&value, formats.get(style)) {
-                (Data::Float(number), Some(Some(format))) if holds(position.1, Holds::Text) => {
+                (Data::Float(number), Some((Some(format), _)))
+                    if holds(position.1, Holds::Text) =>
+                {
                     format
                         .show(*number)
                         .and_then(|it| value::code(*number, &it))
                 }
-                (Data::Float(number), Some(Some(format))) if holds(position.1, Holds::Quantity) => {
+                (Data::Float(number), Some((Some(format), _)))
+                    if holds(position.1, Holds::Quantity) =>
+                {
                     format.in_rare_unit(*number)
                 }
                 _ => uncomputed
@@ -97,7 +99,7 @@ impl Grid for Book<'_> {
                     .map(|_| UNCOMPUTED.to_owned()),
             };
             let text = shown.unwrap_or_else(|| value::typed(&value, is_1904));
-            let kind = value::kind(&value, &text, hides_day.get(style) == Some(&true));
+            let kind = value::kind(&value, &text, formats.get(style).is_some_and(|it| it.1));
             if rows.add(position, text, kind).is_break() {
                 return Ok(());
             }

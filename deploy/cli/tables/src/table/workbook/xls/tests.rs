@@ -37,6 +37,7 @@ fn lines(source: Source<'_>) -> Result<Vec<String>, TableError> {
         lines.push(format!("line {} {cause}", bad.line));
     }
     lines.extend(findings.notes());
+    lines.extend(findings.suspicions.into_values());
     Ok(lines)
 }
 

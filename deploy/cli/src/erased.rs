@@ -122,7 +122,7 @@ pub(crate) async fn coverage(
             "{why}, so this report could lack rows: the first day that is still complete is {complete_from}"
         );
         return Err(Failure::usage(what).next(match source {
-            Source::Sales(None) => "begin on that day, or name one program with --program",
+            Source::Sales(None) => "begin on that day, or ask for the report of one program",
             _ => "begin on that day",
         }));
     }

@@ -45,7 +45,7 @@ before(async () => {
   quorate("sell", today("car").card, "--qty", "12.5");
   const list = join(demo.directory, "paper.csv");
   writeFileSync(list, `date,time,id,quantity\n2026-04-07,07:30,${tomorrow("car").id},7.25\n`);
-  quorate("terminal", "upload", list);
+  quorate("terminal", "upload", list, "--product", "petrol");
   quorate("stock", "adjust", "-3", "--reason", "counted");
   await until(() => lineOf(STATION).sold === "19.75", "the sales do not reach the stock");
   // The other receives 100.5 L, and counts 40 L too many.

@@ -43,7 +43,9 @@ fn a_day_at_the_counter() {
         let program = a_second_program_changes_no_default(cluster, &cli).await?;
         a_sale_uses_up_its_ticket_once(&cli)?;
         a_count_allows_for_slips_that_wait(cluster, &cli, &program).await?;
-        a_repeated_request_id_says_that_no_slip_is_written(&cli)?;
+        a_request_id_has_one_slip(&cli)?;
+        an_online_sale_uploads_what_waits(&cli)?;
+        a_wrong_check_digit_needs_a_confirmation(&cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -54,12 +56,44 @@ fn run(cli: &Cli, code: i32, line: &str) -> anyhow::Result<Value> {
     cli.run(code, &line.split(' ').collect::<Vec<_>>())
 }
 
-fn a_repeated_request_id_says_that_no_slip_is_written(cli: &Cli) -> anyhow::Result<()> {
+fn a_request_id_has_one_slip(cli: &Cli) -> anyhow::Result<()> {
     let options = "--on-paper --request-id 0190a000-0000-7000-8000-00000000000a";
-    for (person, repeated) in [(901, false), (902, true)] {
-        let id = citizens::number(person);
-        let sold = run(cli, 0, &format!("terminal sell {id} {options}"))?;
+    let sell = |person| format!("terminal sell {} {options}", citizens::number(person));
+    for repeated in [false, true] {
+        let sold = run(cli, 0, &sell(901))?;
         ensure!(sold["repeated"] == repeated, "{sold}");
+    }
+    let other = cli.error(2, &sell(902).split(' ').collect::<Vec<_>>())?;
+    ensure!(other.contains("belongs to another sale"), "{other}");
+    Ok(())
+}
+
+fn an_online_sale_uploads_what_waits(cli: &Cli) -> anyhow::Result<()> {
+    ensure!(run(cli, 0, "terminal slips")?["waiting"] == 1);
+    // On a busy machine, the command may end before the upload is answered.
+    for person in 910..920 {
+        run(
+            cli,
+            0,
+            &format!("terminal sell {}", citizens::number(person)),
+        )?;
+        if run(cli, 0, "terminal slips")?["waiting"] == 0 {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("the slip still waits")
+}
+
+fn a_wrong_check_digit_needs_a_confirmation(cli: &Cli) -> anyhow::Result<()> {
+    for command in ["sell", "terminal sell"] {
+        let sell = format!("{command} 900101-1234567");
+        let overruled = format!("{sell} --override-stored-rule");
+        let refused = cli.error(2, &overruled.split(' ').collect::<Vec<_>>())?;
+        ensure!(refused.contains("--id-confirmed"), "{refused}");
+        let history = run(cli, 0, "history 900101-1234567")?;
+        let sales = history["purchases"].as_array().map_or(0, Vec::len);
+        ensure!(sales == usize::from(command != "sell"), "{history}");
+        run(cli, 0, &format!("{sell} --id-confirmed"))?;
     }
     Ok(())
 }
@@ -153,7 +187,7 @@ async fn a_count_allows_for_slips_that_wait(
         slip["is_rule_known"] == true && slip["objections"] == json!([]),
         "{slip}"
     );
-    let too_many = sell(&undone, "--qty 3")?;
+    let too_many = sell(&undone, "--qty 3 --override-stored-rule")?;
     let objections = too_many["objections"].as_array().context("no objections")?;
     ensure!(objections.contains(&json!("OVER_LIMIT")), "{too_many}");
     sell(&arrived, &format!("--qty 2 --request-id {}", lost[0]))?;

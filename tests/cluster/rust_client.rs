@@ -3,7 +3,7 @@
 use std::{path::Path, process::Command, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use quorate_client::{Context, DeviceKey, Env, Order, Terminal, v1::AdjustmentReason};
+use quorate_client::{Context, DeviceKey, Env, Order, Terminal, WriteError, v1::AdjustmentReason};
 use quorate_harness::{citizens, cluster};
 use quorate_terminal::{PointOfSale, Sold};
 use serde_json::Value;
@@ -23,7 +23,25 @@ async fn a_terminal_is_opened_from_a_context_or_enrolled_with_a_code() -> anyhow
     let demo = Demo::start(place.path(), free_port_base(&env)?)?;
     let context = place.path().join("context.toml");
 
+    let outside = std::thread::scope(|it| {
+        it.spawn(|| PointOfSale::from_context(&context).err())
+            .join()
+    });
+    let error = outside
+        .ok()
+        .flatten()
+        .context("no error outside a runtime")?;
+    ensure!(error.to_string().contains("tokio runtime"), "{error}");
+
     let first = Terminal::from_context(&context)?;
+    let mistyped = first.sale("900101-1234567", 1, TIME_LIMIT).await?.into();
+    let refused = first
+        .record_order(first.new_request_id(), &mistyped, TIME_LIMIT)
+        .await;
+    ensure!(
+        matches!(refused, Err(WriteError::Rejected(_))),
+        "{refused:?}"
+    );
     ensure!(sell(&first, 1).await?);
     let second = enrol(&context).await?;
     ensure!(second.device() != first.device());

@@ -62,9 +62,12 @@ impl Terminal {
     /// let gateways = ["gateway-1.example:7400", "gateway-2.example:7400"];
     /// let builder = Terminal::builder(gateways, std::fs::read("ca.pem")?);
     ///
-    /// // Store the key first: the code works for one key only.
-    /// let key = DeviceKey::generate(&Env::system());
-    /// key_file::write_key("device.key".as_ref(), &key.seed())?;
+    /// // Store the key first, and keep it for another attempt: the code works for one key only.
+    /// let path = std::path::Path::new("device.key");
+    /// if !path.exists() {
+    ///     key_file::write_key(path, &DeviceKey::generate(&Env::system()).seed())?;
+    /// }
+    /// let key = DeviceKey::from_seed(&*key_file::read_key(path)?);
     /// let identity = builder.enroll(code, key, TIME_LIMIT).await?;
     /// println!("this is {} at site {}", identity.device, identity.site);
     ///

@@ -66,6 +66,11 @@ pub enum OpenError {
     /// The list of gateways is empty.
     #[error("no gateway is configured")]
     NoGateway,
+    /// The caller is not inside a tokio runtime.
+    #[error(
+        "a connection needs a tokio runtime: open it inside `block_on`, or in an async function"
+    )]
+    NoRuntime,
     /// The channel's TLS cannot be set up.
     #[error(transparent)]
     Tls(#[from] TlsError),
@@ -106,6 +111,7 @@ impl Connection {
         if addresses.is_empty() {
             return Err(OpenError::NoGateway);
         }
+        tokio::runtime::Handle::try_current().map_err(|_| OpenError::NoRuntime)?;
         let gateways = Gateways::new(addresses, tls, options.channel, env.clone());
         Ok(Self {
             role: Role::Operator,

@@ -42,12 +42,13 @@ pub struct Outage {
 
 impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = if self.attempts == 1 { "" } else { "s" };
-        write!(
-            f,
-            "{} (after {} attempt{plural})",
-            self.message, self.attempts
-        )
+        f.write_str(&self.message)?;
+        match self.attempts {
+            // The time passed while it waited for a connection, a login or its turn.
+            0 => Ok(()),
+            1 => f.write_str(" (after 1 attempt)"),
+            attempts => write!(f, " (after {attempts} attempts)"),
+        }
     }
 }
 
@@ -318,6 +319,13 @@ mod tests {
                 matches!(error, WriteError::OutcomeUnknown { request_id: id, .. } if id == request_id())
             );
         }
+    }
+
+    #[test]
+    fn attempts_are_counted_only_if_there_were_any() {
+        let text = |attempts| Failed::late(attempts, false).into_read().to_string();
+        assert_eq!(text(0), "no answer before the deadline");
+        assert_eq!(text(2), "no answer before the deadline (after 2 attempts)");
     }
 
     #[test]

@@ -66,7 +66,7 @@ impl Terminal {
         sale: &SaleRequest,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        self.send_record(request_id, sale.to_record(request_id), time_limit)
+        self.send_record(request_id, sale, sale.to_record(request_id), time_limit)
     }
 }
 

@@ -18,6 +18,7 @@ use zeroize::Zeroizing;
 pub struct NationalId {
     scheme: String,
     number: Zeroizing<String>,
+    is_confirmed: bool,
 }
 
 /// What is wrong with the shape of an ID.
@@ -66,7 +67,36 @@ impl NationalId {
         } else {
             typed
         };
-        Self { scheme, number }
+        Self {
+            scheme,
+            number,
+            is_confirmed: false,
+        }
+    }
+
+    /// The same ID, after the clerk has compared it with the document; see [`NationalId::needs_confirmation`].
+    #[must_use]
+    pub fn confirmed(self) -> Self {
+        Self {
+            is_confirmed: true,
+            ..self
+        }
+    }
+
+    /// Whether nothing is sold to it until it is [confirmed](NationalId::confirmed). That is so for a Korean number whose check digit
+    /// does not match: a mistyped number would get a ration of its own, but numbers issued since October 2020 have no check digit.
+    #[must_use]
+    pub fn needs_confirmation(&self) -> bool {
+        self.scheme == Self::KR_RRN && self.is_mistyped()
+    }
+
+    /// Whether the check digit of a built-in scheme does not match, and no confirmation excuses that.
+    #[must_use]
+    pub fn is_mistyped(&self) -> bool {
+        // The year 2100, when every date of birth is past: a wrong clock must not turn this check off.
+        const LATEST_MS: i64 = 4_102_444_800_000;
+        let is_excused = self.is_confirmed && self.scheme == Self::KR_RRN;
+        !is_excused && matches!(self.read(LATEST_MS), Ok(Some(it)) if !it.check_digit_fits)
     }
 
     /// The name of its scheme.
@@ -162,6 +192,23 @@ mod tests {
         let id = NationalId::new(NationalId::KR_RRN, "900101-1234568");
         let printed = format!("{id:?} {:?}", id.to_message());
         assert!(printed.contains("KR-RRN") && !printed.contains("900101"));
+    }
+
+    #[test]
+    fn only_a_korean_number_can_be_confirmed_despite_its_check_digit() {
+        // Whether it needs a confirmation, and whether it is refused without and with one.
+        for (scheme, number, expected) in [
+            ("KR-RRN", "900101-1234568", [false, false, false]),
+            ("KR-RRN", "900101-1234567", [true, true, false]),
+            ("KR-RRN", "210101-3234567", [false, false, false]),
+            ("TW-NID", "A123456789", [false, false, false]),
+            ("TW-NID", "A123456780", [false, true, true]),
+        ] {
+            let id = NationalId::new(scheme, number);
+            let (needs, before) = (id.needs_confirmation(), id.is_mistyped());
+            let after = id.confirmed().is_mistyped();
+            assert_eq!([needs, before, after], expected, "{number}");
+        }
     }
 
     #[test]

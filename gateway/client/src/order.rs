@@ -25,6 +25,9 @@ pub struct Order {
     pub or_less: bool,
     /// One of the program's grounds for an exception.
     pub exception: Option<GroundId>,
+    /// The clerk has decided to sell whatever the terminal's stored rule and its memory of the customer say. It is not sent, so a
+    /// denial by the ledger holds.
+    pub override_stored_rule: bool,
 }
 
 /// An exact quantity of one product.
@@ -146,6 +149,7 @@ impl From<SaleRequest> for Order {
             lines: Vec::new(),
             or_less: false,
             exception: None,
+            override_stored_rule: false,
         }
     }
 }

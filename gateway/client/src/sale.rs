@@ -5,10 +5,12 @@
 
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId},
+    national_id::IdFault,
+    status::ErrorReason,
     v1,
 };
 
-use crate::national_id::NationalId;
+use crate::{error::Rejection, national_id::NationalId};
 
 /// A sale to check, to record, or to write on a slip.
 #[derive(Clone, Debug)]
@@ -71,6 +73,26 @@ impl SaleRequest {
             quantity,
             proxy: None,
         }
+    }
+
+    /// Every method that sells calls this first.
+    ///
+    /// # Errors
+    /// The ID of the citizen or the buyer [is mistyped](NationalId::is_mistyped).
+    pub fn require_check_digits(&self) -> Result<(), Rejection> {
+        let buyer = self.proxy.as_ref().and_then(|it| it.buyer.as_ref());
+        let (field, whose) = if self.citizen.is_mistyped() {
+            ("citizen.number", "")
+        } else if buyer.is_some_and(NationalId::is_mistyped) {
+            ("proxy.buyer.number", "the buyer's ID: ")
+        } else {
+            return Ok(());
+        };
+        Err(Rejection {
+            reason: Some(ErrorReason::InvalidCitizenId),
+            message: format!("{whose}{}", IdFault::CheckDigit),
+            field: Some(field.to_owned()),
+        })
     }
 
     pub(crate) fn to_check(&self) -> v1::CheckRequest {

@@ -24,7 +24,7 @@ use crate::{
     pause::{self, Recorded},
     programs::SaleDefaults,
     rpc::{self, RationClient, Rpc, ServiceClient, WriteAnswer},
-    sale::RecordedSale,
+    sale::{RecordedSale, SaleRequest},
     session::{SessionKeeper, TerminalIdentity, timed},
     trace::add_traceparent,
     turn::Turn,
@@ -195,23 +195,27 @@ impl Terminal {
     /// hand over no more than the quantity in the verdict's `lines`.
     ///
     /// # Errors
-    /// See [`WriteError`]; a denial is an answer.
+    /// See [`WriteError`]; a denial is an answer. An ID that [is mistyped](NationalId::is_mistyped) is rejected without a call.
     pub fn record_order(
         &self,
         request_id: RequestId,
         order: &Order,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        self.send_record(request_id, order.to_record(request_id), time_limit)
+        let request = order.to_record(request_id);
+        self.send_record(request_id, &order.sale, request, time_limit)
     }
 
     pub(crate) fn send_record(
         &self,
         request_id: RequestId,
+        sale: &SaleRequest,
         request: v1::RecordRequest,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
+        let checked = sale.require_check_digits();
         Box::pin(async move {
+            checked.map_err(WriteError::Rejected)?;
             let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
             let time_left = time_left.map_err(|it| it.into_write(request_id))?;
             let Recorded {

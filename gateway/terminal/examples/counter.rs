@@ -8,7 +8,7 @@
 use std::{env, error::Error, io};
 
 use quorate_terminal::{
-    Objection, PointOfSale, Resend, Sold,
+    PointOfSale, Resend, Sold,
     client::{Order, Terminal, block_on},
     limits::ONLINE_PATIENCE,
 };
@@ -33,12 +33,11 @@ pub(crate) fn main() -> Result<(), Box<dyn Error>> {
                         }
                         _ => println!("refused {}", reason.unwrap_or_default().short_name()),
                     }
-                    // A gateway answers, so the outage is over.
-                    upload(&till).await;
                 }
                 Err(error) => println!("refused because {error}"),
             }
         }
+        // Each online sale has uploaded a batch. This uploads the rest.
         upload(&till).await;
         Ok(())
     })
@@ -54,18 +53,7 @@ async fn sell(till: &Till, line: &str) -> Result<Sold, Box<dyn Error>> {
     let order = Order::single(terminal.id_for(number, program), program, quantity.parse()?);
     // The online attempts and the slip share this id, so the sale counts once.
     let request_id = terminal.new_request_id();
-    let sold = till.sell_order(request_id, &order, ONLINE_PATIENCE).await?;
-    if let Sold::OnPaper(_) = sold {
-        // A clerk could overrule the stored rule and the terminal's memory. Some valid numbers have no check digit.
-        let mut objections = till.review_order(&order, Some(request_id)).objections;
-        objections.retain(|it| *it != Objection::CheckDigit);
-        if let Some(objection) = objections.first() {
-            till.undo(request_id, terminal.new_request_id(), ONLINE_PATIENCE)
-                .await?;
-            return Err(objection.to_string().into());
-        }
-    }
-    Ok(sold)
+    Ok(till.sell_order(request_id, &order, ONLINE_PATIENCE).await?)
 }
 
 async fn upload(till: &Till) {

@@ -47,13 +47,10 @@ async fn serve(pump: &Pump, line: &str) -> Result<Amount, Box<dyn Error>> {
     let mut order = Order::new(holder, program, vec![SaleLine::new(None, asked.parse()?)]);
     order.or_less = true;
     let sale = terminal.new_request_id();
-    let (granted, is_online) = match pump.sell_order(sale, &order, ONLINE_PATIENCE).await? {
+    let granted = match pump.sell_order(sale, &order, ONLINE_PATIENCE).await? {
         Sold::Online(answer) if !answer.is_granted() => return Err("it is not granted".into()),
-        Sold::Online(answer) => (
-            answer.verdict.map(|it| SaleLine::of_answer(&it.lines)),
-            true,
-        ),
-        Sold::OnPaper(_) => (pump.journal().lock().slips().sold_lines(sale), false),
+        Sold::Online(answer) => answer.verdict.map(|it| SaleLine::of_answer(&it.lines)),
+        Sold::OnPaper(_) => pump.journal().lock().slips().sold_lines(sale),
     };
     let granted = granted
         .unwrap_or_default()
@@ -77,7 +74,6 @@ async fn serve(pump: &Pump, line: &str) -> Result<Amount, Box<dyn Error>> {
             );
         }
         Err(error) => eprintln!("the sale {sale} counts in full: {error}"),
-        Ok(Settling::Answered(_)) if is_online => upload(pump).await,
         Ok(_) => {}
     }
     Ok(pumped)

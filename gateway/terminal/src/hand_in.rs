@@ -293,6 +293,10 @@ impl<O: Online> Round<'_, O> {
                         if journal.generation() != generation {
                             break;
                         }
+                        // Another upload has stored its answer meanwhile, and perhaps a slip in its place.
+                        if !journal.slips().orders().waits(answered.sale) {
+                            continue;
+                        }
                         match journal.confirm_settlement(&answered) {
                             Ok(false) => journal.keep_settlement(answered, self.online.identity()),
                             confirmed => confirmed.map(|_| false),
@@ -346,6 +350,10 @@ impl<O: Online> Round<'_, O> {
                     let mut journal = self.journal.lock();
                     if journal.generation() != generation {
                         break;
+                    }
+                    // Another upload has stored its answer meanwhile.
+                    if !journal.slips().orders().waits(sale) {
+                        continue;
                     }
                     let stored = journal.note_online_void(sale, void, &answer, self.env.unix_ms());
                     report.not_stored = report.not_stored.take().or(stored.err());

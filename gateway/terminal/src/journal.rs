@@ -134,11 +134,9 @@ impl Journal {
         &self.slips
     }
 
-    /// Stores a slip durably. A slip that is stored already is not written again.
-    ///
-    /// # Errors
-    /// See [`JournalError`]: it is not stored.
-    pub fn add_slip(&mut self, slip: SignedSlip) -> Result<(), JournalError> {
+    /// Stores a slip durably. A slip that is stored already is not written again. Its ID is sealed, so the caller must have
+    /// applied the stored rule.
+    pub(crate) fn add_slip(&mut self, slip: SignedSlip) -> Result<(), JournalError> {
         if self.slips.find(slip.request_id()).is_some() {
             return Ok(());
         }
@@ -171,6 +169,10 @@ impl Journal {
     /// # Errors
     /// See [`JournalError`]: the slip is as it was.
     pub fn replace_slip(&mut self, slip: SignedSlip) -> Result<(), JournalError> {
+        if self.slips.find(slip.request_id()).is_none() {
+            let error = io::Error::other("the journal has no slip with this request id");
+            return Err(JournalError::Write(error));
+        }
         self.write(Record::Slip(slip), true)
     }
 

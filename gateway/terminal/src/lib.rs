@@ -1,17 +1,16 @@
 //! A terminal that continues to sell without a connection: the journal of slips, and their upload.
 //!
 //! [`PointOfSale`] sells: online if a gateway answers, on paper if none does. [`Journal`] keeps the slips in a file of
-//! its own ([`file`]) and syncs each before the sale is reported. [`hand_in`] uploads them to a gateway, in any order,
-//! as often as necessary. [`PointOfSale::undo_sale`] undoes a sale, and [`PointOfSale::review_order`] applies the stored rule to a sale;
+//! its own ([`file`]) and syncs each before the sale is reported. It uploads a batch of them after each online answer, and
+//! [`hand_in`] uploads all, in any order, as often as necessary. [`PointOfSale::undo_sale`] undoes a sale, and [`PointOfSale::review_order`] applies the stored rule to a sale;
 //! neither needs a connection. Settled slips are kept for 35 days, and [sent again](Resend) if the cluster may have lost them.
 //! [`PointOfSale::sell_order`] and [`PointOfSale::settle`] also serve decimals, baskets, cards and pumps.
 //! [`Slips::open_sales`] lists what is still to be settled, and [`Slips::problems`] what needs a person.
 //!
 //! Invariants: a sale has one request id, online and on paper, so that a sale whose online outcome is unknown is
 //! recorded once; a slip is on disk before the goods are handed over; a slip is kept until a gateway has returned its
-//! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk only in sealed form and as a short tag. While no
-//! gateway can be reached, the clerk decides whether to sell: this crate refuses no sale because of the ration, and only
-//! works out how much `or_less` grants. Only
+//! final outcome; a slip has the ledger's time, as far as it is known; a national ID is on disk only in sealed form and as a short tag. No slip is
+//! written for a sale to which the stored rule or the terminal's memory objects, unless the clerk overrules that. Only
 //! [`file::DiskFile`] uses the file system.
 //!
 //! # Selling through an outage
@@ -30,7 +29,7 @@
 //!     Sold::OnPaper(receipt) => println!("hand them over; this is slip {}", receipt.sequence),
 //! }
 //!
-//! // Repeat this every minute or so. A slip that is uploaded twice is recorded once.
+//! // Each online sale uploads a few waiting slips. This uploads the rest before the program ends.
 //! println!("{} slips wait", till.hand_in().await.waiting);
 //! # Ok(())
 //! # }

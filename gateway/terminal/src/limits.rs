@@ -31,6 +31,9 @@ pub const OUTAGE_BELIEVED: Duration = Duration::from_secs(15);
 /// Slips in one stream. A stream that breaks causes at most this many repetitions.
 pub const HAND_IN_BATCH: usize = 256;
 
+/// Sales whose slips or corrections are uploaded after one online answer. At 40 kbit/s they leave the line within 2 s.
+pub const UPLOAD_BATCH: usize = 16;
+
 /// A stream of slips is given up after this long without an answer. A gateway answers each slip within 5 s.
 pub const HAND_IN_PATIENCE: Duration = Duration::from_secs(10);
 

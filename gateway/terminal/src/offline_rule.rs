@@ -6,7 +6,7 @@ use quorate_client::{Holder, HolderError, NationalId, Order, Rejection, SaleLine
 use quorate_proto::{
     quantity::{Amount, Counted},
     status::ErrorReason,
-    v1::{CardUse, DenialDetail, DenialReason, ProgramSummary, RulePeriod},
+    v1::{CardUse, DenialReason, ProgramSummary, RulePeriod},
 };
 
 use crate::{
@@ -29,7 +29,7 @@ pub(crate) struct Stored<'a> {
 /// The result of the offline rule.
 pub(crate) struct Decision {
     /// The lines for the slip, or why there can be none. Empty for a program that takes no lines. With `or_less`, the line has as
-    /// much as seems to fit.
+    /// much as seems to fit. If nothing does, the review objects, and the line has what a clerk who overrules that may sell.
     pub(crate) lines: Result<Vec<SaleLine>, Rejection>,
     pub(crate) review: Review,
 }
@@ -81,23 +81,11 @@ struct Case<'a> {
 impl Case<'_> {
     fn lines(&self, program: &ProgramSummary, holder: &Holder) -> Result<Vec<SaleLine>, Rejection> {
         let mut lines = goods::ordered(self.order, program).map_err(goods::rejection)?;
-        let ration = self.ration(holder);
         if self.order.or_less {
-            lines[0].steps = self.fitting(&ration, program, lines[0]);
-        }
-        if lines[0].steps == 0 {
-            let why = if ration.is_entitled(lines[0].product) {
-                "nothing of this product is left of the ration; to sell all the same, name a fixed quantity"
-            } else if ration.is_elsewhere() {
-                DenialDetail::NotOwnSite.text()
-            } else {
-                "this holder has no ration of this product, or their card is blocked"
+            lines[0].steps = match self.fitting(&self.ration(holder), program, lines[0]) {
+                0 => self.within_largest_sale(lines[0]).max(1),
+                steps => steps,
             };
-            return Err(Rejection {
-                reason: Some(ErrorReason::InvalidQuantity),
-                message: format!("no gateway answers, and {why}"),
-                field: Some("or_less".to_owned()),
-            });
         }
         Ok(goods::named(&lines))
     }
@@ -181,10 +169,15 @@ impl Case<'_> {
     /// The steps that `or_less` grants of a line.
     fn fitting(&self, ration: &Ration, program: &ProgramSummary, line: Measured) -> u32 {
         let left = ration.remaining(line).filter(|_| !self.is_lifted(program));
+        left.unwrap_or(u32::MAX).min(self.within_largest_sale(line))
+    }
+
+    /// The steps of a line that one sale may have.
+    fn within_largest_sale(&self, line: Measured) -> u32 {
         let most = self
             .open_period()
             .map(|it| largest_sale(it).steps_down(line.step));
-        left.into_iter().chain(most).fold(line.steps, u32::min)
+        most.unwrap_or(u32::MAX).min(line.steps)
     }
 
     fn is_lifted(&self, program: &ProgramSummary) -> bool {

@@ -16,7 +16,7 @@ use quorate_proto::{
 };
 
 /// The connection to the gateways.
-pub trait Online: Send + Sync {
+pub trait Online: Send + Sync + 'static {
     /// This terminal's site, name and key.
     fn identity(&self) -> &TerminalIdentity;
 
@@ -144,6 +144,11 @@ pub trait Online: Send + Sync {
 
     /// Goes on logging in after a customer's time is over. The default leaves it to the next call.
     fn log_in_later(&self) {}
+
+    /// The time for which an overloaded gateway has paused uploads. The default knows of no pause.
+    fn upload_delay(&self) -> Duration {
+        Duration::ZERO
+    }
 }
 
 fn not_implemented(method: &str) -> Rejection {
@@ -260,5 +265,9 @@ impl Online for Terminal {
 
     fn log_in_later(&self) {
         Terminal::log_in_later(self);
+    }
+
+    fn upload_delay(&self) -> Duration {
+        Terminal::upload_delay(self)
     }
 }

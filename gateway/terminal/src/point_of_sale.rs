@@ -5,16 +5,19 @@
 //! Invariant: a sale has one request id. If the outcome of the online sale is unknown, the slip has the same id: if the
 //! sale was recorded, the slip is a duplicate; if not, the slip records it. A request that a gateway refused as wrong
 //! is never sold on paper, and a revoked device or a suspended site does not fall back on paper until a gateway has accepted it again.
+//! Every new slip passes the stored rule in `write_slip`.
 
 mod ban;
 mod earlier;
 mod line;
 mod open_sales;
 mod settle;
+mod upload;
 mod void;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
+use parking_lot::Mutex;
 use quorate_client::{
     IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SessionError,
     SignedSlip, WriteError,
@@ -36,11 +39,12 @@ use crate::{
     online::Online,
     own_sale::OwnSale,
     programs::KnownProgram,
-    rules::{KnownRules, Review},
+    rules::{KnownRules, Objection, Review},
     slips::Slips,
     undo::{UndoError, UndoState},
 };
 pub use settle::HandedOver;
+use upload::Upload;
 
 /// The result of selling.
 #[derive(Clone, Debug)]
@@ -79,6 +83,15 @@ pub enum SellError {
     /// A gateway refused the request as wrong, or would by what the journal knows of the program. Nothing was recorded.
     #[error(transparent)]
     Refused(WriteError),
+    /// The ledger could not decide, and would deny the sale by what this terminal knows. To sell all the same, repeat the call with
+    /// [`Order::override_stored_rule`] and a new request id.
+    #[error("{} ({cause})", in_words(objections))]
+    Objected {
+        /// At least one.
+        objections: Vec<Objection>,
+        /// Why the terminal has decided by itself.
+        cause: String,
+    },
     /// No gateway answered, and the ID is not valid.
     #[error("no gateway answers, and this is not a valid ID: {0}")]
     Shape(#[from] IdShapeError),
@@ -97,21 +110,24 @@ pub enum SellError {
 
 /// A terminal that sells online or on paper.
 pub struct PointOfSale<O> {
-    online: O,
+    online: Arc<O>,
     journal: SharedJournal,
     /// Used until the first login brings a key.
     first_key: Option<SealingKey>,
     env: Env,
+    /// The last upload that an online answer has started.
+    upload: Mutex<Option<Upload>>,
 }
 
 impl<O: Online> PointOfSale<O> {
     /// A point of sale over `journal`. `first_key` seals IDs until a login brings a newer key.
     pub fn new(online: O, journal: SharedJournal, first_key: Option<SealingKey>, env: Env) -> Self {
         Self {
-            online,
+            online: Arc::new(online),
             journal,
             first_key,
             env,
+            upload: Mutex::new(None),
         }
     }
 
@@ -121,14 +137,16 @@ impl<O: Online> PointOfSale<O> {
     }
 
     /// Its connection to the gateways.
-    pub const fn online(&self) -> &O {
+    pub fn online(&self) -> &O {
         &self.online
     }
 
-    /// Uploads every waiting slip once. Call it regularly; see [`hand_in`](crate::hand_in).
+    /// Uploads all that waits, once; see [`hand_in`](crate::hand_in). Each online answer uploads only [a batch](limits::UPLOAD_BATCH),
+    /// so call this when the shop closes.
     pub async fn hand_in(&self) -> crate::HandInReport {
+        self.finish_upload().await;
         self.read_stopwatch();
-        crate::hand_in(&self.online, &self.journal, &self.env, || {}).await
+        crate::hand_in(self.online(), &self.journal, &self.env, || {}).await
     }
 
     /// The cluster's default program, or, if no gateway answers within `patience`, the one that was the default when one last
@@ -165,8 +183,8 @@ impl<O: Online> PointOfSale<O> {
         NationalId::for_program(typed, preferred_scheme, journal.slips().summary(program))
     }
 
-    /// Applies the stored rule to an order, without a gateway; see [`Slips::review_order`]. Show its objections to the clerk before a
-    /// sale on paper.
+    /// Applies the stored rule to an order, without a gateway; see [`Slips::review_order`]. A sale on paper is refused for
+    /// each of its objections.
     #[must_use]
     pub fn review_order(&self, order: &Order, request_id: Option<RequestId>) -> Review {
         self.read_stopwatch();
@@ -235,7 +253,8 @@ impl<O: Online> PointOfSale<O> {
     }
 
     /// Sells. `patience` is the wait for a gateway. From [`limits::ONLINE_PATIENCE`] on, it grows with the round trip of a slow line.
-    /// Without a gateway, the next sales do not wait. The customer's waiting slips count first.
+    /// Without a gateway, the next sales do not wait. The customer's waiting slips count first. After an online answer,
+    /// a batch of what waits is uploaded in the background.
     ///
     /// With `or_less`, hand over no more than the verdict's line, or than that of the
     /// [slip](Slips::sold_lines), and then call [`PointOfSale::settle`].
@@ -259,6 +278,7 @@ impl<O: Online> PointOfSale<O> {
                 false,
             );
         }
+        sale.require_check_digits().map_err(refused)?;
         if self.is_offline() {
             return self.sell_from_journal(
                 request_id,
@@ -301,6 +321,7 @@ impl<O: Online> PointOfSale<O> {
                 // The rules say how long it is remembered.
                 self.remember(request_id, order, &recorded);
                 self.watch_history().await;
+                self.start_upload();
                 return Ok(Sold::Online(recorded));
             }
             Err(error) => error,
@@ -320,9 +341,7 @@ impl<O: Online> PointOfSale<O> {
         let sold = self.sell_from_journal(request_id, order, error.to_string(), maybe_recorded);
         if is_asked && sold.is_err() {
             self.withdraw(request_id, order, maybe_recorded);
-        } else if maybe_recorded && matches!(sold, Err(SellError::Refused(WriteError::Session(_))))
-        {
-            // The ban forbids a slip, but it may have been lifted before this request arrived.
+        } else if maybe_recorded && sold.as_ref().is_err_and(may_be_granted) {
             self.abandon(&order.recorded_as(request_id));
         }
         if let WriteError::Unavailable(outage)
@@ -347,7 +366,7 @@ impl<O: Online> PointOfSale<O> {
         if !self.was_sold_on_paper(request_id, order) {
             self.refuse_suspended()?;
         }
-        self.sell_order_on_paper(request_id, order, cause, maybe_recorded)
+        self.write_slip(request_id, order, cause, maybe_recorded)
             .map(Sold::OnPaper)
     }
 
@@ -375,7 +394,7 @@ impl<O: Online> PointOfSale<O> {
     /// # let path = directory.path().join("till-1.journal");
     /// let (journal, _) = Journal::open(Box::new(DiskFile::open(&path)?))?;
     /// let till = PointOfSale::new(terminal, SharedJournal::new(journal), Some(sealing_key), env.clone());
-    /// let citizen = NationalId::new(NationalId::KR_RRN, "850504-1200000");
+    /// let citizen = NationalId::new(NationalId::KR_RRN, "850504-1991415");
     /// let order = Order::single(citizen, ProgramId::parse("mask")?, "2".parse()?);
     /// let receipt = till.sell_order_on_paper(new_request_id(&env), &order, "no network".to_owned(), false)?;
     ///
@@ -388,7 +407,7 @@ impl<O: Online> PointOfSale<O> {
     /// # }
     /// ```
     ///
-    /// If the program takes lines, the ID or card and the lines are checked first. With `or_less`, the slip has
+    /// The sale must pass [the stored rule](PointOfSale::review_order). If it does not, and is `maybe_recorded`, it is taken back. With `or_less`, the slip has
     /// as much as can be left of the ration, and is [held](Slips::is_held) for its settlement.
     ///
     /// # Errors
@@ -400,11 +419,24 @@ impl<O: Online> PointOfSale<O> {
         cause: String,
         maybe_recorded: bool,
     ) -> Result<PaperReceipt, SellError> {
+        let written = self.write_slip(request_id, order, cause, maybe_recorded);
+        if maybe_recorded && written.as_ref().is_err_and(may_be_granted) {
+            self.abandon(&order.recorded_as(request_id));
+        }
+        written
+    }
+
+    fn write_slip(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        cause: String,
+        maybe_recorded: bool,
+    ) -> Result<PaperReceipt, SellError> {
         let (sale, by) = (&order.sale, self.online.identity());
         self.refuse_revoked()?;
         self.refuse_undone(request_id)?;
         self.refuse_settled(request_id, order)?;
-        self.make_way(request_id, order)?;
         self.read_stopwatch();
         let mut journal = self.journal.lock();
         let slips = journal.slips();
@@ -419,12 +451,23 @@ impl<O: Online> PointOfSale<O> {
             Err(IdShapeError::FutureDate) if time.now_ms < limits::CLOCK_MS_MIN => {}
             checked => checked?,
         }
+        self.refuse_other_slip(slips, request_id, order)?;
         let written = slips.find(request_id).map(|it| it.slip.message());
         let lines = match written {
             Some(slip) => SaleLine::of_messages(&slip.lines),
             None => {
+                sale.require_check_digits().map_err(refused)?;
                 let decision = slips.decide(order, Some(request_id), by, time.now_ms);
-                decision.lines.map_err(refused)?
+                let lines = decision.lines.map_err(refused)?;
+                let mut objections = decision.review.objections;
+                let suspended = Objection::Closed(DenialReason::SiteSuspended);
+                if slips.is_suspended() && !objections.contains(&suspended) {
+                    objections.insert(0, suspended);
+                }
+                if !objections.is_empty() && !order.override_stored_rule {
+                    return Err(SellError::Objected { objections, cause });
+                }
+                lines
             }
         };
         let paper = PaperSale {
@@ -445,6 +488,7 @@ impl<O: Online> PointOfSale<O> {
                 sealed: slips.sealed_id(request_id),
                 ..OwnSale::open(sale.program, &lines, time.now_ms)
             };
+            self.make_way(&mut journal, request_id, order)?;
             journal.keep_visit(request_id, visit)?;
             if order.or_less {
                 journal.keep_sale(request_id, own)?;
@@ -480,7 +524,8 @@ impl<O: Online> PointOfSale<O> {
         verdict
             .decided_at
             .get_or_insert_with(|| timestamp(self.env.unix_ms()));
-        if let Err(error) = self.make_way(request_id, order) {
+        let made = self.make_way(&mut self.journal.lock(), request_id, order);
+        if let Err(error) = made {
             tracing::warn!(%error, "in an outage, this visit is not remembered");
         }
         let sold = if !recorded.is_granted() {
@@ -541,7 +586,7 @@ impl<O: Online> PointOfSale<O> {
     /// Lets the settled slips wait again if the cluster may have lost them.
     async fn watch_history(&self) {
         let watched = watch_history(
-            &self.online,
+            self.online(),
             &self.journal,
             &self.env,
             limits::RULES_PATIENCE + self.round_trip(),
@@ -600,6 +645,20 @@ impl<O: Online> PointOfSale<O> {
     fn read_stopwatch(&self) {
         self.journal.lock().read_stopwatch(self.env.monotonic());
     }
+}
+
+fn in_words(objections: &[Objection]) -> String {
+    let texts: Vec<_> = objections.iter().map(ToString::to_string).collect();
+    texts.join("; ")
+}
+
+/// Whether the ledger may have granted a sale that gets no slip for this reason: it knows more than the terminal, and a ban may have
+/// been lifted.
+const fn may_be_granted(error: &SellError) -> bool {
+    matches!(
+        error,
+        SellError::Objected { .. } | SellError::Refused(WriteError::Session(_))
+    )
 }
 
 const fn refused(rejection: Rejection) -> SellError {

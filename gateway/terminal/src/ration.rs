@@ -70,12 +70,7 @@ impl Ration {
         }
     }
 
-    /// Whether the ledger has said that the customer must buy at another site.
-    pub(crate) const fn is_elsewhere(&self) -> bool {
-        self.is_elsewhere
-    }
-
-    pub(crate) fn is_entitled(&self, product: ProductId) -> bool {
+    fn is_entitled(&self, product: ProductId) -> bool {
         let is_covered = self.left.iter().any(|(limit, _)| covers(limit, product));
         !self.is_refused && (is_covered || !self.is_rule_known)
     }

@@ -1,13 +1,12 @@
 //! Applies the stored rule to a sale for which no gateway can be asked. Pure.
 //!
-//! The result is advice for the clerk. `ration.rs` adds what the terminal remembers of the customer.
+//! An objection stops the sale unless the clerk overrules it. `ration.rs` adds what the terminal remembers of the customer.
 
 use std::fmt;
 
 use prost::Message as _;
 use quorate_client::{HolderError, NationalId, SaleLine, SaleRequest};
 use quorate_proto::{
-    national_id::Reading,
     quantity::Amount,
     sale::Claims,
     time::unix_ms,
@@ -28,11 +27,11 @@ pub struct Review {
     pub remaining: Vec<SaleLine>,
 }
 
-/// A reason to question a sale before the goods are handed over.
+/// A reason to refuse a sale for which no gateway can be asked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Objection {
-    /// The ID's check digit does not match. Some valid Korean numbers have none.
+    /// The ID [is mistyped](NationalId::is_mistyped). Overruling the stored rule does not lift this.
     CheckDigit,
     /// The same for the person who buys for another.
     BuyerCheckDigit,
@@ -145,18 +144,21 @@ impl KnownRules {
 pub(crate) fn review(sale: &SaleRequest, period: Option<&RulePeriod>, at_ms: i64) -> Review {
     let read = |id: &NationalId| id.read(at_ms).ok().flatten();
     let citizen = read(&sale.citizen);
-    let buyer = sale.proxy.as_ref().and_then(|it| read(it.buyer.as_ref()?));
-    let is_mistyped = |id: Option<Reading>| id.is_some_and(|id| !id.check_digit_fits);
+    let buyer = sale.proxy.as_ref().and_then(|it| it.buyer.as_ref());
     let mut objections = Vec::new();
-    objections.extend(is_mistyped(citizen).then_some(Objection::CheckDigit));
-    objections.extend(is_mistyped(buyer).then_some(Objection::BuyerCheckDigit));
+    objections.extend(sale.citizen.is_mistyped().then_some(Objection::CheckDigit));
+    objections.extend(
+        buyer
+            .is_some_and(NationalId::is_mistyped)
+            .then_some(Objection::BuyerCheckDigit),
+    );
     if let Some(period) = period {
         let claims = citizen.map(|id| id.claims).unwrap_or_default();
         objections.extend(broken_clauses(
             period,
             sale,
             claims,
-            buyer.map(|id| id.claims),
+            buyer.and_then(read).map(|id| id.claims),
         ));
     }
     Review {

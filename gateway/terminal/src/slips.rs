@@ -20,7 +20,7 @@ use quorate_proto::{
 use crate::{
     clock::{KnownClock, LedgerTime, Stopwatch},
     frame::scan,
-    limits::{SETTLED_KEPT, SETTLED_KEPT_MS},
+    limits::{SETTLED_KEPT, SETTLED_KEPT_MS, UPLOAD_BATCH},
     memory::Memory,
     offline_rule::{self, Decision, Stored},
     orders::Orders,
@@ -389,6 +389,30 @@ impl Slips {
         slips
             .into_iter()
             .partition(|slip| !self.visit(slip.request_id()).is_some_and(follows))
+    }
+
+    /// The sales to upload after an online answer, when this machine's clock shows `now_ms`.
+    pub(crate) fn next_batch(&self, now_ms: i64) -> Vec<RequestId> {
+        if self.all_waiting() == 0 {
+            return Vec::new();
+        }
+        // Corrections go first and the oldest slips next, so that no slip overtakes what makes room for it. Slips that are sent again
+        // are mostly duplicates, and rejected ones may wait for weeks, so neither may hold up a new sale.
+        let is_due = |sale| self.waits(sale) && !self.is_held(sale, now_ms);
+        let due = self
+            .entries
+            .iter()
+            .filter(|it| is_due(it.slip.request_id()));
+        let mut due: Vec<_> = due.collect();
+        due.sort_by_key(|it| {
+            (
+                it.refused.is_some(),
+                it.settled.is_some() && self.is_resending(it.slip.request_id()),
+            )
+        });
+        let corrections = self.waiting_corrections().filter(|sale| !self.waits(*sale));
+        let slips = due.into_iter().map(|it| it.slip.request_id());
+        corrections.chain(slips).take(UPLOAD_BATCH).collect()
     }
 
     /// The settlements that can be sent now.

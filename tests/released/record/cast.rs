@@ -148,9 +148,12 @@ impl Person {
         format!("sell {self} --qty {units} --request-id {request}")
     }
 
-    /// The same on a slip.
+    /// The same on a slip, whatever the terminal knows.
     pub(crate) fn buys_on_paper(self, units: u32, number: u8) -> String {
-        format!("terminal {} --on-paper", self.buys(units, number))
+        format!(
+            "terminal {} --on-paper --override-stored-rule",
+            self.buys(units, number)
+        )
     }
 
     /// Names the sale of the first request, for the commands that undo or review it.

@@ -6,10 +6,16 @@ use clap::Args;
 use quorate_client::{
     NationalId, Order, Proxy, RecordedSale, context::PurposeName, new_request_id,
 };
-use quorate_common::{context::CliContext, exit::Failure, ui::hidden_input};
+use quorate_common::{
+    context::CliContext,
+    exit::{Exit, Failure},
+    hazard::{self, Hazard},
+    ui::hidden_input,
+};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{GroundId, ProgramId, RequestId},
+    status::ErrorReason,
     v1::ProgramSummary,
 };
 use zeroize::Zeroizing;
@@ -50,11 +56,14 @@ impl TypedId {
             Zeroizing::new(self.id.to_message().number),
             self.id.scheme(),
         );
-        if self.is_scheme_named {
+        let id = if self.is_scheme_named {
             NationalId::of_scheme(&number, scheme, program)
         } else {
             NationalId::for_program(&number, scheme, program)
-        }
+        };
+        // The clerk may have confirmed the number by typing it twice.
+        let is_confirmed = id.scheme() == scheme && !self.id.needs_confirmation();
+        if is_confirmed { id.confirmed() } else { id }
     }
 }
 
@@ -134,7 +143,7 @@ fn read_id(
             let asked = hidden_input::ask(question).map_err(unreadable)?;
             id_of_line(&asked.ok_or_else(|| Failure::usage("cancelled"))?, scheme)
         };
-        return ask_until_sure(question, context.env.unix_ms(), ask);
+        return ask_until_sure(question, ask);
     }
     let mut line = Zeroizing::new(String::new());
     let mut input = io::stdin().lock().take(4 * ID_LINE_MAX as u64 + 4);
@@ -142,28 +151,23 @@ fn read_id(
     id_of_line(&line, scheme)
 }
 
-/// Asks again while the check digit does not match. Some valid numbers have none, so the same number twice is accepted.
+/// Asks again while the check digit does not match. Some valid numbers have none, so the same number twice confirms it.
 fn ask_until_sure(
     question: &str,
-    now_ms: i64,
     mut ask: impl FnMut(&str) -> Result<NationalId, Failure>,
 ) -> Result<NationalId, Failure> {
     let number = |id: &NationalId| Zeroizing::new(id.to_message().number);
     let mut id = ask(question)?;
-    while is_mistyped(&id, now_ms) {
+    while id.is_mistyped() {
         let again = ask(&format!(
             "The check digit does not match. Read the card again.\n{question}"
         ))?;
         if number(&again) == number(&id) {
-            break;
+            return Ok(id.confirmed());
         }
         id = again;
     }
     Ok(id)
-}
-
-fn is_mistyped(id: &NationalId, now_ms: i64) -> bool {
-    matches!(id.read(now_ms), Ok(Some(reading)) if !reading.check_digit_fits)
 }
 
 fn unreadable(error: io::Error) -> Failure {
@@ -182,16 +186,9 @@ fn id_of_line(line: &str, scheme: &str) -> Result<NationalId, Failure> {
 fn accept_argument(purpose: Option<PurposeName>) -> Result<(), Failure> {
     const RISK: &str =
         "an ID on the command line stays in the shell's history and in the list of processes";
-    match purpose {
-        Some(PurposeName::Trial) => Ok(()),
-        // Scripts for release 0.1.0 pass IDs as arguments, and its contexts have no purpose.
-        None => {
-            tracing::warn!(
-                "{RISK}: write `-` and pass it on standard input, or set `purpose` in the context"
-            );
-            Ok(())
-        }
-        Some(PurposeName::Production) => Err(Failure::usage(RISK)
+    match purpose.unwrap_or_default() {
+        PurposeName::Trial => Ok(()),
+        PurposeName::Production => Err(Failure::usage(RISK)
             .next("leave it out to be asked for it, or write `-` and pass it on standard input")),
     }
 }
@@ -300,19 +297,58 @@ impl TypedSale {
         self.order.is_plain() && matches!(self.citizen.under(None).read(now_ms), Ok(Some(_)))
     }
 
-    /// As [`Self::under`], with a warning before an ID that may be mistyped is recorded.
+    /// As [`Self::under`], with the clerk's decisions. Fails for an ID that may be mistyped and is not confirmed.
     pub(crate) fn to_sell(
         &self,
         program: Option<&ProgramSummary>,
-        context: &CliContext,
+        clerk: ClerkArgs,
     ) -> Result<Order, Failure> {
-        let order = self.under(program)?;
-        if is_mistyped(&order.sale.citizen, context.env.unix_ms()) {
-            context
-                .output
-                .print_progress("the ID's check digit does not match; selling all the same");
+        let mut order = self.under(program)?;
+        order.override_stored_rule = clerk.override_stored_rule;
+        let buyer = order.sale.proxy.as_mut().and_then(|it| it.buyer.as_mut());
+        let mut hazards = Vec::new();
+        for (id, whose) in [
+            (Some(&mut order.sale.citizen), "the ID"),
+            (buyer, "the buyer's ID"),
+        ] {
+            if let Some(id) = id.filter(|it| it.needs_confirmation()) {
+                let effect =
+                    format!("the check digit of {whose} does not match, so it may be mistyped");
+                hazards.push(
+                    Hazard::new(effect, "--id-confirmed", clerk.id_confirmed)
+                        .remedy("compare it with the document"),
+                );
+                *id = id.clone().confirmed();
+            }
         }
+        // A clerk at a terminal has been asked already, and confirms an ID by typing it twice.
+        hazard::refuse(hazards).map_err(|failure| Failure {
+            reason: Some(ErrorReason::InvalidCitizenId),
+            ..failure
+        })?;
         Ok(order)
+    }
+}
+
+/// What the clerk has decided about a sale that would be refused.
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct ClerkArgs {
+    /// Sell although this terminal's stored rule or its memory of the customer objects. A denial by the ledger holds
+    #[arg(long)]
+    override_stored_rule: bool,
+
+    /// Sell to a Korean number whose check digit does not match, after comparing it with the document
+    #[arg(long)]
+    id_confirmed: bool,
+}
+
+/// The denial of a sale to which the terminal objects. It asks no question, because the journal may be locked.
+pub(crate) fn objected(effect: String) -> Failure {
+    let hazard = Hazard::new(effect, "--override-stored-rule", false).remedy("keep the goods");
+    let failure = hazard::refuse([hazard]).expect_err("the hazard is not accepted");
+    Failure {
+        exit: Exit::Denied,
+        ..failure
     }
 }
 
@@ -364,7 +400,6 @@ mod tests {
 
     #[test]
     fn a_wrong_check_digit_is_asked_for_again() {
-        const NOW_MS: i64 = 1_584_241_200_000;
         let (right, wrong, other) = ("9001011234568", "9001011234567", "9001011234566");
         for typed in [
             &[right][..],
@@ -379,16 +414,21 @@ mod tests {
                     NationalId::KR_RRN,
                 )
             };
-            let id = ask_until_sure("ID", NOW_MS, ask).expect("an ID");
+            let id = ask_until_sure("ID", ask).expect("an ID");
             assert_eq!(Some(&&*id.to_message().number), typed.last());
             assert_eq!(lines.next(), None);
+            let typed = TypedId {
+                id,
+                is_scheme_named: false,
+            };
+            assert!(!typed.under(None).needs_confirmation());
         }
     }
 
     #[test]
     fn only_a_trial_accepts_an_id_as_an_argument() {
         assert!(accept_argument(Some(PurposeName::Trial)).is_ok());
-        assert!(accept_argument(None).is_ok());
+        assert!(accept_argument(None).is_err());
         let refused =
             accept_argument(Some(PurposeName::Production)).map_err(|error| error.to_string());
         assert!(refused.is_err_and(|error| error.contains("standard input")));

@@ -1,17 +1,18 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
-use quorate_client::{Order, ReadError, RecordedSale, SessionError};
+use quorate_client::{Order, ReadError, RecordedSale, RequestId, SaleLine, SessionError, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     quantity::with_largest_sale,
     ui::{counter::Counter, show},
 };
+use quorate_terminal::Objection;
 use serde_json::json;
 
 use crate::counter::{
-    args::{NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
+    args::{self, ClerkArgs, NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
     goods::{self, Goods},
     sold::{goods_of, sold_online},
     terminal::{self, undo},
@@ -22,6 +23,9 @@ use crate::counter::{
 pub(crate) struct SellArgs {
     #[command(flatten)]
     sale: SaleArgs,
+
+    #[command(flatten)]
+    clerk: ClerkArgs,
 
     #[command(flatten)]
     ticket: TicketArg,
@@ -61,6 +65,11 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
         }
     };
     terminal::note_verdict(None, &order, &verdict, &terminal, context);
+    if terminal::peek_at_slips(context).has_waiting_slip_of(&order.sale, terminal.identity()) {
+        tracing::warn!(
+            "this answer may not count a slip of this customer that waits here; a sale counts it"
+        );
+    }
     let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
     context.output.print(&goods.with(&verdict), |painter| {
         match summary.as_ref().filter(|it| it.takes_lines()) {
@@ -98,9 +107,10 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
     let program = goods::program(args.sale.program, &terminal, context).await?;
     let typed = args.sale.typed(program, context)?;
     let summary = goods::summary(program, &terminal, context).await?;
-    let order = typed.to_sell(summary.as_ref(), context)?;
+    let order = typed.to_sell(summary.as_ref(), args.clerk)?;
     let request_id = args.request.id(&context.env);
     let limit = context.time_limit;
+    count_waiting_slips(request_id, &order, &terminal, context).await?;
     let answer = match terminal.record_order(request_id, &order, limit).await {
         Ok(answer) => answer,
         Err(error) => return Err(with_largest_sale(error.into(), program, &terminal, limit).await),
@@ -123,6 +133,43 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
         context,
     )
     .await
+}
+
+/// Refuses a sale that the ledger would grant only because it lacks a slip that waits on this terminal.
+async fn count_waiting_slips(
+    request_id: RequestId,
+    order: &Order,
+    terminal: &Terminal,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    let slips = terminal::peek_at_slips(context);
+    let is_repeated = slips.program_of(request_id).is_some();
+    if is_repeated
+        || order.override_stored_rule
+        || !slips.has_waiting_slip_of(&order.sale, terminal.identity())
+    {
+        return Ok(());
+    }
+    let verdict = terminal.check_order(order, context.time_limit).await?;
+    let id = request_id.to_string();
+    // The ledger denies it, or repeats its first answer.
+    if !verdict.is_granted() || verdict.purchases.iter().any(|it| it.request_id == id) {
+        return Ok(());
+    }
+    terminal::note_verdict(None, order, &verdict, terminal, context);
+    // The ledger would grant all that it takes to be left, so what counts is whether that much fits.
+    let mut offered = order.clone();
+    if order.or_less {
+        (offered.lines, offered.or_less) = (SaleLine::of_answer(&verdict.lines), false);
+    }
+    let mut objections = terminal::review(&offered, context).objections.into_iter();
+    let objection =
+        objections.find(|it| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_)));
+    objection.map_or(Ok(()), |it| {
+        Err(args::objected(format!(
+            "{it} (a slip of this customer waits here, which `quorate terminal sell` uploads first)"
+        )))
+    })
 }
 
 /// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.

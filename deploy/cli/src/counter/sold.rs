@@ -6,7 +6,7 @@ use quorate_common::{
     exit::{Exit, Failure},
     ui::{counter::Counter, show},
 };
-use quorate_proto::v1::{ProgramSummary, RecordResponse, Warning};
+use quorate_proto::v1::{ProgramSummary, RecordResponse};
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
 
@@ -42,19 +42,6 @@ pub(super) async fn sold_online(
         let used = ticket.use_up(goods, terminal, context).await;
         value["ticket_used"] = json!(used.is_ok());
         details.push(("ticket", used.unwrap_or_else(|advice| advice)));
-    }
-    let mistyped = i32::from(Warning::IdChecksumMismatch);
-    let is_mistyped = answer
-        .verdict
-        .as_ref()
-        .is_some_and(|it| it.warnings.contains(&mistyped));
-    if is_mistyped && answer.is_granted() {
-        let void = format!(
-            "quorate void --program {} --sale {}",
-            sale.program, answer.request_id
-        );
-        let advice = format!("run `{void}` with the ID as you typed it, then sell again");
-        details.insert(0, ("if mistyped", advice));
     }
     context.output.print(&value, |painter| match &with_lines {
         Some(program) => Counter {

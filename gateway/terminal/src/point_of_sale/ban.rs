@@ -29,7 +29,7 @@ impl<O: Online> PointOfSale<O> {
         ))
     }
 
-    /// Only for the terminal's own choice of paper. A slip that the clerk asks for is written, and the ledger flags it.
+    /// Only for the terminal's own choice of paper. The clerk can ask for a slip and overrule the suspension; the ledger flags that slip.
     pub(super) fn refuse_suspended(&self) -> Result<(), SellError> {
         if !self.journal.lock().slips().is_suspended() {
             return Ok(());

@@ -2,14 +2,16 @@
 
 use std::time::Duration;
 
-use quorate_client::{Order, ReadError, Rejection, SaleLine, SessionError, new_request_id};
+use quorate_client::{Order, ReadError, SaleLine, SessionError, new_request_id};
 use quorate_proto::{ids::RequestId, status::ErrorReason, time::unix_ms, v1::RecordResponse};
 
-use super::{PointOfSale, SellError, conflict, refused};
+use super::{PointOfSale, SellError, conflict};
 use crate::{
-    hand_in::Round, history, memory::Memory, online::Online, rules::Objection, slips::Slips,
-    visit::Visit,
+    hand_in::Round, history, journal::Journal, memory::Memory, online::Online, rules::Objection,
+    slips::Slips, visit::Visit,
 };
+
+const OTHER_SALE: &str = "this request id belongs to another sale";
 
 impl<O: Online> PointOfSale<O> {
     /// Whether this request was answered with a slip, and the ledger would not repeat that answer.
@@ -39,18 +41,9 @@ impl<O: Online> PointOfSale<O> {
                 "the sale with this request id was settled or undone: hand over nothing more",
             ));
         }
-        let (sold, asked) = (SaleLine::of_messages(&visit.lines), order.all_lines());
-        let is_same = |(sold, asked): (&SaleLine, &SaleLine)| {
-            let fits = sold.quantity == asked.quantity
-                || (order.or_less && sold.quantity < asked.quantity);
-            fits && sold
-                .product
-                .zip(asked.product)
-                .is_none_or(|(one, other)| one == other)
-        };
-        let has_same_goods = sold.len() == asked.len() && sold.iter().zip(&asked).all(is_same);
-        if !sold.is_empty() && !has_same_goods {
-            return Err(conflict("this request id belongs to another sale"));
+        let sold = SaleLine::of_messages(&visit.lines);
+        if !sold.is_empty() && !has_same_goods(&sold, order) {
+            return Err(conflict(OTHER_SALE));
         }
         Ok(Some(RecordResponse {
             verdict: Some(visit.repeated_verdict()),
@@ -60,21 +53,48 @@ impl<O: Online> PointOfSale<O> {
         }))
     }
 
+    /// A request id has one slip, so goods that are handed over under the id of another sale's slip would never count.
+    pub(super) fn refuse_other_slip(
+        &self,
+        slips: &Slips,
+        request_id: RequestId,
+        order: &Order,
+    ) -> Result<(), SellError> {
+        let Some(entry) = slips.find(request_id) else {
+            return Ok(());
+        };
+        let is_same = entry.slip.message().program == order.sale.program.as_str()
+            && has_same_goods(&entry.slip.lines(), order)
+            && self.visit_of_other(slips, request_id, order).is_none();
+        is_same.then_some(()).ok_or_else(|| conflict(OTHER_SALE))
+    }
+
     /// The journal has one visit for each request id. If another customer has used this one online, their visit gets a new id.
-    pub(super) fn make_way(&self, request_id: RequestId, order: &Order) -> Result<(), SellError> {
-        let (mut journal, tag) = (self.journal.lock(), self.tag(&order.sale.citizen));
-        // A card and a typed ID may be of one person. Their tags differ in length.
-        let other = journal
-            .slips()
-            .visit(request_id)
-            .filter(|it| it.tag.len() == tag.len() && it.tag != tag);
-        let Some(other) = other
-            .filter(|_| journal.slips().find(request_id).is_none())
-            .cloned()
-        else {
+    pub(super) fn make_way(
+        &self,
+        journal: &mut Journal,
+        request_id: RequestId,
+        order: &Order,
+    ) -> Result<(), SellError> {
+        let slips = journal.slips();
+        let other = self.visit_of_other(slips, request_id, order);
+        let Some(other) = other.filter(|_| slips.find(request_id).is_none()).cloned() else {
             return Ok(());
         };
         Ok(journal.keep_visit(new_request_id(&self.env), other)?)
+    }
+
+    fn visit_of_other<'s>(
+        &self,
+        slips: &'s Slips,
+        request_id: RequestId,
+        order: &Order,
+    ) -> Option<&'s Visit> {
+        let tag = self.tag(&order.sale.citizen);
+        // A card and a typed ID may be of one person. Their tags differ in length.
+        slips
+            .visit(request_id)
+            .filter(|it| it.tag.len() == tag.len() && it.tag != tag)
     }
 
     /// Lets the customer's waiting slips count before an online sale. `Some`: why the sale must go on paper instead.
@@ -85,7 +105,7 @@ impl<O: Online> PointOfSale<O> {
         time: Duration,
     ) -> Result<Option<String>, SellError> {
         // The last login may have shown that the cluster has lost slips.
-        history::note(&self.online, &self.journal);
+        history::note(self.online(), &self.journal);
         if self.journal.lock().slips().all_waiting() == 0 {
             return Ok(None);
         }
@@ -95,14 +115,14 @@ impl<O: Online> PointOfSale<O> {
             return Ok(None);
         }
         let round = Round {
-            online: &self.online,
+            online: self.online(),
             journal: &self.journal,
             env: &self.env,
             only: Some(&waiting),
             patience: time / 2,
         };
         round.run(|| {}).await;
-        if !self.recall(order, |it| it.has_uncounted_slip()) {
+        if order.override_stored_rule || !self.recall(order, |it| it.has_uncounted_slip()) {
             return Ok(None);
         }
         // Its pump may still run, or the gateway takes no uploads now. So the ledger says what is left, and the terminal subtracts.
@@ -138,14 +158,11 @@ impl<O: Online> PointOfSale<O> {
         let journal = self.journal.lock();
         let (slips, by) = (journal.slips(), self.online.identity());
         let decision = slips.decide(order, None, by, slips.ledger_time_ms(self.env.unix_ms()));
-        let is_of_ration =
-            |it: &Objection| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_));
-        if let Some(objection) = decision.review.objections.into_iter().find(is_of_ration) {
-            return Err(refused(Rejection {
-                reason: Some(ErrorReason::InvalidQuantity),
-                message: format!("{CAUSE}: {objection}; settle or hand in that sale first"),
-                field: Some("waiting_slip".to_owned()),
-            }));
+        let mut objections = decision.review.objections;
+        objections.retain(|it| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_)));
+        if !objections.is_empty() {
+            let cause = CAUSE.to_owned();
+            return Err(SellError::Objected { objections, cause });
         }
         let is_lowered =
             order.or_less && !offered.is_empty() && decision.lines.is_ok_and(|it| it != offered);
@@ -174,4 +191,16 @@ impl<O: Online> PointOfSale<O> {
         (visit.tag == self.tag(&order.sale.citizen) && visit.program == order.sale.program.as_str())
             .then_some(visit)
     }
+}
+
+/// Whether a sale of these lines can be the answer to the order.
+fn has_same_goods(sold: &[SaleLine], order: &Order) -> bool {
+    let is_same = |(sold, asked): (&SaleLine, &SaleLine)| {
+        let fits =
+            sold.quantity == asked.quantity || (order.or_less && sold.quantity < asked.quantity);
+        let products = sold.product.zip(asked.product);
+        fits && products.is_none_or(|(one, other)| one == other)
+    };
+    let asked = order.all_lines();
+    sold.len() == asked.len() && sold.iter().zip(&asked).all(is_same)
 }

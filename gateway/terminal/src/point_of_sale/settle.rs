@@ -239,6 +239,7 @@ impl<O: Online> PointOfSale<O> {
         match self.online.settle(request_id, request, patience).await {
             Ok(answer) => {
                 self.end_outage();
+                self.start_upload();
                 Ok(Some(answer))
             }
             // The goods have been handed over, so a limit on look-ups is no reason to forget how many.
@@ -346,7 +347,7 @@ impl<O: Online> PointOfSale<O> {
             return;
         }
         let round = Round {
-            online: &self.online,
+            online: self.online(),
             journal: &self.journal,
             env: &self.env,
             only: Some(&[sale]),

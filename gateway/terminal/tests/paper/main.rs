@@ -1,7 +1,9 @@
 //! Whatever fails, every sale on paper is recorded exactly once.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod batches;
 mod line;
+mod objections;
 mod pumps;
 mod resend;
 mod revoked;

@@ -154,6 +154,7 @@ fn uploaded(ledger: &Ledger) -> Vec<Vec<SaleLine>> {
 fn message<T: std::fmt::Debug>(result: Result<T, SellError>) -> String {
     match result {
         Err(SellError::Refused(WriteError::Rejected(rejection))) => rejection.message,
+        Err(error @ SellError::Objected { .. }) => error.to_string(),
         other => panic!("not rejected: {other:?}"),
     }
 }
@@ -251,7 +252,7 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     );
     assert!(
         message(authorise(&pump, 2, car(2), "petrol=1"))
-            .contains("not in the ledger yet: at most 0 is left")
+            .contains("at most 0 is left of the ration (an earlier sale")
     );
 
     ledger.set(NetworkConditions::Fine);
@@ -605,7 +606,7 @@ fn a_lost_answer_to_a_customer_who_is_refused_is_settled_with_nothing() {
         (4, NetworkConditions::Down),
     ] {
         ledger.set(network);
-        assert!(message(authorise(&pump, sale, car(2), "petrol=10")).contains("nothing"));
+        assert!(message(authorise(&pump, sale, car(2), "petrol=10")).contains("at most 0"));
     }
     assert_eq!(open_sales(&pump), []);
     ledger.set(NetworkConditions::Fine);
@@ -619,6 +620,19 @@ fn a_lost_answer_to_a_customer_who_is_refused_is_settled_with_nothing() {
         (settled, problems(&pump)),
         (vec![lines("petrol=0")], vec![])
     );
+}
+
+#[test]
+fn a_clerk_who_overrules_a_pump_gets_what_fits_or_else_the_largest_sale() {
+    let (ledger, _, pump) = prepared();
+    ledger.set(NetworkConditions::Down);
+    let mut order = order(car(3), "petrol=40");
+    (order.or_less, order.override_stored_rule) = (true, true);
+    for (sale, granted) in [(1, "petrol=15"), (2, "petrol=20")] {
+        run(pump.sell_order(request_id(sale), &order, PATIENCE)).unwrap();
+        let sold = pump.journal().lock().slips().sold_lines(request_id(sale));
+        assert_eq!(sold, Some(lines(granted)));
+    }
 }
 
 #[test]

@@ -23,16 +23,19 @@ fn review(period: &RulePeriod, sale: &SaleRequest) -> Review {
         ..Ledger::new()
     };
     let disk = Disk::default();
-    let other = sale_to("770101-1234567", 1, None);
+    let other = sale_to("850504-1991415", 1, None);
     run(point_of_sale(&ledger, &disk).sell(request_id(1), &other, PATIENCE)).unwrap();
     ledger.set(NetworkConditions::Down);
     let shop = point_of_sale(&ledger, &disk);
-    let sold = run(shop.sell(request_id(2), sale, PATIENCE)).unwrap();
-    assert!(
-        matches!(sold, Sold::OnPaper(_)),
-        "an objection stops no slip"
+    let sold = run(shop.sell(request_id(2), sale, PATIENCE));
+    let review = shop.review_order(&sale.clone().into(), Some(request_id(2)));
+    let is_sold = matches!(sold, Ok(Sold::OnPaper(_)));
+    assert_eq!(is_sold, review.objections.is_empty(), "{sold:?}");
+    assert_eq!(
+        shop.journal().lock().slips().waiting(),
+        usize::from(is_sold)
     );
-    shop.review_order(&sale.clone().into(), Some(request_id(2)))
+    review
 }
 
 fn sale_to(number: &str, quantity: u32, proxy: Option<(&str, &str)>) -> SaleRequest {
@@ -48,7 +51,7 @@ fn sale_to(number: &str, quantity: u32, proxy: Option<(&str, &str)>) -> SaleRequ
 }
 
 #[test]
-fn the_stored_rule_questions_what_the_ledger_would_deny() {
+fn the_stored_rule_refuses_what_the_ledger_would_deny() {
     use Objection::*;
     let wednesday = RulePeriod {
         largest_sale: 4,

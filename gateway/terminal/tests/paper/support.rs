@@ -88,6 +88,7 @@ pub(crate) struct Ledger {
     pub(crate) rejection: Arc<Mutex<SlipRejection>>,
     pub(crate) patience: Arc<Mutex<Vec<Duration>>>,
     pub(crate) round_trip: Option<Duration>,
+    pub(crate) upload_delay: Arc<Mutex<Duration>>,
     /// The time of its decisions, Unix milliseconds.
     pub(crate) now_ms: Option<i64>,
     /// Takes the place of a grant.
@@ -120,6 +121,7 @@ impl Ledger {
             rejection: Arc::new(Mutex::new(SlipRejection::Unspecified)),
             patience: Arc::default(),
             round_trip: None,
+            upload_delay: Arc::default(),
             now_ms: None,
             denial: None,
             voided: Arc::default(),
@@ -191,6 +193,10 @@ impl Online for Ledger {
 
     fn round_trip(&self) -> Option<Duration> {
         self.round_trip
+    }
+
+    fn upload_delay(&self) -> Duration {
+        *self.upload_delay.lock().unwrap()
     }
 
     async fn record(

@@ -200,11 +200,6 @@ impl Clerk {
             Ok(Sold::Online(_)) => (false, true),
             Ok(Sold::OnPaper(receipt)) => (true, receipt.cause.contains(SUBTRACTED)),
         };
-        let objections = self.till.review_order(order, Some(sale)).objections;
-        if let Some(objection) = objections.first().filter(|_| on_paper) {
-            self.till.undo(sale, self.request_id(), timeout).await?;
-            return Ok(refused(objection));
-        }
         let lines = self.till.journal().lock().slips().sold_lines(sale);
         let line = lines.and_then(|mut it| it.pop()).context("no line")?;
         Ok(Answer {

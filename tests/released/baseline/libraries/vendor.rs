@@ -85,6 +85,16 @@ pub(super) async fn outage() -> Result<()> {
     Ok(())
 }
 
+pub(super) async fn clerk(till: &PointOfSale<Terminal>, mut order: Order, id: RequestId) -> Result<bool> {
+    let _key = DeviceKey::from_seed(&*key_file::read_key("device.key".as_ref())?);
+    let _asks: bool = order.sale.citizen.needs_confirmation();
+    order.sale.citizen = order.sale.citizen.confirmed();
+    order.override_stored_rule = true;
+    let sold = till.sell_order(id, &order, ONLINE_PATIENCE).await;
+    let _batch = till.finish_upload().await.map(|report| report.waiting);
+    Ok(matches!(sold, Err(quorate_terminal::SellError::Objected { objections, .. }) if !objections.is_empty()))
+}
+
 pub(super) async fn corrections(till: &PointOfSale<Terminal>, order: &Order, sale: RequestId, id: RequestId) -> Result<()> {
     till.undo_sale(&order.recorded_as(sale), id, ONLINE_PATIENCE).await?;
     till.undo(sale, id, ONLINE_PATIENCE).await?;

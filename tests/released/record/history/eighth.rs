@@ -34,7 +34,14 @@ impl History {
             (PHARMACY, DENIED, Tied.buys(1, 2)),
             // The journal learns of the program with an online sale.
             (PUMP, OK, format!("terminal {}", Growing.buys(5, 1))),
-            (PUMP, OK, format!("terminal {} --on-paper", Tied.buys(1, 3))),
+            (
+                PUMP,
+                OK,
+                format!(
+                    "terminal {} --on-paper --override-stored-rule",
+                    Tied.buys(1, 3)
+                ),
+            ),
             (PUMP, OK, "terminal hand-in".to_owned()),
         ])
         .await

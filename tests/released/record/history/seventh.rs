@@ -92,7 +92,7 @@ impl History {
         let terminal = |command: String| format!("terminal {command}");
         let (sale, request) = (Pumped.request(1), Pumped.request(2));
         let settle = format!("settle --sale {sale} --qty 4.5 --request-id {request}");
-        let slip = Relieved.buys("--qty 5 --on-paper", 3);
+        let slip = Relieved.buys("--qty 5 --on-paper --override-stored-rule", 3);
         self.run_all(&[
             (PUMP, OK, terminal(Pumped.buys("--qty 10 --or-less", 1))),
             (PUMP, OK, terminal(settle)),

@@ -38,7 +38,10 @@ impl History {
             (
                 PHARMACY,
                 OK,
-                format!("terminal {} --on-paper", Held.buys("--qty 2", 1)),
+                format!(
+                    "terminal {} --on-paper --override-stored-rule",
+                    Held.buys("--qty 2", 1)
+                ),
             ),
             (PHARMACY, OK, "terminal hand-in".to_owned()),
         ])

@@ -29,7 +29,8 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
     let zone = &context.time_zone;
     let sold_at = args.sold_at.instant(zone).map_err(Failure::usage)?;
     if let Some(ambiguity) = args.sold_at.ambiguity(zone) {
-        tracing::warn!("{ambiguity}");
+        let what = format!("nothing was changed, because the time is not certain: {ambiguity}");
+        return Err(Failure::usage(what).next("add its offset, as in 2020-03-11T09:05+09:00"));
     }
     let sold_at_ms = sold_at.as_millisecond();
     let identity = context.file.terminal()?;

@@ -11,6 +11,7 @@ use quorate_proto::{
 };
 use quorate_terminal::{PointOfSale, SetupError, SharedJournal, file::OpenError, limits};
 
+use super::resend;
 use crate::counter::goods;
 
 /// A program may keep the journal open all day, and must not slow down the commands that can do without it.
@@ -43,10 +44,12 @@ pub(super) async fn with_terminal<T>(
 ) -> Result<T, Failure> {
     let (online, first_key) = (context.terminal()?, context.file.sealing_key()?);
     let terminal = PointOfSale::new(online, journal(context)?, first_key, env(context));
-    terminal
-        .journal()
-        .released_while_waiting(work(&terminal))
-        .await
+    let work = async {
+        let result = work(&terminal).await;
+        resend::finish_upload(&terminal, context).await;
+        result
+    };
+    terminal.journal().released_while_waiting(work).await
 }
 
 /// Remembers the verdict of a command that needs no journal, if this terminal has one. `sale` is the request, if that was to record.
@@ -76,14 +79,6 @@ pub(crate) fn note_verdict(
         &sold,
         by.identity(),
     );
-    if journal
-        .slips()
-        .has_waiting_slip_of(&order.sale, by.identity())
-    {
-        tracing::warn!(
-            "this answer may not count a slip of this customer that waits here; `quorate terminal sell` counts it first"
-        );
-    }
 }
 
 #[expect(

@@ -1,4 +1,6 @@
-//! Sends settled slips again after the cluster may have lost them, and says what became of them.
+//! Sends what waits after an online answer, and settled slips that the cluster may have lost, and says what became of them.
+
+use std::time::Duration;
 
 use jiff::tz::TimeZone;
 use quorate_client::Terminal;
@@ -11,10 +13,15 @@ use quorate_common::{
     },
 };
 use quorate_proto::ids::RequestId;
-use quorate_terminal::{Entry, HandInReport, Resend, SharedJournal, Slips, UndoState, limits};
+use quorate_terminal::{
+    Entry, HandInReport, PointOfSale, Resend, SharedJournal, Slips, UndoState, limits,
+};
 use serde::Serialize;
 
 use super::{list_journal, open, slip_text};
+
+/// How long a command that has printed its answer waits for an upload, beyond a round trip. A script may wait for its exit code.
+const UPLOAD_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// What became of the slips that were sent again.
 #[derive(Debug, Default, Serialize)]
@@ -49,23 +56,31 @@ pub(super) enum State {
     Refused,
 }
 
-/// After an online sale: sends what the login has put in doubt. `was_resending`: some of the terminal's own slips waited for
-/// that before. Those are left to `hand-in`, so that a slip that cannot be recorded does not delay every sale.
+/// Waits briefly for the batch that an online answer has started. What is not answered by then goes with the next batch.
+pub(super) async fn finish_upload(terminal: &PointOfSale<Terminal>, context: &CliContext) {
+    let time_limit = UPLOAD_WAIT_MAX + terminal.online().round_trip().unwrap_or_default();
+    if let Ok(Some(report)) = context
+        .env
+        .timeout(time_limit, terminal.finish_upload())
+        .await
+    {
+        log(&report, terminal.journal(), context);
+    }
+}
+
+/// After an online sale: sends all that the login has put in doubt. `was_resending`: some of the terminal's own slips waited for
+/// that before. Those go in batches, so that a slip that cannot be recorded does not delay every sale.
 pub(super) async fn after_sale(
-    terminal: &Terminal,
-    journal: &SharedJournal,
+    terminal: &PointOfSale<Terminal>,
     was_resending: bool,
     context: &CliContext,
 ) {
-    if was_resending {
-        tracing::warn!(
-            "the cluster may have lost slips, settlements or voids of this terminal: run `quorate terminal hand-in`"
-        );
-    } else {
-        send_and_log(terminal, journal, context).await;
+    finish_upload(terminal, context).await;
+    if !was_resending {
+        send_and_log(terminal.online(), terminal.journal(), context).await;
     }
     if let Some(lines) = list_journal::open_existing(context) {
-        catch_up(terminal, &lines, context).await;
+        catch_up(terminal.online(), &lines, context).await;
     }
 }
 
@@ -74,12 +89,15 @@ pub(super) async fn catch_up(terminal: &Terminal, journal: &SharedJournal, conte
     let was_resending = is_resending(journal);
     let (env, patience) = (open::env(context), limits::RULES_PATIENCE);
     let watched = quorate_terminal::watch_history(terminal, journal, &env, patience).await;
+    if watched.is_err() {
+        return;
+    }
+    let sent = send_and_log(terminal, journal, context);
     if was_resending {
-        tracing::warn!(
-            "the cluster may have lost lines of paper lists: run `quorate terminal hand-in`"
-        );
-    } else if watched.is_ok() {
-        send_and_log(terminal, journal, context).await;
+        // A line that cannot be recorded must not delay every sale for long. The next command goes on with the rest.
+        let _late = context.env.timeout(UPLOAD_WAIT_MAX, sent).await;
+    } else {
+        sent.await;
     }
 }
 
@@ -100,16 +118,22 @@ async fn send_and_log(terminal: &Terminal, journal: &SharedJournal, context: &Cl
         return;
     }
     let report = quorate_terminal::hand_in(terminal, journal, &open::env(context), || {}).await;
+    log(&report, journal, context);
+}
+
+/// Logs what a person must look at after an upload that nobody has asked for.
+fn log(report: &HandInReport, journal: &SharedJournal, context: &CliContext) {
     let mut resent = Resent::default();
-    resent.add(&report, journal.lock().slips(), &context.time_zone);
+    resent.add(report, journal.lock().slips(), &context.time_zone);
     if !resent.slips.is_empty() {
         tracing::warn!("{}; `quorate terminal slips` lists them", resent.summary());
     }
     let problems = journal.lock().slips().problems();
-    for problem in problems
-        .iter()
-        .filter(|it| report.corrections.contains(&it.sale))
-    {
+    let was_sent = |sale: RequestId| {
+        let id = sale.to_string();
+        report.corrections.contains(&sale) || report.answers.iter().any(|it| it.request_id == id)
+    };
+    for problem in problems.iter().filter(|it| was_sent(it.sale)) {
         tracing::warn!("sale {}: {problem}", problem.sale);
     }
 }

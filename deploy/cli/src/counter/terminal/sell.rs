@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::{SaleLine, Terminal, WriteError};
+use quorate_client::{SaleLine, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 
 use super::{open, resend};
 use crate::counter::{
-    args::{NewRequest, SaleArgs, TypedSale},
+    args::{self, ClerkArgs, NewRequest, SaleArgs, TypedSale},
     goods::{self, Goods},
     sold::sold_online,
     ticket::TicketArg,
@@ -36,6 +36,9 @@ pub(crate) struct SellArgs {
 
 #[derive(Args, Debug)]
 struct HowArgs {
+    #[command(flatten)]
+    clerk: ClerkArgs,
+
     #[command(flatten)]
     ticket: TicketArg,
 
@@ -78,7 +81,7 @@ async fn sell(
         tracing::debug!(%error, "the program is not known yet");
     }
     let summary = stored().or_else(|| terminal.online().known_program(program));
-    let order = typed.to_sell(summary.as_ref(), context)?;
+    let order = typed.to_sell(summary.as_ref(), args.clerk)?;
     let ticket = args.ticket.of(request_id, &order);
     let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
     let was_resending = resend::is_resending(terminal.journal());
@@ -106,7 +109,7 @@ async fn sell(
             let more = json!({ "paper": false });
             let online = terminal.online();
             let exit = sold_online(&answer, &order, summary, ticket, more, online, context).await;
-            resend::after_sale(online, terminal.journal(), was_resending, context).await;
+            resend::after_sale(terminal, was_resending, context).await;
             return exit;
         }
     };
@@ -155,8 +158,7 @@ async fn sell(
     }
     value["repeated"] = json!(had_slip);
     if had_slip {
-        // The ID on a slip is encrypted, so the terminal cannot tell whether it is the same person.
-        let note = "NOTHING NEW WAS WRITTEN: this request id has a slip already. For another sale, use another request id";
+        let note = "NOTHING NEW WAS WRITTEN: this sale has a slip already";
         details.insert(0, ("repeated", note.to_owned()));
     }
     if let Some(ticket) = ticket {
@@ -204,7 +206,7 @@ fn in_words(
     let mut headline = format!("SOLD ON PAPER: {sold}, written down");
     headline = painter.paint(Style::Warning, &headline);
     for objection in &review.objections {
-        let line = format!("CHECK BEFORE YOU HAND OVER THE GOODS: {objection}");
+        let line = format!("AGAINST THE STORED RULE: {objection}");
         headline += &format!("\n{}", painter.paint(Style::Bad, &line));
     }
     details.extend([
@@ -251,7 +253,7 @@ fn in_words(
         details.push(("note", note.to_owned()));
     }
     format!(
-        "{headline}\n{}\n\nupload it with `quorate terminal hand-in`",
+        "{headline}\n{}\n\nthe next online sale uploads it, and so does `quorate terminal hand-in`",
         facts(details)
     )
 }
@@ -259,11 +261,7 @@ fn in_words(
 /// The exit code and the advice for a sale that was not made.
 pub(super) fn failure(error: SellError) -> Failure {
     match error {
-        SellError::Refused(WriteError::Rejected(why))
-            if why.field.as_deref() == Some("waiting_slip") =>
-        {
-            Failure::new(Exit::Denied, why.message)
-        }
+        SellError::Objected { .. } => args::objected(error.to_string()),
         SellError::Refused(error) => error.into(),
         SellError::Shape(_) => Failure {
             reason: Some(ErrorReason::InvalidCitizenId),
@@ -302,7 +300,10 @@ mod tests {
         let mut review = Review::default();
         review.objections.push(Objection::NotTheirDay);
         let text = in_words(&receipt, "2 units", &review, Vec::new(), &zone, painter);
-        assert!(text.contains("THE GOODS: not this person's day"), "{text}");
+        assert!(
+            text.contains("STORED RULE: not this person's day"),
+            "{text}"
+        );
         assert!(text.contains("quorate void --sale 01010101-"), "{text}");
         assert!(
             text.starts_with("SOLD ON PAPER: 2 units, written down"),

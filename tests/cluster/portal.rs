@@ -1,6 +1,6 @@
 //! Registration at a portal: what its role allows, and its cards through a failover.
 
-use std::cell::Cell;
+use std::{cell::Cell, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{
@@ -37,7 +37,8 @@ fn counted(cluster: &Cluster) -> Result<[u64; 4]> {
 #[tokio::test]
 async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<()> {
     use RegistrationResult::{Done, HelpDeskNeeded, NotRegistered, OtherValues, Unchanged};
-    let mut cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let options = ClusterOptions::new(PROGRAM).clock("2026-03-04T10:00+09:00".parse()?, 1);
+    let mut cluster = Cluster::start(options).await?;
     let portal = Portal::open(&mut cluster).await?;
     // These bind operators, and no portal.
     admin(
@@ -110,6 +111,8 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
         ensure!(refused.message().contains(words), "{refused}");
     }
 
+    a_closed_site_gets_no_new_holder(&cluster, &portal).await?;
+
     admin(
         &cluster,
         2,
@@ -121,6 +124,39 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
     ensure!(refused.as_ref().and_then(reason_of) == Some(ErrorReason::RoleRequired));
     let audit = admin(&cluster, 0, "audit list")?.to_string();
     ensure!(audit.contains("registration in program pass: withdrawn"));
+    Ok(())
+}
+
+async fn a_closed_site_gets_no_new_holder(cluster: &Cluster, portal: &Portal) -> Result<()> {
+    let site = cluster::SITES[1];
+    let register = async |holder| {
+        let mut request = registration(holder, "car");
+        request.site_code = site.to_owned();
+        // This day has passed by the machine's clock, but not by the ledger's.
+        request.last_day = "2026-12-31".to_owned();
+        let answer = portal.client.clone().register_holder(request).await;
+        answer.map(|answer| answer.into_inner().result())
+    };
+    ensure!(register(5).await? == RegistrationResult::Done);
+    admin(cluster, 0, &format!("sites close {site}"))?;
+    // The gateway learns of it a moment later.
+    let deadline = cluster.env.monotonic() + Duration::from_secs(30);
+    while !admin(cluster, 0, "sites list")?
+        .to_string()
+        .contains(r#""closed":true"#)
+    {
+        ensure!(
+            cluster.env.monotonic() < deadline,
+            "it is not listed as closed"
+        );
+        cluster.env.sleep(Duration::from_millis(100)).await;
+    }
+    let refused = register(6)
+        .await
+        .err()
+        .context("registered at a closed site")?;
+    ensure!(refused.message().contains("closed"), "{refused}");
+    ensure!(register(5).await? == RegistrationResult::Unchanged);
     Ok(())
 }
 

@@ -25,7 +25,7 @@ mod repair;
 mod report;
 mod sales;
 mod sessions;
-mod sites;
+pub(crate) mod sites;
 mod status;
 mod stock;
 mod support_bundle;

@@ -301,7 +301,7 @@ function Sites() {
     const asked = {
       title: `${text}: ${site.name ?? site.code}`,
       name: site.code,
-      plan: () => [plan],
+      plan: async () => [plan, ...(state.closed ? await call("stranding-programs", site.code) : []).map(words.willStrand)],
       method: "SuspendSite",
       request: () => ({ site_code: site.code, ...state }),
       // The public listeners know it a moment later.

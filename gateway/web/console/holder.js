@@ -53,6 +53,7 @@ import { words } from "./words.js";
  * @property {Holder | null} holder null before cluster version 5
  * @property {Purchase[] | null} sales null without the role for them
  * @property {Record<string, string>} sites their names, by code
+ * @property {"closed" | "suspended" | "unknown" | null} own_site_status of the site at which they must buy; null if it is open
  */
 
 /** @typedef {{ found: Found, subject: Subject }} Props */
@@ -71,9 +72,9 @@ const siteName = ({ sites }, code) => (Object.hasOwn(sites, code) ? `${sites[cod
 
 /**
  * What the holder's own app says: whether they may buy now, and otherwise why not and from when.
- * @param {{ subject: Subject, balance: Balance }} props
+ * @param {{ subject: Subject, balance: Balance, siteStatus: Found["own_site_status"] }} props
  */
-function MayBuy({ subject, balance }) {
+function MayBuy({ subject, balance, siteStatus }) {
   const { program } = subject;
   /** @param {Decided} decided */
   const answer = ({ decision, next_eligible_time: next }) => {
@@ -98,6 +99,7 @@ function MayBuy({ subject, balance }) {
   return html`<section class="wide" aria-labelledby="may-buy">
     <h2 id="may-buy">${words.desk.mayBuy} <span class=${isGranted ? "HEALTH_OK" : "HEALTH_BAD"}>${answer(balance)}</span></h2>
     ${!isGranted && html`<p>${textOf(words.whyNot, cause || "other")}</p>`}
+    ${siteStatus && html`<p class="HEALTH_BAD"><strong>${words.desk.ownSiteIs[siteStatus]}</strong></p>`}
     <dl class="facts">${site && html`<dt>${words.desk.mustBuyAt}</dt><dd>${site}</dd>`}${products}${grants}</dl>
     ${hasRole("support") && ids.length > 0 && correcting(words.task.grant, () => grant(subject, ids, balance.grants))}
   </section>`;
@@ -240,7 +242,7 @@ export function HolderSections(props) {
   const { holder, sales } = props.found;
   const { program } = props.subject;
   const hasRegister = listsLimits(program);
-  return html`${holder?.balance && html`<${MayBuy} subject=${props.subject} balance=${holder.balance} />`}
+  return html`${holder?.balance && html`<${MayBuy} subject=${props.subject} balance=${holder.balance} siteStatus=${props.found.own_site_status} />`}
     ${holder && hasRegister && html`<${Register} ...${props} holder=${holder} />`}
     ${holder && html`<${Limits} program=${program} holder=${holder} isWide=${!hasRegister} />`}
     ${!holder && html`<section class="wide"><p class="notice">${words.desk.needsUpgrade}</p></section>`}

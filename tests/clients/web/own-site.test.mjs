@@ -5,7 +5,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { launch, quorate, startConsole } from "./browser.mjs";
+import { launch, quorate, startConsole, until } from "./browser.mjs";
 import { startDemo } from "./demo.mjs";
 import { enrol, scan } from "./till.mjs";
 
@@ -19,13 +19,13 @@ const [REFUSED, EXCUSED] = ["90000001", "90000002"];
 const files = mkdtempSync(join(tmpdir(), "quorate-own-site-"));
 writeFileSync(join(files, "rice.yaml"), PROGRAM);
 const demo = startDemo(["--program", join(files, "rice.yaml"), "--shards=1", "--clock=2026-03-20T10:00+06:00"]);
-let browser, page, desk, ownSite;
+let browser, page, desk, ownSite, tillSite;
 
 before(async () => {
   const { till } = await demo.ready();
   const sites = readFileSync(join(demo.directory, "sites.csv"), "utf8").split("\n").slice(1, 3);
   const [here, there] = sites.map((line) => line.match(/\d{8}/)[0]);
-  ownSite = there;
+  [tillSite, ownSite] = [here, there];
   writeFileSync(join(files, "register.csv"), `id,class,own_site\n${REFUSED},poor,${there}\n${EXCUSED},poor,${there}\n`);
   quorate("admin", "register", "import", join(files, "register.csv"));
   browser = await launch();
@@ -62,7 +62,7 @@ test("without a connection, the till remembers why the ledger has denied the hol
   await says("must buy at their own shop", ".answer.doubt");
 });
 
-test("the help desk sees the shop", async () => {
+test("the help desk sees the shop and its status, and the plan for closing a shop names the loss", async () => {
   desk = await startConsole();
   const screen = await browser.newPage({ locale: "en-US" });
   await screen.goto(desk.address);
@@ -70,4 +70,17 @@ test("the help desk sees the shop", async () => {
   await screen.locator("#holder").fill(REFUSED);
   await screen.getByRole("button", { name: "Look up" }).first().click();
   await screen.locator("section[aria-labelledby=may-buy] dd", { hasText: ownSite }).waitFor();
+
+  quorate("admin", "sites", "close", ownSite, "--strand-holders");
+  // The gateway learns of it a moment later.
+  await until(() => quorate("admin", "history", REFUSED).own_site_status === "closed", "the shop is not shown as closed");
+  await screen.locator("#holder").fill(REFUSED);
+  await screen.getByRole("button", { name: "Look up" }).first().click();
+  await screen.getByText("Their own site is closed.").waitFor();
+
+  await screen.goto(new URL("/", desk.address).href);
+  await screen.getByRole("searchbox").fill(tillSite);
+  await screen.keyboard.press("Enter");
+  await screen.getByRole("button", { name: `Close: ${tillSite}` }).click();
+  await screen.locator("dialog .plan li", { hasText: "In rice, holders whose own site it is" }).waitFor();
 });

@@ -134,6 +134,7 @@ pub(crate) async fn wrong_ids_of_other_schemes(raw: &Raw, cluster: &Cluster) -> 
         ("TW-NID", "", "citizen.number"),
         ("TW-NID", "A12345678", "citizen.number"),
         ("TW-NID", "A1234567890", "citizen.number"),
+        ("TW-NID", "A123456780", "citizen.number"),
         ("TW-NID", "1123456789", "citizen.number"),
         ("TW-NID", "AE23456789", "citizen.number"),
         ("TW-NID", "Å123456789", "citizen.number"),

@@ -235,7 +235,7 @@ impl SetCluster {
     fn write_context(&self) -> Result<()> {
         use std::os::unix::fs::PermissionsExt as _;
         let context = format!(
-            "gateways = [\"{}\"]\nca = \"ca.pem\"\ntime_zone = \"UTC\"\n[operator]\ncert = \"cert.pem\"\nkey = \"key.pem\"\n",
+            "gateways = [\"{}\"]\nca = \"ca.pem\"\ntime_zone = \"UTC\"\npurpose = \"trial\"\n[operator]\ncert = \"cert.pem\"\nkey = \"key.pem\"\n",
             self.gateway
         );
         for (name, content) in [

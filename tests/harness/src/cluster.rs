@@ -500,8 +500,9 @@ impl Cluster {
         fs::set_permissions(key, fs::Permissions::from_mode(0o600))?;
         fs::write(self.path(&format!("{name}-ca.pem")), &material.ca_pem)?;
         let (path, gateways) = (self.path(&format!("{name}.toml")), self.gateway_addresses());
-        let operator =
-            format!("time_zone = \"UTC\"\n[operator]\ncert = \"{name}.pem\"\nkey = \"{name}.key\"");
+        let operator = format!(
+            "time_zone = \"UTC\"\npurpose = \"trial\"\n[operator]\ncert = \"{name}.pem\"\nkey = \"{name}.key\""
+        );
         fs::write(
             &path,
             format!("gateways = {gateways:?}\nca = \"{name}-ca.pem\"\n{operator}\n"),

@@ -179,8 +179,10 @@ async fn lay_out() -> anyhow::Result<(Transcript, Scene)> {
     }
     let scene = Scene::lay_out(Path::new(PROGRAM), &directory, transcript.setup.clone()).await?;
     let old_keys = [
-        ("role = ", "# role = "),
-        ("voucher_keys = ", "# voucher_keys = "),
+        (
+            "voucher_keys = ",
+            "accept_unsigned_vouchers = true\n# voucher_keys = ",
+        ),
         (
             "token_keys = \"../secrets/token-keys",
             "token_key = \"../secrets/token-key",

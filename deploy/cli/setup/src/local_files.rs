@@ -209,6 +209,7 @@ pub fn gateway(
             token_keys: Some(path(Secret::TokenKeys)),
             sealing_keys: path(Secret::SealingKeys),
             voucher_keys: Some(path(Secret::VoucherKeys)),
+            accept_unsigned_vouchers: false,
             card_keys: Some(path(Secret::CardKeys)),
             token_key: None,
             older_sealing_keys: Vec::new(),

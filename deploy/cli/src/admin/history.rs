@@ -26,7 +26,8 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
         citizen: Some(citizen.to_message()),
         program: program.to_string(),
     };
-    let purchases = sales_of_holder(&context.operator()?, request, context.time_limit).await?;
+    let operator = context.operator()?;
+    let purchases = sales_of_holder(&operator, request, context.time_limit).await?;
     let sales = ListCitizenSalesResponse { purchases };
     let stored = Stored::read(context).await?;
     let Some(with_lines) = stored.find(program).filter(|it| it.takes_lines()) else {
@@ -55,8 +56,19 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
         };
         answer["holder"] = json::value(&released);
     }
+    let own_site = holder.balance.as_ref().map_or("", |it| &it.own_site_code);
+    let own_site_status = super::sites::unless_open(own_site, &operator, context).await;
+    if let Some(status) = own_site_status {
+        answer["own_site_status"] = status.into();
+    }
     context.output.print(&answer, |painter| {
-        case_file::holder(with_lines, &holder, &sales.purchases, painter)
+        case_file::holder(
+            with_lines,
+            &holder,
+            own_site_status,
+            &sales.purchases,
+            painter,
+        )
     })?;
     Ok(Exit::Ok)
 }

@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::{Desk, limits};
-use crate::admin::sales_of_holder;
+use crate::admin::{sales_of_holder, sites::unless_open};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -76,6 +76,9 @@ impl Desk {
         let row = holder.as_ref().and_then(|holder| holder.row.as_ref());
         let codes = codes.chain(row.and_then(|row| row.own_site.clone()));
         let sites = self.site_names(codes.collect()).await?;
+        let balance = holder.as_ref().and_then(|holder| holder.balance.as_ref());
+        let own_site = balance.map_or("", |balance| &balance.own_site_code);
+        let own_site_status = unless_open(own_site, &self.operator, &self.context).await;
         Ok(json!({
             "program": program,
             "scheme": scheme,
@@ -83,6 +86,7 @@ impl Desk {
             "holder": holder.as_ref().map(json::value),
             "sales": sales.map(|sales| sales.iter().map(json::value).collect::<Vec<_>>()),
             "sites": sites,
+            "own_site_status": own_site_status,
         }))
     }
 

@@ -70,6 +70,13 @@ impl Desk {
         Err(Failure::usage(detail))
     }
 
+    /// For the plan of closing a site. `request`: its code.
+    pub(super) async fn stranding_programs(&self, request: &Value) -> Result<Value, Failure> {
+        let code = request.as_str().unwrap_or_default();
+        let programs = crate::admin::sites::stranding_programs(code, &self.operator, &self.context);
+        Ok(programs.await?.into())
+    }
+
     /// The names of these sites, by code. All names are read again when one is missing.
     pub(super) async fn site_names(
         &self,

@@ -28,6 +28,7 @@ use quorate_proto::{
     card::{self, Card},
     id_scheme::IdScheme,
     ids::{CitizenKey, DeviceId, GroundId, ProgramId, RequestId},
+    national_id::IdFault,
     pepper::{PepperName, Peppers},
     program::Program,
     register::statement::SchemeTag,
@@ -92,6 +93,13 @@ pub struct Person {
 }
 
 impl Person {
+    /// Refuses a number that nobody can have, which would otherwise get a ration of its own. Every call that gives or offers a ration
+    /// asks this. Slips, voids and corrections do not, because they concern goods that were already handed over.
+    pub fn refuse_mistyped(&self) -> Result<(), Status> {
+        let fits = !self.warnings.contains(&v1::Warning::IdChecksumMismatch);
+        require_check_digit("citizen", self.id_scheme, fits)
+    }
+
     /// The person with this key, as a shard is asked about them.
     pub const fn query(&self, citizen: CitizenKey) -> HolderQuery {
         let (program, claims) = (self.record.program, self.claims);
@@ -406,8 +414,8 @@ impl Auth {
             errors::invalid("proxy.ground", format!("the ground of a proxy {error}"))
         })?;
         let claims = buyer.map(|ClearId { scheme, number }| {
-            let id = self.read_id("proxy.buyer", &scheme, number, Some(program));
-            id.map(|(id, _)| id.claims)
+            let (id, _) = self.read_id("proxy.buyer", &scheme, number, Some(program))?;
+            require_check_digit("proxy.buyer", id.scheme, id.checksum_matches).map(|()| id.claims)
         });
         Ok(Some(Proxy {
             ground,
@@ -436,6 +444,15 @@ fn invalid_token(error: TokenError) -> Status {
         TokenError::Expired => ErrorReason::SessionExpired,
     };
     to_status(reason, error.to_string(), &[], None)
+}
+
+/// Only Korea issues numbers without a check digit, and they look like those that have one.
+fn require_check_digit(message: &str, scheme: IdScheme, fits: bool) -> Result<(), Status> {
+    if fits || scheme == IdScheme::KrRrn {
+        Ok(())
+    } else {
+        Err(invalid_id(message, IdFault::CheckDigit.into()))
+    }
 }
 
 /// `message` is the path of the field that contains the ID.
@@ -476,10 +493,7 @@ mod tests {
 
     #[test]
     fn an_invalid_id_is_reported_by_field() {
-        let status = invalid_id(
-            "citizen",
-            quorate_proto::national_id::IdFault::KoreanLength.into(),
-        );
+        let status = invalid_id("citizen", IdFault::KoreanLength.into());
         assert_eq!(reason_of(&status), Some(ErrorReason::InvalidCitizenId));
         let field = metadata_of(&status, METADATA_FIELD);
         assert_eq!(field.as_deref(), Some("citizen.number"));

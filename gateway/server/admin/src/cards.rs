@@ -104,6 +104,7 @@ pub(super) async fn replace(
     let deadline = call.admitted.deadline;
     let person = shared.person(id.as_ref().map(copy), &request.program, deadline);
     let person = person.await?;
+    person.refuse_mistyped()?;
     let Some(id) = id.filter(|_| person.card_serial.is_none()) else {
         let why =
             "a card is replaced only for the holder's ID, because a thief could show the card";
@@ -183,6 +184,7 @@ async fn card(
     let person = shared
         .person(Some(copy(&id)), program.id().as_str(), deadline)
         .await?;
+    person.refuse_mistyped()?;
     let found = holder::find(shared, &person, deadline).await?.answer;
     let row = found.row.unwrap_or_default();
     // Otherwise a thief could exchange a stolen card for a valid one.

@@ -24,6 +24,7 @@ pub(super) async fn give(
 ) -> Result<GrantResponse, Status> {
     let deadline = call.admitted.deadline;
     let person = shared.person(id, &request.program, deadline).await?;
+    person.refuse_mistyped()?;
     let request_id = parse::request_id("request_id", &request.request_id)?;
     let reason = parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let case = parse::required_line("case_number", &request.case_number, CASE_NUMBER_BYTES_MAX)?;

@@ -24,7 +24,7 @@ use quorate_proto::{
     },
     command::GatewayCommand,
     desk::DeskAction,
-    ids::CitizenKey,
+    ids::{CitizenKey, SiteCode},
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
     program::Program,
     query::Query,
@@ -53,7 +53,8 @@ pub(super) async fn get(
     let program = parse::program(&map, person.record.program.as_str())?;
     let reader = shared.reader(program.id(), None);
     let mut balance = None;
-    if Feature::Balances.is_on(&map) {
+    // A mistyped number can buy nothing, but the help desk must still see what was sold under it.
+    if Feature::Balances.is_on(&map) && person.refuse_mistyped().is_ok() {
         balance = Some(holders::balance(shared, person, admitted.deadline).await?);
     }
     let denied = |denial: register::DeniedSale| {
@@ -132,6 +133,7 @@ pub(super) async fn correct(
     {
         return Err(errors::invalid("additions.own_site", own_sites::UNKNOWN));
     }
+    refuse_useless_row(shared, &person, &statement, deadline).await?;
     let (who, what) = (subject(&person), describe(&statement));
     let about = format!("{who}, {what}: {}", request.reason);
     let admitted = call.record(shared, &about).await?;
@@ -189,6 +191,32 @@ pub(super) async fn set_hold(
         row: Some(shown(&outcome.row, program, shared.snapshot.now_ms())),
         is_outdated: outcome.change == RowChange::Outdated,
     })
+}
+
+/// Refuses a new row for a mistyped ID, and a move to a closed site. A row that already has such a fault can still be corrected.
+async fn refuse_useless_row(
+    shared: &Shared,
+    person: &Person,
+    statement: &Statement,
+    deadline: Duration,
+) -> Result<(), Status> {
+    let is_closed = |site: &SiteCode| shared.is_closed(site);
+    let mut closed: Vec<_> = statement.sites().filter(is_closed).collect();
+    if closed.is_empty() && person.refuse_mistyped().is_ok() {
+        return Ok(());
+    }
+    match find(shared, person, deadline).await?.answer.row {
+        Some(row) => {
+            let stored = Statement::of(row.entitlement);
+            closed.retain(|site| stored.sites().all(|own| own != *site));
+        }
+        None => person.refuse_mistyped()?,
+    }
+    if !closed.is_empty() {
+        let why = "this site is closed, so the holder could not buy there";
+        return Err(errors::invalid("additions.own_site", why));
+    }
+    Ok(())
 }
 
 /// Counts that an operator sets the row of a holder.

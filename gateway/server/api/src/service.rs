@@ -225,6 +225,13 @@ impl Shared {
         }
     }
 
+    /// Whether a site is closed, as far as this gateway knows.
+    pub fn is_closed(&self, site: &SiteCode) -> bool {
+        self.snapshot
+            .site(site)
+            .is_some_and(|site| site.state().closed)
+    }
+
     /// Whether the cluster is being filled from a backup, as far as this gateway knows.
     pub fn is_being_restored(&self) -> bool {
         self.shards.directory.is_being_restored()

@@ -357,7 +357,13 @@ async fn older_sealing_keys_are_accepted_and_a_wrong_check_digit_is_a_warning() 
     let cluster = TestCluster::start().await;
     let older = sealed(&cluster, 1, CITIZEN, &sealing(7));
     let mistyped = sealed(&cluster, 2, "900101-1234567", &sealing(6));
-    let answers = upload(&cluster, vec![older, mistyped]).await;
+    // Online, this number is refused.
+    let taiwanese = changed(&cluster, 3, |slip| {
+        let sealed = sealing(6).seal("TW-NID", "A123456780", request_id(3), &cluster.env);
+        slip.sealed_citizen = sealed.unwrap().into();
+    });
+    let answers = upload(&cluster, vec![older, mistyped, taiwanese]).await;
+    assert_eq!(answers[&3].outcome(), v1::SlipOutcome::Accepted);
     assert_eq!(answers[&1].outcome(), v1::SlipOutcome::Accepted);
     assert_eq!(answers[&2].outcome(), v1::SlipOutcome::Accepted);
     let warnings: Vec<_> = answers[&2].warnings().collect();

@@ -105,7 +105,7 @@ async fn a_late_retry_says_that_the_sale_was_undone() {
 }
 
 #[tokio::test]
-async fn a_wrong_check_digit_is_a_warning() {
+async fn a_wrong_korean_check_digit_is_a_warning() {
     let cluster = TestCluster::start().await;
     let mut terminal = cluster.ration().await;
     let misread = RecordRequest {
@@ -118,6 +118,44 @@ async fn a_wrong_check_digit_is_a_warning() {
     assert_eq!(verdict.decision(), Decision::Granted);
     let warnings: Vec<_> = verdict.warnings().collect();
     assert_eq!(warnings, [Warning::IdChecksumMismatch]);
+}
+
+#[tokio::test]
+async fn a_wrong_taiwanese_check_digit_buys_nothing_but_its_sales_can_be_voided() {
+    let cluster = TestCluster::start().await;
+    let mut terminal = cluster.ration().await;
+    let taiwanese = |number: &str| {
+        Some(quorate_proto::v1::CitizenId {
+            scheme: "TW-NID".into(),
+            number: number.into(),
+        })
+    };
+    let sale = |number| RecordRequest {
+        citizen: taiwanese(number),
+        ..record(REQUEST_ID)
+    };
+    let request = terminal.request(sale("A123456780"));
+    let refused = terminal.client.record(request).await.unwrap_err();
+    assert_eq!(reason_of(&refused), Some(ErrorReason::InvalidCitizenId));
+    let request = terminal.request(sale("A123456789"));
+    terminal.client.record(request).await.unwrap();
+
+    let request = terminal.request(VoidRequest {
+        request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
+        citizen: taiwanese("A123456780"),
+        program: "mask".into(),
+        sale_request_id: REQUEST_ID.into(),
+        sealed_citizen: None,
+    });
+    assert!(
+        terminal
+            .client
+            .void(request)
+            .await
+            .unwrap()
+            .into_inner()
+            .voided
+    );
 }
 
 #[tokio::test]

@@ -19,15 +19,18 @@ use crate::ui::{
 /// Denials that are listed. The JSON has all.
 const DENIALS_SHOWN: usize = 10;
 
-/// The row of the register, what is left, the sales and the last denials.
+/// The row of the register, what is left, the sales and the last denials. `own_site_status` is that of the site at which the holder
+/// must buy, unless it is open.
 pub fn holder(
     program: &Program,
     holder: &GetHolderResponse,
+    own_site_status: Option<&str>,
     sales: &[Purchase],
     painter: Painter,
 ) -> String {
     let balance = holder.balance.as_ref();
-    let mut about = Vec::from_iter(balance.map(|it| ("may buy", may_buy(program, it))));
+    let mut about =
+        Vec::from_iter(balance.map(|it| ("may buy", may_buy(program, it, own_site_status))));
     about.extend(register(program, holder));
     about.push(match &*holder.rule_version {
         "" => ("rule", "none is in force".to_owned()),
@@ -122,11 +125,14 @@ pub fn granted(program: &Program, answer: &GrantResponse, painter: Painter) -> S
 }
 
 /// "yes", or why not and from when.
-fn may_buy(program: &Program, balance: &HolderBalance) -> String {
+fn may_buy(program: &Program, balance: &HolderBalance, own_site_status: Option<&str>) -> String {
     if balance.decision() == Decision::Granted {
-        return match &*balance.own_site_code {
-            "" => "yes".to_owned(),
-            site => format!("yes, at their own site {site}"),
+        return match (&*balance.own_site_code, own_site_status) {
+            ("", _) => "yes".to_owned(),
+            (site, None) => format!("yes, at their own site {site}"),
+            (site, Some(status)) => {
+                format!("only at their own site {site}, whose status is {status}")
+            }
         };
     }
     let why = if balance.is_held {

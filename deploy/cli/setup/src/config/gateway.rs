@@ -32,7 +32,7 @@ pub struct GatewayFile {
     pub former_cluster_ids: Vec<String>,
     /// The gateway's name, as in its certificate.
     pub name: String,
-    /// Its clients. Default: `all`, with a warning if the gateway then has the secrets and serves the public.
+    /// Its clients. Default: `terminals`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<RoleName>,
     /// Where terminals and operators connect; not needed in the role `public`.
@@ -191,10 +191,13 @@ pub struct SecretFiles {
     /// Open the national IDs on slips, in the same way.
     #[serde(alias = "sealing_key")]
     pub sealing_keys: PathBuf,
-    /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, every voucher of 6 to 32
-    /// letters and digits is valid.
+    /// Make the numbers of vouchers, in the same way. Required, except with `accept_unsigned_vouchers`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voucher_keys: Option<PathBuf>,
+    /// Instead of `voucher_keys`, while vouchers of release 0.1.0 are in use. Any 6 to 32 letters and digits are then a valid voucher,
+    /// so anybody can invent one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub accept_unsigned_vouchers: bool,
     /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_keys: Option<PathBuf>,
@@ -214,13 +217,7 @@ impl Loaded<GatewayFile> {
     /// The gateway validates the values. `role` overrides the file's.
     pub fn to_config(&self, role: Option<RoleName>) -> Result<GatewayConfig, ConfigError> {
         let file = &self.value;
-        let role = role.or(file.role).unwrap_or_else(|| {
-            if file.public.is_some() {
-                let path = self.path.display();
-                tracing::warn!(%path, "no `role`: this gateway has the secrets and serves the public, so keep it off the internet");
-            }
-            RoleName::All
-        });
+        let role = role.or(file.role).unwrap_or(RoleName::Terminals);
         let terminals = (role != RoleName::Public).then(|| self.terminals());
         let public = file.public.as_ref().filter(|_| role != RoleName::Terminals);
         let public = public.map(|public| self.public(public));
@@ -246,20 +243,29 @@ impl Loaded<GatewayFile> {
     pub fn keys(&self) -> Result<RotatingKeys, ConfigError> {
         let secrets = self.secrets()?;
         let read = |path: &PathBuf| keys::read_keys(&self.resolve(path)).map_err(ConfigError::from);
-        let (token_keys, voucher_keys) = match (
-            &secrets.token_keys,
-            &secrets.token_key,
-            &secrets.voucher_keys,
-        ) {
-            (Some(_), Some(_), _) => {
+        let token_keys = match (&secrets.token_keys, &secrets.token_key) {
+            (Some(_), Some(_)) => {
                 return Err(
                     self.invalid("[secrets] has both token_keys and token_key: remove token_key")
                 );
             }
-            (None, None, _) => return Err(self.missing("secrets.token_keys")),
-            // Only a file of release 0.1.0 may lack them. In any other, an oversight would make invented vouchers valid.
-            (Some(_), None, None) => return Err(self.missing("secrets.voucher_keys")),
-            (Some(tokens), None, vouchers) | (None, Some(tokens), vouchers) => (tokens, vouchers),
+            (None, None) => return Err(self.missing("secrets.token_keys")),
+            (Some(tokens), None) | (None, Some(tokens)) => tokens,
+        };
+        let voucher_keys = match (&secrets.voucher_keys, secrets.accept_unsigned_vouchers) {
+            (Some(vouchers), false) => read(vouchers)?,
+            (None, true) => Vec::new(),
+            (Some(_), true) => {
+                return Err(self.invalid(
+                    "[secrets] has both voucher_keys and accept_unsigned_vouchers: remove one",
+                ));
+            }
+            (None, false) => {
+                return Err(self.invalid(
+                    "secrets.voucher_keys is missing, so any invented number would be a valid voucher: add it, or set \
+                     secrets.accept_unsigned_vouchers while vouchers of release 0.1.0 are in use",
+                ));
+            }
         };
         let mut sealing_keys = read(&secrets.sealing_keys)?;
         for path in &secrets.older_sealing_keys {
@@ -269,7 +275,7 @@ impl Loaded<GatewayFile> {
         }
         Ok(RotatingKeys {
             peppers: read(&secrets.pepper)?,
-            voucher_keys: voucher_keys.as_ref().map_or(Ok(Vec::new()), read)?,
+            voucher_keys,
             card_keys: secrets.card_keys.as_ref().map_or(Ok(Vec::new()), read)?,
             token_keys: read(token_keys)?,
             sealing_keys,

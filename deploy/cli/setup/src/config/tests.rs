@@ -83,7 +83,9 @@ fn keys_with(secrets: &str) -> Result<[Vec<u8>; 3], String> {
 
 #[test]
 fn the_secrets_of_the_first_release_are_read() {
-    let keys = keys_with("token_key = '2'\nsealing_key = '3'\nolder_sealing_keys = ['4', '3']");
+    let keys = keys_with(
+        "token_key = '2'\nsealing_key = '3'\nolder_sealing_keys = ['4', '3']\naccept_unsigned_vouchers = true",
+    );
     assert_eq!(keys, Ok([vec![2], vec![3, 4], vec![]]));
     let keys = keys_with("token_key = '2'\nsealing_key = '3'\nvoucher_keys = '4'");
     assert_eq!(keys, Ok([vec![2], vec![3], vec![4]]));
@@ -95,6 +97,14 @@ fn secrets_that_are_missing_or_named_twice_are_refused() {
         (
             "token_keys = '2'\nsealing_keys = '3'",
             "voucher_keys is missing",
+        ),
+        (
+            "token_key = '2'\nsealing_key = '3'",
+            "voucher_keys is missing",
+        ),
+        (
+            "token_key = '2'\nsealing_key = '3'\nvoucher_keys = '4'\naccept_unsigned_vouchers = true",
+            "both",
         ),
         ("sealing_keys = '3'", "token_keys is missing"),
         (

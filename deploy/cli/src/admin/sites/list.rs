@@ -36,12 +36,7 @@ pub(super) async fn run(args: ListArgs, context: &CliContext) -> Result<Exit, Fa
 }
 
 fn status(listed: &ListedSite) -> String {
-    let status = match (listed.closed, listed.suspended) {
-        (true, _) => "closed",
-        (false, true) => "suspended",
-        (false, false) => "open",
-    };
-    status.to_owned()
+    super::Status::of(listed).name().to_owned()
 }
 
 impl Row for ListedSite {

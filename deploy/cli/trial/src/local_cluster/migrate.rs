@@ -3,21 +3,19 @@
 //! The new files are first written below `migrating`, at the paths that they will have. When all are complete, that directory is
 //! renamed to `migrated`, and each file takes the place of the old one, which moves to `format-1`. A start after an interruption
 //! begins again before the renaming, and continues after it.
-//!
-//! The context stays as it is, so that the old program can still be a client.
 
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
 
-use quorate_common::{exit::Failure, ui::output::thousands};
+use quorate_common::{config_file, context_file, exit::Failure, ui::output::thousands};
 use quorate_link::OperatorRole;
 use quorate_node::migrate::{DiskPair, needs_migration};
 use quorate_setup::{
     config::{
         self,
-        gateway::{GatewayFile, PublicFile},
+        gateway::{GatewayFile, PublicFile, RoleName},
     },
     local_files,
     migration::{self, Authority},
@@ -38,6 +36,38 @@ const OPERATOR_CERTIFICATE: &str = "operator/operator.pem";
 
 /// Does nothing if the directory is one of a later release.
 pub(crate) async fn migrate(layout: &Layout, checklist: &Checklist) -> Result<(), Failure> {
+    convert(layout, checklist).await?;
+    declare_trial(layout)
+}
+
+/// States what a demo needs, and what its first files left to defaults that now suit production. Earlier conversions did not add it.
+fn declare_trial(layout: &Layout) -> Result<(), Failure> {
+    let path = layout.context_file();
+    if context_file::load(&path)?.value.purpose.is_none() {
+        let old = config_file::read_text(&path)?;
+        // Release 0.1.0 cannot read the key, so a rollback needs the old file.
+        if layout.path(REPLACED).exists() {
+            prepare::write(&layout.path(REPLACED).join("context.toml"), &old)?;
+        }
+        prepare::write(&path, &format!("purpose = \"trial\"\n{old}"))?;
+    }
+    for gateway in layout.gateways() {
+        let path = layout.config_file(gateway);
+        let mut file = config::load::<GatewayFile>(&path)?.value;
+        let old = local_files::text(&file);
+        file.role.get_or_insert(RoleName::All);
+        if let Some(secrets) = &mut file.secrets {
+            secrets.accept_unsigned_vouchers = secrets.voucher_keys.is_none();
+        }
+        let new = local_files::text(&file);
+        if new != old {
+            prepare::write(&path, &new)?;
+        }
+    }
+    Ok(())
+}
+
+async fn convert(layout: &Layout, checklist: &Checklist) -> Result<(), Failure> {
     let complete = layout.path(COMPLETE);
     if !complete.exists() {
         if !layout

@@ -237,10 +237,11 @@ mod tests {
             node.to_config(true).unwrap().cluster.validate().unwrap();
         }
         let path = layout.config_file(ProcessId::Gateway(1));
-        config::load::<GatewayFile>(&path)
-            .unwrap()
-            .to_config(None)
-            .unwrap();
+        let mut gateway = config::load::<GatewayFile>(&path).unwrap();
+        assert!(gateway.to_config(None).unwrap().public.is_some());
+        // A gateway with the secrets serves the public only if its role says so.
+        gateway.value.role = None;
+        assert!(gateway.to_config(None).unwrap().public.is_none());
         let context = context_file::load(&layout.context_file()).unwrap();
         context.terminal().unwrap();
         context.operator().unwrap();

@@ -4,6 +4,7 @@
 //! any gateway uses it, and an old one for as long as something depends on it. Which pepper is used is decided by the cluster
 //! view instead, because all gateways must change together.
 
+use hmac::Mac as _;
 use quorate_link::{SealingKey, SealingSecret};
 use quorate_proto::{
     admin::KeyFile,
@@ -39,17 +40,22 @@ struct Pepper {
     hasher: CitizenHasher,
     /// From which each site's key for paper lists is derived.
     paper_lists: Zeroizing<[u8; 32]>,
+    /// Keys the digests of imported files.
+    imports: mac::KeyedMac,
+}
+
+impl Pepper {
+    fn keyed_digest(&self, plain: &[u8; 32]) -> [u8; 32] {
+        let mac = self.imports.clone().chain_update(plain);
+        mac.finalize().into_bytes().into()
+    }
 }
 
 impl Keys {
     pub(crate) fn new(keys: &RotatingKeys, cluster_id: &str) -> Result<Keys, InvalidKeys> {
         check("token_keys", &keys.token_keys)?;
         check("sealing_keys", &keys.sealing_keys)?;
-        if keys.voucher_keys.is_empty() {
-            tracing::warn!(
-                "there are no voucher_keys: a program that accepts vouchers gives a ration to any invented number"
-            );
-        } else {
+        if !keys.voucher_keys.is_empty() {
             check("voucher_keys", &keys.voucher_keys)?;
         }
         if !keys.card_keys.is_empty() {
@@ -60,6 +66,7 @@ impl Keys {
             name: pepper_name(pepper),
             hasher: CitizenHasher::new(pepper),
             paper_lists: mac::derive(pepper, "quorate paper lists v1"),
+            imports: mac::keyed(&mac::derive(pepper, "quorate imports v1")),
         });
         let sealing = keys.sealing_keys.iter();
         Ok(Keys {
@@ -105,6 +112,22 @@ impl Keys {
     pub fn paper_list_key(&self, name: PepperName, site: &SiteCode) -> Option<Zeroizing<[u8; 32]>> {
         let pepper = self.peppers.iter().find(|pepper| pepper.name == name)?;
         Some(mac::derive(&pepper.paper_lists, site.as_str()))
+    }
+
+    /// The form in which the digest of an imported file is stored; `None`: there is no such pepper. Anybody could test IDs against the
+    /// plain digest of a short file.
+    pub fn keyed_digest(&self, name: PepperName, plain: &[u8; 32]) -> Option<[u8; 32]> {
+        let pepper = self.peppers.iter().find(|pepper| pepper.name == name)?;
+        Some(pepper.keyed_digest(plain))
+    }
+
+    /// Whether a stored digest is this one under any pepper. Releases up to 1.2.0 stored the plain digest.
+    pub fn is_same_digest(&self, stored: &[u8; 32], plain: &[u8; 32]) -> bool {
+        stored == plain
+            || self
+                .peppers
+                .iter()
+                .any(|pepper| pepper.keyed_digest(plain) == *stored)
     }
 
     /// The key to which new slips are sealed.
@@ -219,6 +242,26 @@ mod tests {
         assert_eq!(*keys.published(), sealing(1));
         assert!(keys.find_sealing(sealing(2).id()).is_some());
         assert!(keys.find_sealing(sealing(3).id()).is_none());
+    }
+
+    #[test]
+    fn a_stored_digest_is_recognised_under_every_pepper_and_without_one() {
+        let with_peppers = |bytes: &[u8]| {
+            let keys = RotatingKeys {
+                peppers: bytes.iter().map(|byte| [*byte; 32].into()).collect(),
+                voucher_keys: Vec::new(),
+                card_keys: Vec::new(),
+                token_keys: vec![[1; 32].into()],
+                sealing_keys: vec![[1; 32].into()],
+            };
+            Keys::new(&keys, "demo").unwrap()
+        };
+        let (before, plain) = (with_peppers(&[1]), [9; 32]);
+        let stored = before.keyed_digest(before.first_pepper(), &plain).unwrap();
+        let during = with_peppers(&[2, 1]);
+        assert!(during.is_same_digest(&stored, &plain) && during.is_same_digest(&plain, &plain));
+        assert!(!during.is_same_digest(&stored, &[8; 32]));
+        assert!(!with_peppers(&[2]).is_same_digest(&stored, &plain));
     }
 
     #[test]

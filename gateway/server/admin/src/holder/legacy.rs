@@ -12,7 +12,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{change, count_row};
+use super::{change, count_row, refuse_useless_row};
 use crate::Admitted;
 
 /// The values that a request would set.
@@ -36,7 +36,9 @@ pub(crate) async fn set(
     entitlement: Entitlement,
     admitted: &Admitted,
 ) -> Result<SetRegisterRowResponse, Status> {
-    count_row(shared, person, &Statement::of_plain(entitlement), admitted).await?;
+    let statement = Statement::of_plain(entitlement);
+    refuse_useless_row(shared, person, &statement, admitted.deadline).await?;
+    count_row(shared, person, &statement, admitted).await?;
     let command = |citizen| {
         GatewayCommand::SetRegisterRow(SetRegisterRow {
             citizen,

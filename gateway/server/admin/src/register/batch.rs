@@ -123,7 +123,8 @@ fn row(
     if id.as_ref().is_some_and(|id| !is_listed(id)) {
         return wrong_id("the program does not accept IDs of this scheme");
     }
-    let person = match shared.auth.person(id, program.id().as_str(), peppers) {
+    let person = shared.auth.person(id, program.id().as_str(), peppers);
+    let person = match person.and_then(|person| person.refuse_mistyped().map(|()| person)) {
         Ok(person) => person,
         Err(status) if reason_of(&status) == Some(ErrorReason::InvalidCitizenId) => {
             return wrong_id(status.message());

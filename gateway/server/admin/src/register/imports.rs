@@ -1,4 +1,6 @@
 //! Begins and lists numbered imports, and sets their guards. The shard of the audit log decides every step.
+//!
+//! Invariant: the digests of a file are keyed before they are stored or audited, because a short file could be guessed from them.
 
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use quorate_gateway_access::errors;
@@ -25,11 +27,14 @@ use quorate_proto::{
     },
     time::{parse_date, timestamp},
 };
-use tonic::Status;
+use tonic::{Request, Status};
 
 use super::super::{Admitted, Unrecorded};
 
 const KEEPER: Target = Target::Position(POSITION);
+
+/// In this metadata of `ListImports`, a registrar names the plain hash of a file. The imports of that file are then listed with it.
+const FILE_METADATA: &str = "quorate-file-sha256";
 
 pub(crate) async fn begin(
     shared: &Shared,
@@ -39,6 +44,7 @@ pub(crate) async fn begin(
     let map = shared.shard_map(call.admitted.deadline).await?;
     let program = super::numbered_program(&map, &request.program)?;
     let file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
+    let file = keyed(shared, file, program.id(), request.approves, &call.admitted).await?;
     let complete = if file.is_complete { " complete" } else { "" };
     let approving =
         (request.approves > 0).then(|| format!(", approving import {}", request.approves));
@@ -58,9 +64,18 @@ pub(crate) async fn begin(
 
 pub(crate) async fn list(
     shared: &Shared,
-    request: &ListImportsRequest,
+    request: &Request<ListImportsRequest>,
     admitted: &Admitted,
 ) -> Result<ListImportsResponse, Status> {
+    // An auditor could otherwise test guessed files.
+    let sought = request
+        .metadata()
+        .get(FILE_METADATA)
+        .filter(|_| admitted.is_registrar);
+    let sought = sought
+        .map(|hex| sha256(FILE_METADATA, hex.as_bytes()))
+        .transpose()?;
+    let request = request.get_ref();
     let map = shared.shard_map(admitted.deadline).await?;
     let named = Some(&request.program).filter(|it| !it.is_empty());
     let program = named.map(|id| super::program(&map, id)).transpose()?;
@@ -71,8 +86,18 @@ pub(crate) async fn list(
         rows_max: or_all(request.limit, PAGE_ROWS_MAX),
     };
     let Imports {
-        guards, imports, ..
+        guards,
+        mut imports,
+        ..
     } = read(shared, query, admitted).await?;
+    if let Some(plain) = sought {
+        let keys = shared.auth.keys();
+        for Import { file, .. } in &mut imports {
+            if keys.is_same_digest(&file.sha256, &plain) {
+                file.sha256 = plain;
+            }
+        }
+    }
     let imports = imports
         .iter()
         .filter_map(|it| Some(to_message(it, program?)));
@@ -236,6 +261,46 @@ async fn read(shared: &Shared, query: ListImports, admitted: &Admitted) -> Resul
     Ok(read.await?.answer)
 }
 
+/// The file with keyed digests. The shard compares its content with that of the last import, which may be from before a new pepper.
+async fn keyed(
+    shared: &Shared,
+    plain: File,
+    program: ProgramId,
+    approves: u32,
+    admitted: &Admitted,
+) -> Result<File, Status> {
+    let query = ListImports {
+        program: Some(program),
+        through: u32::MAX,
+        rows_max: 1,
+    };
+    let last = read(shared, query, admitted).await?.imports.pop();
+    let pepper = shared.peppers(admitted.deadline).await?.current;
+    let keys = shared.auth.keys();
+    let key = |digest: &[u8; 32]| {
+        let keyed = keys.keyed_digest(pepper, digest);
+        keyed.ok_or_else(|| errors::pepper_missing(pepper, shared.env()))
+    };
+    let continued = last.filter(|last| {
+        // A finished import is not continued, and its digest may be plain, so it must not be stored again.
+        (approves > 0 || !matches!(last.state, State::Done | State::Undone))
+            && (last.file.dated_ms, last.file.is_complete) == (plain.dated_ms, plain.is_complete)
+            && keys.is_same_digest(&last.file.content, &plain.content)
+    });
+    Ok(File {
+        sha256: key(&plain.sha256)?,
+        content: continued.map_or_else(|| key(&plain.content), |last| Ok(last.file.content))?,
+        ..plain
+    })
+}
+
+fn sha256(field: &str, hex: &[u8]) -> Result<[u8; 32], Status> {
+    let bytes = HEXLOWER_PERMISSIVE.decode(hex).ok();
+    let digest = bytes.and_then(|bytes| bytes.try_into().ok());
+    digest.ok_or_else(|| errors::invalid(field, "must be 64 hexadecimal digits"))
+}
+
+/// With plain digests.
 fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<File, Status> {
     let digests = &request.batch_digests;
     if !(1..=IMPORT_BATCHES_MAX).contains(&digests.len()) || digests.iter().any(|it| it.len() != 32)
@@ -243,16 +308,11 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
         let why = format!("an import has 1 to {IMPORT_BATCHES_MAX} digests of 32 bytes");
         return Err(errors::invalid("batch_digests", why));
     }
-    let sha256 = HEXLOWER_PERMISSIVE
-        .decode(request.file_sha256.as_bytes())
-        .ok();
-    let sha256 = sha256.and_then(|bytes| bytes.try_into().ok());
-    let wrong_hash = || errors::invalid("file_sha256", "must be 64 hexadecimal digits");
     // A time in a file's name can look like an ID, which is no reason to refuse it.
     let name = parse::without_ids(&request.file_name);
     Ok(File {
         name: parse::line("file_name", &name, IMPORT_NAME_BYTES_MAX)?,
-        sha256: sha256.ok_or_else(wrong_hash)?,
+        sha256: sha256("file_sha256", request.file_sha256.as_bytes())?,
         dated_ms: super::start_ms(parse_date(&request.dated), program, now_ms)?,
         is_complete: request.is_complete,
         batches: digests.len() as u32,

@@ -1,8 +1,7 @@
 //! Keeps the IDs of the installed programs out of reasons and notes, before anything is recorded.
 //!
 //! A text with the ID of the call's own holder is refused. Any other word that has the shape of an ID may also be an invoice or a
-//! ticket, so it stops no call: it is replaced by `[ID]`, and only if its shape is distinctive. The built-in schemes are refused by
-//! [`super::line`].
+//! ticket, so it stops no call: it is replaced by `[ID]`. The built-in schemes are refused by [`super::line`].
 
 use quorate_gateway_access::auth::Auth;
 use quorate_link::ClearId;
@@ -10,18 +9,13 @@ use quorate_proto::{
     admin,
     id_scheme::{DefinedScheme, Shape},
     shard_map::ShardMap,
+    text::narrow,
     v1,
 };
 use tonic::Status;
 
-/// An ID of this length is longer than national telephone numbers and dates.
-const LONG_ID_CHARACTERS: usize = 12;
-
-/// With a check digit, one of this length seldom appears by chance.
-const CHECKED_ID_CHARACTERS: usize = 9;
-
-/// In a text about a holder, letters and digits of this length are more likely a plate than anything else.
-const MIXED_ID_CHARACTERS: usize = 6;
+/// A word in lower case and a number, as in "May 2026", are an ID only if together they have this many characters.
+const SPACED_ID_CHARACTERS_MIN: usize = 9;
 
 /// An ID is written in at most this many groups.
 const WORDS_MAX: usize = 5;
@@ -88,7 +82,7 @@ about_holder! {
 
 /// Hides the IDs in the text of a request that concerns no holder.
 pub(crate) fn screen(request: &mut impl FreeText, map: Option<&ShardMap>) {
-    hide(request.text(), &schemes(map), false);
+    hide(request.text(), &schemes(map));
 }
 
 /// Refuses the ID of the holder, and hides those of others.
@@ -104,7 +98,7 @@ pub fn screen_about(
         auth.refuse_mention(id, program, "reason", &reason)?;
         auth.refuse_mention(id, program, "case_number", case.unwrap_or_default())?;
     }
-    hide(request.text(), &schemes(Some(map)), true);
+    hide(request.text(), &schemes(Some(map)));
     Ok(())
 }
 
@@ -113,9 +107,10 @@ fn schemes(map: Option<&ShardMap>) -> Vec<&DefinedScheme> {
     programs.flat_map(|it| it.defined_schemes()).collect()
 }
 
-fn hide(text: &mut String, schemes: &[&DefinedScheme], is_about_holder: bool) {
-    // A hyphen does not end a word, so that the last group of a request id is not taken for an ID.
-    let is_in_word = |it: char| it.is_alphanumeric() || it == '-';
+fn hide(text: &mut String, schemes: &[&DefinedScheme]) {
+    // A hyphen does not end a word, so that the last group of a request id is not taken for an ID. A letter that no ID has does end
+    // one, because Korean and Chinese put no space after a number.
+    let is_in_word = |it: char| it.is_numeric() || narrow(it).is_ascii_alphabetic() || it == '-';
     let mut start = 0;
     while let Some(gap) = text[start..]
         .find(is_in_word)
@@ -131,37 +126,47 @@ fn hide(text: &mut String, schemes: &[&DefinedScheme], is_about_holder: bool) {
             .take(WORDS_MAX)
             .filter(|end| rest[..*end].ends_with(is_in_word))
             .collect();
-        let is_id = |end: &&usize| {
-            schemes
-                .iter()
-                .any(|it| is_distinctive_id(&rest[..**end], it, is_about_holder))
-        };
+        let is_id = |written: &str| schemes.iter().any(|it| has_shape(written, it));
         // The console writes "case NUMBER: " before the reason of a call that has no field for it.
-        let is_case_number = text[..start] == *"case ";
-        match ends.iter().rfind(is_id).filter(|_| !is_case_number) {
-            Some(end) => text.replace_range(start..start + end, "[ID]"),
+        let is_case_number =
+            |end: usize| text[..start] == *"case " && rest[end..].starts_with(": ");
+        let stays = |end: usize| is_date(&rest[..end]) || is_case_number(end);
+        let longest = ends
+            .iter()
+            .copied()
+            .rfind(|end| stays(*end) || is_id(&rest[..*end]));
+        match longest {
+            Some(end) if !stays(end) => text.replace_range(start..start + end, "[ID]"),
+            Some(end) => start += end,
             None => start += ends[0],
         }
     }
 }
 
-fn is_distinctive_id(written: &str, scheme: &DefinedScheme, is_about_holder: bool) -> bool {
+/// Check digits are not looked at: a mistyped ID still shows whose it is.
+fn has_shape(written: &str, scheme: &DefinedScheme) -> bool {
     let id = DefinedScheme::normalize(written);
-    let digits = id.bytes().filter(u8::is_ascii_digit).count();
+    let is_spaced = written.contains(' ');
+    let may_be_prose = !id.bytes().any(|it| it.is_ascii_digit())
+        || (is_spaced
+            && written.contains(char::is_lowercase)
+            && id.len() < SPACED_ID_CHARACTERS_MIN);
     // Where any character fits, several words together would have the shape.
-    let is_strict =
-        |shape: &Shape| shape.runs().all(|(kind, _)| kind != 'X') && shape.matches(id.as_bytes());
-    let is_one_piece = !written.contains(' ') || scheme.shapes.iter().any(is_strict);
-    // "May 2026" and "May-2026" have the shape of a plate.
-    let may_be_words = written.contains(char::is_lowercase) && written.contains([' ', '-']);
-    let least = if is_about_holder && digits < id.len() && !may_be_words {
-        MIXED_ID_CHARACTERS
-    } else if scheme.checks.is_empty() {
-        LONG_ID_CHARACTERS
-    } else {
-        CHECKED_ID_CHARACTERS
+    let fits = |shape: &Shape| {
+        shape.matches(id.as_bytes()) && (!is_spaced || shape.runs().all(|(kind, _)| kind != 'X'))
     };
-    id.len() >= least && 2 * digits >= id.len() && is_one_piece && scheme.read(&id).is_ok()
+    !may_be_prose && scheme.shapes.iter().any(fits)
+}
+
+/// Such as "2026-03-20", "20.3.2026" or "03/20/2026". Without its separators, a date has the shape of many IDs.
+fn is_date(written: &str) -> bool {
+    let parts: Vec<_> = written.split(['-', '.', '/']).collect();
+    let is_year = |part: &str| part.len() == 4 && matches!(part.parse::<u16>(), Ok(2000..2100));
+    let is_day = |part: &str| part.len() <= 2 && matches!(part.parse::<u8>(), Ok(1..=31));
+    let [first, second, third] = parts[..] else {
+        return false;
+    };
+    is_day(second) && ((is_year(first) && is_day(third)) || (is_day(first) && is_year(third)))
 }
 
 #[cfg(test)]
@@ -170,19 +175,19 @@ mod tests {
 
     use super::*;
 
-    fn hidden(shape: &str, text: &str, is_about_holder: bool) -> String {
+    fn hidden(shape: &str, text: &str) -> String {
         let scheme = DefinedScheme {
             name: "TEST".to_owned(),
             shapes: vec![shape.parse().unwrap()],
             checks: Vec::new(),
         };
         let mut text = text.to_owned();
-        hide(&mut text, &[&scheme], is_about_holder);
+        hide(&mut text, &[&scheme]);
         text
     }
 
     #[test]
-    fn distinctive_ids_are_hidden_however_they_are_grouped() {
+    fn ids_are_hidden_however_they_are_grouped() {
         for (shape, text, expected) in [
             (
                 "A{2,3}9{4}",
@@ -201,22 +206,31 @@ mod tests {
             ),
             ("A{2,3}9{4}", "other zzz0001", "other [ID]"),
             ("A{2}X{4,20}", "licence ZZ0000001", "licence [ID]"),
+            ("A{2,3}9{4}", "zzz-0001 was here", "[ID] was here"),
+            ("9{5,7}", "card of 120000", "card of [ID]"),
+            (
+                "9{8}",
+                "case 00000001 and 2026-03-20",
+                "case [ID] and 2026-03-20",
+            ),
+            ("9{8}", "이웃00000001의 카드", "이웃[ID]의 카드"),
+            ("9{12}", "2001-03-20 0001", "[ID]"),
+            ("A{5}9{4}A", "see ZZZZZ0001Z", "see [ID]"),
         ] {
-            assert_eq!(hidden(shape, text, true), expected);
+            assert_eq!(hidden(shape, text), expected);
         }
     }
 
     #[test]
     fn ordinary_words_and_numbers_stay() {
-        for (shape, text, is_about_holder) in [
-            ("A{2,3}9{4}", "since May 2026", true),
-            ("A{2,3}9{4}", "invoice INV-1234", false),
-            ("9{5,7}", "paid 120000", true),
-            ("9{10,12}", "call 0000000001", false),
-            ("9{12}", "sale 00000000-0000-4000-8000-000000000001", true),
-            ("X{4,12}", "UNDERPAYMENT of 2026-03-20 at 10", true),
+        for (shape, text) in [
+            ("A{2,3}9{4}", "since May 2026"),
+            ("9{7,8}", "closed from 20.3.2026 to 03/21/2026, 09:00-18:00"),
+            ("9{10,12}", "paid 120000"),
+            ("9{12}", "sale 00000000-0000-4000-8000-000000000001"),
+            ("X{4,12}", "UNDERPAYMENT of 2026-03-20 at 10"),
         ] {
-            assert_eq!(hidden(shape, text, is_about_holder), text);
+            assert_eq!(hidden(shape, text), text);
         }
     }
 }

@@ -76,6 +76,7 @@ pub async fn balance(
     person: &Person,
     deadline: Duration,
 ) -> Result<HolderBalance, Status> {
+    person.refuse_mistyped()?;
     let answer = read(shared, person, deadline).await?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, person.record.program.as_str())?;

@@ -41,6 +41,7 @@ impl Ration for Services {
         let person = shared
             .look_up(&call, LookupKind::Read, id, &request.program)
             .await?;
+        person.refuse_mistyped()?;
         let proxy = shared
             .auth
             .proxy(request.proxy.as_ref(), buyer, person.record.program)?;
@@ -75,6 +76,7 @@ impl Ration for Services {
         let person = shared
             .look_up(&call, LookupKind::Sale, id, &request.program)
             .await?;
+        person.refuse_mistyped()?;
         let _undecided = shared.lookups.undecided_sale(&call.session);
         let proxy = shared
             .auth

@@ -39,6 +39,7 @@ impl Registration for Services {
         let message = request.get_ref();
         let call = Admitted::new(&self.shared, &request, id, &message.program).await?;
         let values = Box::new(call.values(message)?);
+        call.refuse_closed_site(&values).await?;
         if call.program()?.cards().is_some() {
             cards::ensure_issuable(call.shared, call.program()?)?;
         }
@@ -118,6 +119,7 @@ impl<'s> Admitted<'s> {
         let portal = permission(&map, &system.name, parse::program(&map, program)?)?;
         let person = shared.person(id.as_ref().map(cards::copy), program, deadline);
         let person = person.await?;
+        person.refuse_mistyped()?;
         let Some(id) = id.filter(|_| person.card_serial.is_none()) else {
             let why =
                 "a portal must name the holder by their ID, because a thief could show the card";
@@ -169,7 +171,7 @@ impl<'s> Admitted<'s> {
         });
         let mut values = read?.values;
         // Such a row would give nothing, and no portal could correct it.
-        let today = dates::date_at(self.shared.env().unix_ms(), self.program()?.zone());
+        let today = dates::date_at(self.shared.snapshot.now_ms(), self.program()?.zone());
         if values.until.is_some() && values.until < today {
             return Err(errors::invalid("last_day", "last_day: this day has passed"));
         }
@@ -180,6 +182,21 @@ impl<'s> Admitted<'s> {
             values.site = Some(site.ok_or_else(|| errors::invalid("site_code", why))?);
         }
         Ok(values)
+    }
+
+    /// The holder could buy nowhere, and no portal could move them. A call that repeats the stored row passes, so it stays idempotent.
+    async fn refuse_closed_site(&self, values: &Entitlement) -> Result<(), Status> {
+        if !values.site.is_some_and(|site| self.shared.is_closed(&site)) {
+            return Ok(());
+        }
+        let row = self.find().await?.row;
+        if row.is_some_and(|row| row.entitlement == *values) {
+            return Ok(());
+        }
+        Err(errors::invalid(
+            "site_code",
+            "site_code: this site is closed",
+        ))
     }
 
     async fn find(&self) -> Result<HolderAnswer, Status> {

@@ -18,7 +18,7 @@ use tokio::sync::{Mutex, Semaphore, watch};
 use crate::admission::Admission;
 use crate::calls::Calls;
 use crate::clock::NodeClock;
-use crate::config::ClusterConfig;
+use crate::config::{ClusterConfig, Purpose};
 use crate::contacts::Contacts;
 use crate::failure::{Failure, StartError};
 use crate::health::{Health, HealthReport};
@@ -83,6 +83,7 @@ pub struct RunningNode {
     pub(crate) links: Arc<PeerLinks>,
     pub(crate) failure: Failure,
     pub(crate) headers: Headers,
+    pub(crate) purpose: Purpose,
     /// Limits the snapshots that are received at the same time.
     pub(crate) incoming_snapshots: Semaphore,
     /// Limits the shards that are copied for backups at the same time.
@@ -190,6 +191,7 @@ impl RunningNode {
             links,
             failure,
             headers,
+            purpose: parts.cluster.purpose,
             incoming_snapshots: Semaphore::new(limits::INCOMING_SNAPSHOTS_MAX),
             backups: Arc::new(Semaphore::new(limits::COPIES_MAX)),
             site_feed_turn: Arc::new(Semaphore::new(1)),

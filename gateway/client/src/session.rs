@@ -90,6 +90,8 @@ pub(crate) struct SessionKeeper {
     programs: RwLock<Vec<v1::ProgramSummary>>,
     /// From the last login.
     card_keys: RwLock<Vec<[u8; 32]>>,
+    /// From the last login.
+    is_trial: RwLock<bool>,
     history: RwLock<KnownHistory>,
     /// Monotonic time at which the history must be asked for again.
     history_due_at: RwLock<Duration>,
@@ -118,6 +120,7 @@ impl SessionKeeper {
             paper_lists: RwLock::new(None),
             programs: RwLock::default(),
             card_keys: RwLock::default(),
+            is_trial: RwLock::default(),
             history: RwLock::default(),
             history_due_at: RwLock::default(),
             login: Arc::default(),
@@ -146,6 +149,10 @@ impl SessionKeeper {
     /// The keys that check cards, from the last login.
     pub(crate) fn card_keys(&self) -> Vec<[u8; 32]> {
         self.card_keys.read().clone()
+    }
+
+    pub(crate) fn is_trial(&self) -> bool {
+        *self.is_trial.read()
     }
 
     pub(crate) fn history(&self) -> KnownHistory {
@@ -391,6 +398,7 @@ impl SessionKeeper {
         let keys = answer.card_keys.iter();
         let keys = keys.filter_map(|key| <[u8; 32]>::try_from(&key[..]).ok());
         *self.card_keys.write() = keys.collect();
+        *self.is_trial.write() = answer.trial;
         *self.programs.write() = answer.programs.clone();
         accept(answer, connection.env()).map_err(SessionError::Malformed)
     }

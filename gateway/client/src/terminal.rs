@@ -141,6 +141,12 @@ impl Terminal {
         self.sessions.card_keys()
     }
 
+    /// Whether the last login said that the cluster is a trial, whose sales are not real.
+    #[must_use]
+    pub fn is_in_trial(&self) -> bool {
+        self.sessions.is_trial()
+    }
+
     /// Opens a session, if none is open.
     ///
     /// # Errors

@@ -14,6 +14,7 @@ use quorate_proto::internal::{ClusterEvent, Leadership, WatchRequest};
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
 
+use crate::config::Purpose;
 use crate::running::RunningNode;
 use crate::shard::Leaders;
 
@@ -54,6 +55,7 @@ impl RunningNode {
     fn events(&self, encode: fn(&ClusterView) -> Vec<u8>) -> BoxStream<'static, ClusterEvent> {
         let watcher = Watcher {
             encode,
+            purpose: self.purpose,
             view: self.system.views.subscribe(),
             version_sent: 0,
             leaders: self.replicas.leaders(),
@@ -93,6 +95,7 @@ fn without_extended_programs(mut view: ClusterView) -> ClusterView {
 /// One subscriber, and what was last sent to it.
 struct Watcher {
     encode: fn(&ClusterView) -> Vec<u8>,
+    purpose: Purpose,
     view: watch::Receiver<Option<Arc<ShardMap>>>,
     version_sent: u64,
     leaders: watch::Receiver<Leaders>,
@@ -148,6 +151,7 @@ impl Watcher {
             view: view.map(|view| (self.encode)(view.view()).into()),
             founding: founding.map_or(0, FoundingId::get),
             leaderships,
+            trial: self.purpose == Purpose::Trial,
         }
     }
 }

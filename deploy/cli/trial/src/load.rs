@@ -125,13 +125,10 @@ async fn invented_sales(args: &LoadArgs, context: &CliContext) -> Result<Option<
     if args.invent_sales {
         return Ok(None);
     }
-    Ok(purpose::why_no_trial(context).await?.map(|why| {
-        let effect = format!(
-            "{why}, and a load books invented sales for good: real holders would lose rations, and shops would be paid for them"
-        );
-        Hazard::new(effect, "--invent-sales", false)
-            .remedy("use the operator's context of a trial, such as that of `quorate demo`")
-    }))
+    let effect = "the cluster does not report that it is a trial, and a load books invented sales for good: real holders would lose rations, and shops would be paid for them";
+    let hazard = Hazard::new(effect, "--invent-sales", false)
+        .remedy("use the context of a trial, such as that of `quorate demo`");
+    Ok((!purpose::is_trial(context).await?).then_some(hazard))
 }
 
 /// Both arguments are at most [`PERSONS_MAX`].

@@ -105,8 +105,8 @@ pub async fn run(
     if args.running {
         let context = CliContext::new(options, output, env)?;
         // Only a trial can have a clock of its own, so no option could make a replay work elsewhere.
-        if let Some(why) = purpose::why_no_trial(&context).await? {
-            let what = format!("nothing was changed: {why}, and a replay invents sites and sales");
+        if !purpose::is_trial(&context).await? {
+            let what = "nothing was changed: the cluster does not report that it is a trial, and a replay invents sites and sales";
             return Err(Failure::usage(what).next("leave --running out"));
         }
         return replay(&transitions, &profiles, &context).await;

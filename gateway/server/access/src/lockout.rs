@@ -379,7 +379,7 @@ mod tests {
         let directory = Arc::new(Directory::new("test"));
         directory.apply(ClusterUpdate {
             view: Some(view(1, "test", 1)),
-            leaders: Vec::new(),
+            ..ClusterUpdate::default()
         });
         let snapshot = Arc::new(Snapshot::new(
             env.clone(),

@@ -103,7 +103,7 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
             1,
             vec![program],
         )),
-        leaders: Vec::new(),
+        ..ClusterUpdate::default()
     });
     let config = PublicConfig {
         levels_only,

@@ -68,6 +68,8 @@ pub struct ClusterUpdate {
     pub view: Option<ShardMap>,
     /// The leaders that have changed since the node's last event; in its first, all that it knows.
     pub leaders: Vec<(ShardId, Leader)>,
+    /// Whether the node says that the cluster is a trial.
+    pub is_trial: bool,
 }
 
 /// Why a view from a node cannot be used.
@@ -106,12 +108,18 @@ impl ClusterUpdate {
             Ok(view) => (view, None),
             Err(error) => (None, Some(error)),
         };
-        (ClusterUpdate { view, leaders }, error)
+        let update = ClusterUpdate {
+            view,
+            leaders,
+            is_trial: event.trial,
+        };
+        (update, error)
     }
 
     /// Adds a later update of the same node.
     pub fn append(&mut self, later: ClusterUpdate) {
         self.view = later.view.or(self.view.take());
+        self.is_trial = later.is_trial;
         let is_replaced = |shard| later.leaders.iter().any(|(it, _)| *it == shard);
         self.leaders.retain(|(shard, _)| !is_replaced(*shard));
         self.leaders.extend(later.leaders);
@@ -140,6 +148,8 @@ struct State {
     view: Option<Arc<ShardMap>>,
     /// That of `view`.
     policy_version: u64,
+    /// As the node said that sent `view`.
+    is_trial: bool,
     leaders: BTreeMap<ShardId, Leader>,
 }
 
@@ -210,6 +220,11 @@ impl Directory {
     /// The newest view.
     pub fn view(&self) -> Option<Arc<ShardMap>> {
         self.state.borrow().view.clone()
+    }
+
+    /// Whether the cluster was founded as a trial. False until there is a view.
+    pub fn is_trial(&self) -> bool {
+        self.state.borrow().is_trial
     }
 
     /// Whether the newest view says that the cluster is being filled from a backup, or waits for that.
@@ -323,6 +338,7 @@ impl State {
             if self.view.is_none() || view.version() > known {
                 self.policy_version = view.view().policy_version();
                 self.view = Some(Arc::new(view));
+                self.is_trial = update.is_trial;
                 changed = true;
             }
         }
@@ -410,7 +426,11 @@ mod tests {
     }
 
     fn update(view: Option<ShardMap>, leaders: Vec<(ShardId, Leader)>) -> ClusterUpdate {
-        ClusterUpdate { view, leaders }
+        ClusterUpdate {
+            view,
+            leaders,
+            is_trial: false,
+        }
     }
 
     #[test]
@@ -425,6 +445,22 @@ mod tests {
         assert_eq!(directory.leader(ShardId(1)).unwrap().node, NodeId(2));
         assert!(directory.apply(update(Some(view(4, "demo", 4)), vec![])));
         assert_eq!(directory.view().unwrap().shards().len(), 4);
+    }
+
+    #[test]
+    fn only_the_sender_of_the_view_makes_the_cluster_a_trial() {
+        let directory = Directory::new("demo");
+        let of_trial = |view| ClusterUpdate {
+            is_trial: true,
+            ..update(view, vec![])
+        };
+        directory.apply(of_trial(None));
+        directory.apply(of_trial(Some(view(1, "other", 2))));
+        assert!(!directory.is_trial());
+        directory.apply(of_trial(Some(view(1, "demo", 2))));
+        assert!(directory.is_trial());
+        directory.start_over(update(Some(view(1, "demo", 2)), vec![]));
+        assert!(!directory.is_trial());
     }
 
     #[test]

@@ -154,6 +154,7 @@ impl Sessions for Services {
             programs: shared.programs(),
             history_id: shared.history_id(),
             card_keys: card_keys.collect(),
+            trial: shared.shards.directory.is_trial(),
         }))
     }
 

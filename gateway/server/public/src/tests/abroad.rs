@@ -156,7 +156,7 @@ fn apply(app: &App, version: u64, program: Program) {
         quorate_gateway_view::fixtures::view_with_programs(version, "demo", 1, vec![program]);
     app.directory.apply(ClusterUpdate {
         view: Some(view),
-        leaders: Vec::new(),
+        ..ClusterUpdate::default()
     });
     app.follow_programs();
 }

@@ -714,6 +714,7 @@ impl cluster_server::Cluster for State {
                 founding: founding.map_or(0, FoundingId::get),
                 view: now.view.map(|view| encode(&view).into()),
                 leaderships: now.leaders.into_iter().map(leadership).collect(),
+                trial: false,
             };
             Some((Ok(event), published))
         });

@@ -256,6 +256,7 @@ fn cluster_event() -> internal::ClusterEvent {
         view: Some(golden::body(&golden::value("view")).to_vec().into()),
         leaderships: vec![leader(1), leader(2)],
         founding: 7,
+        trial: true,
     }
 }
 

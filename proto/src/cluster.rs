@@ -114,7 +114,7 @@ pub struct ClusterView {
     /// See [`Self::expects_archive`]. Never `Some(false)`.
     #[n(25)]
     pub archive_expected: Option<bool>,
-    /// The limits of the help desk; `None`: there are none.
+    /// The limits of the help desk; `None`: gateways apply [`DeskGuards::STANDARD`].
     #[n(26)]
     pub desk_guards: Option<DeskGuards>,
     /// `None` until a gateway has had a change of keys, certificates or revocations in [`ClusterVersion::SEVENTH`].

@@ -9,7 +9,7 @@ use crate::{
     time::LocalDay,
 };
 
-/// The limits for each operator. By default there are none.
+/// The daily budgets of each operator. `Default` has none, and replicas store it as no value, so [`Self::STANDARD`] then applies.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct DeskGuards {
     /// Grants in a day; `None`: any number.
@@ -27,7 +27,7 @@ pub struct DeskGuards {
     /// The same for holders who are looked up.
     #[n(4)]
     pub lookups: Option<u32>,
-    /// Whether only registrars may add rows and release holds.
+    /// Gateways always set it, so that guards without any budget differ from `Default`. It switches nothing: see [`DeskAction::is_reserved`].
     #[n(5)]
     pub registrars_only: bool,
     /// Sales that are corrected in a day; `None`: any number.
@@ -141,6 +141,17 @@ impl DeskDay {
 }
 
 impl DeskGuards {
+    /// The guards of a cluster that has stored none. Only gateways apply them: a replica finds the budget in each [`CountDeskWork`].
+    pub const STANDARD: Self = Self {
+        grants: Some(5),
+        rows: Some(20),
+        cards: Some(20),
+        releases: Some(10),
+        lookups: Some(300),
+        registrars_only: true,
+        corrections: Some(20),
+    };
+
     /// The daily budget for a kind of work. Print runs have none: only registrars make them, for whole populations.
     #[must_use]
     pub const fn budget(&self, action: DeskAction) -> Option<u32> {
@@ -154,15 +165,15 @@ impl DeskGuards {
             DeskAction::Correction => self.corrections,
         }
     }
-
-    /// Whether only registrars may do this.
-    #[must_use]
-    pub const fn reserves(&self, action: DeskAction) -> bool {
-        self.registrars_only && matches!(action, DeskAction::NewRow | DeskAction::Release)
-    }
 }
 
 impl DeskAction {
+    /// Whether only registrars may do this.
+    #[must_use]
+    pub const fn is_reserved(self) -> bool {
+        matches!(self, Self::NewRow | Self::Release)
+    }
+
     /// Names its budget, which new and changed rows share.
     #[must_use]
     pub const fn budget_name(self) -> &'static str {

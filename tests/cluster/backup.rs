@@ -52,6 +52,7 @@ pub(crate) async fn purchases(
     cluster: &Cluster,
     people: impl IntoIterator<Item = u64>,
 ) -> anyhow::Result<Purchases> {
+    cluster.lift_desk_budgets().await?;
     let operator = cluster.operator()?;
     let mut purchases = Purchases::new();
     for person in people {

@@ -21,16 +21,32 @@ fn guards_stop_each_operator_and_the_report_counts_their_work() {
         let registrar = Worker::new(cluster, "registrar", OperatorRole::Registrar)?;
 
         let unset = station.run(0, GUARDS)?;
-        ensure!(unset == json!({"registrars_only": false}), "{unset}");
-        first.run(0, &set_row("NEW0001"))?;
+        let standard = json!({"grants": 5, "corrections": 20, "rows": 20, "cards": 20, "releases": 10, "lookups": 300,
+            "registrars_only": true});
+        ensure!(unset == standard, "{unset}");
+        first.is_stopped(&set_row("NEW0001"), "only a registrar")?;
+        first.run(0, "register set CAR0002 --class car --reason seen")?;
         registrar.run(0, "register hold CAR0003 --reason fraud")?;
-        first.run(0, "register release CAR0003 --reason cleared")?;
+        first.is_stopped(
+            "register release CAR0003 --reason cleared",
+            "only a registrar",
+        )?;
+
+        // Lifting every budget does not bring back the standard ones.
+        let budgets = [
+            "grants",
+            "corrections",
+            "rows",
+            "cards",
+            "releases",
+            "lookups",
+        ];
+        let lifted = budgets.map(|name| format!("--{name} unlimited")).join(" ");
+        station.run(0, &format!("{GUARDS} {lifted}"))?;
+        ensure!(station.run(0, GUARDS)? == json!({"registrars_only": true}));
 
         station.run(0, &format!("{GUARDS} --grants 2 --rows 2 --cards 5"))?;
-        station.run(
-            0,
-            &format!("{GUARDS} --lookups 5 --cards unlimited --registrars-only on"),
-        )?;
+        station.run(0, &format!("{GUARDS} --lookups 5 --cards unlimited"))?;
         let guards = json!({"grants": 2, "rows": 2, "lookups": 5, "registrars_only": true});
         ensure!(station.run(0, GUARDS)? == guards);
         for line in [&format!("{GUARDS} --grants unlimited"), REPORT] {
@@ -91,7 +107,6 @@ fn only_a_registrar_brings_back_a_holder_who_was_ended() {
         let station = Station::open(cluster).await?;
         let worker = Worker::new(cluster, "worker", OperatorRole::Support)?;
         let registrar = Worker::new(cluster, "registrar", OperatorRole::Registrar)?;
-        station.run(0, &format!("{GUARDS} --registrars-only on"))?;
         worker.run(0, "register set CAR0001 --class other --reason ended")?;
         worker.run(
             0,
@@ -104,7 +119,14 @@ fn only_a_registrar_brings_back_a_holder_who_was_ended() {
         registrar.run(0, &set_row("CAR0001"))?;
         let report = station.run(0, REPORT)?;
         let day = rows(&report).find(|it| it["operator"] == "registrar");
-        ensure_fields(day.context("no day")?, &json!({"new_rows": 1}))
+        ensure_fields(day.context("no day")?, &json!({"new_rows": 1}))?;
+
+        // No budget stops a hold, also directly after a release.
+        registrar.run(0, "register release CAR0003 --reason cleared")?;
+        station.run(0, &format!("{GUARDS} --lookups 0"))?;
+        worker.is_stopped("register show CAR0003", "budget for lookups is 0")?;
+        let held = worker.run(0, "register hold CAR0003 --reason fraud")?;
+        ensure_fields(&held["row"], &json!({"is_held": true}))
     });
 }
 
@@ -153,8 +175,8 @@ fn use_up_corrections_and_releases(
 fn check_report(report: &Value) -> Result<()> {
     let petrol = |litres: &str| json!([{"product": "petrol", "quantity": litres}]);
     for expected in [
-        json!({"operator": "first", "date": "2026-03-04", "grants": 2, "granted": petrol("6.5"), "new_rows": 1,
-            "changed_rows": 1, "releases": 1, "lookups": 5, "refused": 5}),
+        json!({"operator": "first", "date": "2026-03-04", "grants": 2, "granted": petrol("6.5"), "new_rows": 0,
+            "changed_rows": 2, "releases": 0, "lookups": 5, "refused": 7}),
         json!({"operator": "second", "grants": 2, "granted": petrol("2"), "new_rows": 0, "corrections": 1, "refused": 1}),
         json!({"operator": "registrar", "grants": 0, "new_rows": 1, "releases": 1, "refused": 1}),
     ] {

@@ -76,6 +76,15 @@ impl Desk {
 fn a_block_stops_the_cards_that_each_restore_has_lost() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let desk = Desk::open(cluster).await?;
+        // No budget stops a block, although the command cannot look the serial up.
+        let guards = |budget| {
+            desk.0
+                .run(0, &["admin", "help-desk", "guards", "--lookups", budget])
+        };
+        guards("0")?;
+        ensure!(desk.block("ZZA0003")? == 1);
+        guards("300")?;
+
         let archive = Archive::new(cluster)?;
         archive.create(cluster)?;
         let mut printed = [vec![desk.issue(PLATES[0])?], vec![desk.issue(PLATES[1])?]];

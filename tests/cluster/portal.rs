@@ -41,11 +41,7 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
     let mut cluster = Cluster::start(options).await?;
     let portal = Portal::open(&mut cluster).await?;
     // These bind operators, and no portal.
-    admin(
-        &cluster,
-        0,
-        "help-desk guards --cards 0 --registrars-only on",
-    )?;
+    admin(&cluster, 0, "help-desk guards --cards 0")?;
 
     ensure!(portal.card(1).await?.result() == NotRegistered);
     let first = portal.register(1, "car").await?;

@@ -208,7 +208,10 @@ export function setRow(subject, present, at) {
   });
 }
 
-/** @type {(subject: Subject, isHeld: boolean, at: string) => Correction} */
+/**
+ * A hold without a time follows every earlier order.
+ * @type {(subject: Subject, isHeld: boolean, at?: string) => Correction}
+ */
 export const setHold = (subject, isHeld, at) =>
   about(subject, {
     title: isHeld ? words.task.hold : words.task.release,
@@ -219,15 +222,15 @@ export const setHold = (subject, isHeld, at) =>
   });
 
 /**
- * The request names the serial, so that sending it again does not block a replacement.
- * @type {(subject: Subject, serial: number) => Correction}
+ * The request names the serial, so that sending it again does not block a replacement. Without one, it blocks all cards issued so far.
+ * @type {(subject: Subject, serial?: number) => Correction}
  */
 export const blockCards = (subject, serial) =>
   about(subject, {
     title: words.task.block,
     plan: () => [words.task.willBlock],
     method: "BlockCards",
-    request: (values) => ({ below_serial: serial + 1, ...groundsInOne(values) }),
+    request: (values) => ({ below_serial: serial === undefined ? 0 : serial + 1, ...groundsInOne(values) }),
   });
 
 /**

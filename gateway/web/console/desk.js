@@ -5,8 +5,8 @@
 
 import { call, hasRole } from "./calls.js";
 import { CaseDialog, dismiss, isCorrecting } from "./case.js";
-import { review } from "./corrections.js";
-import { Field, newestOnly, submitted } from "./fields.js";
+import { blockCards, review, setHold } from "./corrections.js";
+import { Field, newestOnly, problemOf, submitted } from "./fields.js";
 import { html } from "./format.js";
 import { correcting, HolderSections } from "./holder.js";
 import { signal } from "./libraries.js";
@@ -24,6 +24,11 @@ import { words } from "./words.js";
  *   & { quantity: number }} Awaiting
  */
 
+/**
+ * A look-up that a guard has stopped, and why.
+ * @typedef {Record<"program" | "scheme" | "number" | "why", string>} Stopped
+ */
+
 /** A holder is closed after this long without a key or a click, milliseconds. */
 const IDLE_TIME_MAX = 10 * 60_000;
 
@@ -36,6 +41,8 @@ const typed = signal("");
 const scheme = signal("");
 /** @type {Signal<{ found: import("./holder.js").Found, number: string } | null>} */
 const shown = signal(null);
+/** @type {Signal<Stopped | null>} */
+const stopped = signal(null);
 /** @type {Signal<string>} */
 const problem = signal("");
 /** @type {Signal<boolean>} */
@@ -43,8 +50,12 @@ const isLoading = signal(false);
 /** @type {Signal<{ list: { sales: Awaiting[], total: number } | null, problem: string }>} */
 const awaiting = signal({ list: null, problem: "" });
 
-const show = newestOnly((/** @type {typeof shown.value} */ answer, failure) => {
-  [shown.value, problem.value, isLoading.value] = [answer, failure, false];
+const show = newestOnly((/** @type {typeof shown.value | Stopped} */ answer, failure) => {
+  if (answer && "why" in answer) {
+    [shown.value, stopped.value, problem.value, isLoading.value] = [null, answer, answer.why, false];
+    return;
+  }
+  [shown.value, stopped.value, problem.value, isLoading.value] = [answer, null, failure, false];
   // A card names its program.
   if (answer) chosen.value = answer.found.program;
 });
@@ -53,7 +64,15 @@ const show = newestOnly((/** @type {typeof shown.value} */ answer, failure) => {
 function lookUp(holder) {
   isLoading.value = true;
   const asked = call("holder", { ...holder, with_sales: hasRole("support"), with_balance: true });
-  show(asked.then((found) => ({ found, number: holder.number })));
+  show(
+    asked.then(
+      (found) => ({ found, number: holder.number }),
+      (error) => {
+        if (!error.isFromGuard) throw error;
+        return { ...holder, why: problemOf(error) };
+      },
+    ),
+  );
 }
 
 export const enterDesk = loadPrograms;
@@ -81,7 +100,7 @@ function Search({ program }) {
   const options = schemes.map((name) => [name, nameOf(program, "id_schemes", name)]);
   const submit = () => {
     const number = typed.value.trim();
-    [typed.value, shown.value, problem.value] = ["", null, ""];
+    [typed.value, shown.value, stopped.value, problem.value] = ["", null, null, ""];
     lookUp({ program: program.id, scheme: used, number });
   };
   /** @param {Signal<string>} target */
@@ -112,6 +131,17 @@ function Holder() {
   return html`<div class="wide title caller"><h2 role="status">${title}</h2>
       <button onClick=${reload}>${words.desk.reload}</button><button onClick=${next}>${words.close}</button></div>
     <${HolderSections} found=${found} subject=${subject} />`;
+}
+
+/** No budget stops a hold or a block, so both are offered without the holder's page. */
+function Unseen() {
+  const program = stopped.value && programOf(stopped.value.program);
+  if (!stopped.value || !program) return null;
+  const citizen = { scheme: stopped.value.scheme, number: stopped.value.number };
+  const subject = { program, names: { citizen, program: program.id }, reload: () => {} };
+  return html`<div class="wide title caller"><h2>${words.desk.endingIn(citizen.number.slice(-ENDING_SHOWN))}</h2>
+    ${program.classes.length > 0 && correcting(words.task.hold, () => setHold(subject, true))}
+    ${program.cards !== "CARD_USE_UNSPECIFIED" && correcting(words.task.block, () => blockCards(subject))}</div>`;
 }
 
 const showAwaiting = newestOnly((/** @type {typeof awaiting.value.list} */ list, failure) => {
@@ -150,5 +180,5 @@ export function Desk() {
       <p role="alert" dir="auto">${problem.value}</p>
       <p role="status">${isLoading.value && !shown.value && !isCorrecting() && words.loading}</p>
     </section>
-    <${Holder} />${hasRole("support") && html`<${LargeSales} />`}<${CaseDialog} />`;
+    <${Holder} /><${Unseen} />${hasRole("support") && html`<${LargeSales} />`}<${CaseDialog} />`;
 }

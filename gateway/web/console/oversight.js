@@ -21,7 +21,7 @@ const texts = words.oversight;
  * @typedef {Record<Count, number> & { date: string, operator: string, granted: Line[] }} Day
  */
 
-/** @typedef {Partial<Record<Budget, number>> & { registrars_only: boolean }} Guards */
+/** @typedef {Partial<Record<Budget, number>>} Guards */
 /** @typedef {{ first_date: string, last_date: string }} Period */
 /** @typedef {{ days: Day[], file: import("./fields.js").ReportFile, guards: Guards }} Report */
 
@@ -84,8 +84,7 @@ function GuardsInForce({ guards }) {
     const most = guards[name];
     return html`<dt>${texts.budgets[name]}</dt><dd>${most === undefined ? texts.unlimited : texts.perDay(number(most))}</dd>`;
   });
-  return html`<${Section} id="guards" title=${texts.guards} hint=${texts.guardsHint} isWide><dl class="facts">${budgets}
-    <dt>${texts.reserved}</dt><dd>${guards.registrars_only ? texts.registrarsOnly : texts.supportToo}</dd></dl><//>`;
+  return html`<${Section} id="guards" title=${texts.guards} hint=${texts.guardsHint} isWide><dl class="facts">${budgets}</dl><//>`;
 }
 
 export function Oversight() {

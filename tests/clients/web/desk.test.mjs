@@ -234,7 +234,7 @@ test("an auditor sees the work of the help desk and its guards, and saves the co
   const row = section("oversight").getByRole("row", { name: /Diesel/ });
   await row.waitFor();
   assert.deepEqual((await row.getByRole("cell").allTextContents()).slice(-3), ["1", "1", "Diesel 7.5\u00a0L"]);
-  assert.match(await section("guards").textContent(), /Grants1 a day.*Look-upsunlimited.*by registrars and support/);
+  assert.match(await section("guards").textContent(), /Grants1 a day.*Look-ups300 a day/);
   assert.deepEqual(await barriers(page), []);
   const [file] = await Promise.all([page.waitForEvent("download"), press("Save as CSV")]);
   const csv = run("admin", "report", "help-desk", "--from=2026-03-14", "--format=csv").text;
@@ -242,6 +242,19 @@ test("an auditor sees the work of the help desk and its guards, and saves the co
   const [workbook] = await Promise.all([page.waitForEvent("download"), press("Save as a workbook")]);
   assert.match(tableOf(readFileSync(await workbook.path())), /<t>diesel=7\.5<\/t>/);
   quorate("admin", "help-desk", "guards", "--grants=unlimited");
+});
+
+test("a worker who has no look-ups left can still place a hold and block the cards", async () => {
+  const [, id] = /^([^,\n]*[13579]),car,/m.exec(readFileSync(join(demo.directory, "cards.csv"), "utf8"));
+  quorate("admin", "help-desk", "guards", "--lookups=0");
+  await lookUp("lk-fuel-2026", id);
+  await says("desk", "your daily budget for lookups is 0");
+  await correct("Put on hold", "L-1");
+  await correct("Block the cards", "L-1");
+  quorate("admin", "help-desk", "guards", "--lookups=300");
+  const { row } = quorate("admin", "register", "show", id, ...FUEL);
+  assert.deepEqual([row.is_held, row.card_serial], [true, 1]);
+  quorate("admin", "register", "release", id, ...FUEL, "--reason=found");
 });
 
 test("grain: the limit that denied a basket is named, and commands lower and undo baskets", async () => {

@@ -72,6 +72,13 @@ impl Answer {
 
 impl Counter {
     pub(super) async fn open(cluster: &SetCluster) -> Result<Self> {
+        cluster.run(&[
+            "admin",
+            "help-desk",
+            "guards",
+            "--rows=unlimited",
+            "--cards=unlimited",
+        ])?;
         let (channel, key) = (cluster.channel().await?, SigningKey::from_bytes(&[9; 32]));
         let mut operator = AdminClient::new(channel.clone());
         let sites = vec![admin::Site {

@@ -34,7 +34,7 @@ use quorate_proto::{
 use quorate_setup::{config::cluster::ClusterFile, founding::Founder, local_files};
 use tempfile::TempDir;
 
-use crate::cli::Cli;
+use crate::{cli::Cli, recorder::lift_desk_budgets};
 pub use files::ClockOptions;
 use files::{CLUSTER_ID, Files, Keys};
 pub use mistakes::{ADDRESS_COMPLAINT, CLONE_COMPLAINTS, FOUNDING_COMPLAINT, Mistake};
@@ -450,6 +450,14 @@ impl Cluster {
             founder.enrol(&self.identity_at(site)).await?;
         }
         Ok(())
+    }
+
+    /// Lifts the daily budgets of the help desk, for a test whose operator does more than a person would.
+    ///
+    /// # Errors
+    /// The cluster does not answer, or is before version 7.
+    pub async fn lift_desk_budgets(&self) -> anyhow::Result<()> {
+        Ok(lift_desk_budgets(&self.operator()?, CALL_TIME_MAX).await?)
     }
 
     /// A path in the cluster's directory.

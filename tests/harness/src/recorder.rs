@@ -13,12 +13,14 @@ use anyhow::bail;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_check::{AnyHistory, AnyRecord, rules::Rules};
 use quorate_client::{
-    AdminClient, Operator, PaperSale, RecordedSale, SaleRequest, SignedSlip, Terminal, WriteError,
+    AdminClient, AdminError, Operator, PaperSale, RecordedSale, SaleRequest, SignedSlip, Terminal,
+    WriteError,
 };
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
-    admin::CorrectSaleRequest,
+    admin::{CorrectSaleRequest, HelpDeskGuards, SetHelpDeskGuardsRequest},
     ids::{ProgramId, RequestId},
+    status::ErrorReason,
     v1::VoidResponse,
 };
 use quorate_workload::Caller;
@@ -34,6 +36,8 @@ const LIST_TIME_MAX: Duration = Duration::from_secs(60);
 const LIST_PAUSE: Duration = Duration::from_millis(100);
 /// Concurrent lists.
 const LISTS: usize = 16;
+/// How often one correction lifts the budgets: another gateway learns of that a moment later.
+const LIFTS_MAX: u32 = 10;
 /// Each final list has a client number of its own, which no client of a test has.
 const FIRST_LISTER: u32 = 1 << 31;
 
@@ -302,15 +306,46 @@ impl Drop for Recorder {
     }
 }
 
+/// Lifts the budgets once they stop a correction. A cluster that is being upgraded can get them in the middle of a run.
 async fn correct(
     operator: &Operator,
     request_id: RequestId,
     correction: CorrectSaleRequest,
     time_limit: Duration,
 ) -> Result<VoidResponse, WriteError> {
-    let method = AdminClient::correct_sale;
-    let answer = operator.write(request_id, correction, method, time_limit);
-    Ok(answer.await?.result.unwrap_or_default())
+    let mut lifts = 0;
+    loop {
+        let method = AdminClient::correct_sale;
+        let answer = operator
+            .write(request_id, correction.clone(), method, time_limit)
+            .await;
+        let is_over_budget = matches!(&answer, Err(WriteError::Rejected(why)) if why.reason == Some(ErrorReason::RoleRequired));
+        if !is_over_budget
+            || lifts == LIFTS_MAX
+            || lift_desk_budgets(operator, time_limit).await.is_err()
+        {
+            return Ok(answer?.result.unwrap_or_default());
+        }
+        lifts += 1;
+    }
+}
+
+/// Makes every daily budget of the help desk unlimited.
+pub(crate) async fn lift_desk_budgets(
+    operator: &Operator,
+    time_limit: Duration,
+) -> Result<(), AdminError> {
+    let request = SetHelpDeskGuardsRequest {
+        guards: Some(HelpDeskGuards {
+            // A gateway of an earlier release would otherwise store no guards, and an upgrade would bring the standard ones.
+            registrars_only: true,
+            ..HelpDeskGuards::default()
+        }),
+    };
+    operator
+        .change(request, AdminClient::set_help_desk_guards, time_limit)
+        .await?;
+    Ok(())
 }
 
 /// A poisoned lock means that another thread of the test failed; its data is still useful.

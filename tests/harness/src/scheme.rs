@@ -133,6 +133,11 @@ impl Scheme {
         cluster
             .await_status("every shard has the program", is_everywhere)
             .await?;
+        // A workload makes thousands of grants and corrections. Clusters before version 7 have no budgets.
+        let upgrade = cluster.cli().run(0, &["admin", "upgrade", "status"])?;
+        if upgrade["cluster_version"].as_u64() >= Some(7) {
+            cluster.lift_desk_budgets().await?;
+        }
         Ok(Self::new(Holders::new(
             program.clone(),
             0,

@@ -101,6 +101,8 @@ pub(crate) async fn finish(trial: &mut Trial) -> anyhow::Result<()> {
     trial.admin(New, &["upgrade", "release"])?;
     // Each leader learns of the version by itself, a moment later.
     trial.sell().await?;
+    // A cluster that was founded before version 7 has budgets only now.
+    trial.cluster.lift_desk_budgets().await?;
     trial.upgraded_at_ms = Some(trial.cluster.env.unix_ms());
     trial.sell().await
 }

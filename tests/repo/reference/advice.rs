@@ -40,6 +40,7 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "an earlier release's entry",
     ),
     ("CHANGELOG.md", "has --count-gains", "says that it is gone"),
+    ("CHANGELOG.md", "--registrars-only", "says that it is gone"),
     ("CHANGELOG.md", "has --strict", "says that it is gone"),
     ("CHANGELOG.md", "has --details", "says that it is gone"),
     ("CHANGELOG.md", "has --grounds", "says that it is gone"),

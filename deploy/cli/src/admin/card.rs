@@ -139,11 +139,17 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
             "a card is replaced only for the holder's ID, because a thief could show the card";
         return Err(Failure::usage(what).next("give the ID; nothing was blocked"));
     }
+    let below_serial = match serial(&holder, &program, context).await {
+        // With the serial, a request that arrives twice cannot block the new card.
+        Ok(serial) => serial.saturating_add(1),
+        // No budget may stop a block. 0 means all cards that were issued so far.
+        Err(failure) if failure.is_from_guard() && !args.replace => 0,
+        Err(failure) => return Err(failure),
+    };
     let request = BlockCardsRequest {
         citizen: Some(holder.to_message()),
         program: program.id().to_string(),
-        // With the serial, a request that arrives twice cannot block the new card.
-        below_serial: serial(&holder, &program, context).await?.saturating_add(1),
+        below_serial,
         reason: args.reason,
     };
     let (blocked, card) = if args.replace {

@@ -9,8 +9,6 @@ use quorate_common::{
 };
 use quorate_proto::admin::{GetHelpDeskGuardsRequest, HelpDeskGuards, SetHelpDeskGuardsRequest};
 
-use super::Switch;
-
 #[derive(Debug, Subcommand)]
 pub(crate) enum HelpDeskCommand {
     /// Show or change the daily budgets of each operator: a number, or "unlimited". What is not named stays as it is
@@ -43,10 +41,6 @@ pub(crate) struct GuardsArgs {
     /// Sales that are undone or settled, and large paper sales that are decided
     #[arg(long, value_name = "BUDGET", value_parser = parse_budget)]
     corrections: Option<Budget>,
-
-    /// Whether only registrars may add holders to the register, bring back those who were ended, and release holds
-    #[arg(long, value_name = "SWITCH")]
-    registrars_only: Option<Switch>,
 }
 
 /// `None`: unlimited.
@@ -67,9 +61,6 @@ pub(crate) async fn run(command: HelpDeskCommand, context: &CliContext) -> Resul
         guards.releases = args.releases.map_or(guards.releases, |it| it.0);
         guards.lookups = args.lookups.map_or(guards.lookups, |it| it.0);
         guards.corrections = args.corrections.map_or(guards.corrections, |it| it.0);
-        guards.registrars_only = args
-            .registrars_only
-            .map_or(guards.registrars_only, |it| it == Switch::On);
         let request = SetHelpDeskGuardsRequest {
             guards: Some(guards),
         };
@@ -91,11 +82,6 @@ fn parse_budget(text: &str) -> Result<Budget, &'static str> {
 fn render(guards: &HelpDeskGuards) -> String {
     let budget =
         |most: Option<u32>| most.map_or_else(|| "unlimited".to_owned(), |it| format!("{it} a day"));
-    let reserved = if guards.registrars_only {
-        "only by registrars"
-    } else {
-        "by registrars and support"
-    };
     let about = [
         ("grants", budget(guards.grants)),
         ("rows", budget(guards.rows)),
@@ -103,7 +89,6 @@ fn render(guards: &HelpDeskGuards) -> String {
         ("releases", budget(guards.releases)),
         ("lookups", budget(guards.lookups)),
         ("corrections", budget(guards.corrections)),
-        ("new rows, releases", reserved.to_owned()),
     ];
     format!(
         "the guards of the help desk, for each operator\n{}",

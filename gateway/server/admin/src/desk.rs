@@ -39,18 +39,21 @@ impl<'w> Work<'w> {
         }
     }
 
-    /// Counts the work. Fails if a guard forbids it, or if a budget applies and the count cannot be made.
+    /// Counts the work. Fails if a guard forbids it, or if a budget applies and the count cannot be made. Only a look-up
+    /// passes while the counting shard is lost.
     pub(super) async fn begin(&self, shared: &Shared, admitted: &Admitted) -> Result<(), Status> {
         let map = shared.shard_map(admitted.deadline).await?;
         let Some(command) = self.command(&map, admitted) else {
             return Ok(());
         };
-        let guards = map.view().desk_guards.unwrap_or_default();
-        let is_reserved = guards.reserves(self.action) && !admitted.is_registrar;
+        let is_reserved = self.action.is_reserved() && !admitted.is_registrar;
         let budget = if is_reserved {
             Some(0)
+        } else if self.action == DeskAction::Lookup && is_counting_shard_lost(&map) {
+            // A look-up makes no ration, and a block or a hold begins with one.
+            None
         } else {
-            guards.budget(self.action)
+            in_force(&map).budget(self.action)
         };
         let Some(most) = budget else {
             send_if_possible(shared, &map, command, admitted).await;
@@ -60,10 +63,14 @@ impl<'w> Work<'w> {
         let counted = shared.write(Target::Position(POSITION), command, None, admitted.deadline);
         let why = match counted.await?.answer {
             DeskOutcome::Allowed => return Ok(()),
-            DeskOutcome::OverBudget if is_reserved => "in this cluster, only a registrar may add a holder to the register, bring back one who was ended, or release a hold".to_owned(),
+            DeskOutcome::OverBudget if is_reserved => "only a registrar may add a holder to the register, bring back one who was ended, or release a hold".to_owned(),
             DeskOutcome::OverBudget => {
                 let name = self.action.budget_name();
-let advice = if self.action == DeskAction::Card { " (no card was blocked, which still works without a replacement)" } else { "" };
+                let advice = match self.action {
+                    DeskAction::Card => " (no card was blocked, which still works without a replacement)",
+                    DeskAction::Lookup => " (you can still block cards and place holds)",
+                    _ => "",
+                };
                 format!("your daily budget for {name} is {most}, and it is used up{advice}: ask a colleague, or continue tomorrow")
             }
         };
@@ -119,9 +126,12 @@ pub(super) fn is_counted(map: &ShardMap) -> bool {
     Feature::DeskBudgets.is_on(map)
 }
 
-/// The guards of the cluster, as a message.
+/// The guards in force, as a message. A cluster that does not count work has none.
 pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
-    let guards = map.view().desk_guards.unwrap_or_default();
+    if !is_counted(map) {
+        return HelpDeskGuards::default();
+    }
+    let guards = in_force(map);
     HelpDeskGuards {
         grants: guards.grants,
         rows: guards.rows,
@@ -129,7 +139,7 @@ pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
         releases: guards.releases,
         lookups: guards.lookups,
         corrections: guards.corrections,
-        registrars_only: guards.registrars_only,
+        registrars_only: true,
     }
 }
 
@@ -146,7 +156,6 @@ pub(super) async fn set_guards(
         releases,
         lookups,
         corrections,
-        registrars_only,
         ..
     } = message;
     let guards = DeskGuards {
@@ -156,7 +165,8 @@ pub(super) async fn set_guards(
         releases,
         lookups,
         corrections,
-        registrars_only,
+        // Without it, replicas would store unlimited budgets as no guards, and the standard ones would apply.
+        registrars_only: true,
     };
     let limited = [
         DeskAction::Grant,
@@ -172,8 +182,7 @@ pub(super) async fn set_guards(
             .map_or_else(|| "unlimited".to_owned(), |it| it.to_string());
         format!("{} {budget}", action.budget_name())
     });
-    let subject = format!("{}, registrars only: {registrars_only}", budgets.join(", "));
-    let admitted = call.record(shared, &subject).await?;
+    let admitted = call.record(shared, &budgets.join(", ")).await?;
     program::propose(
         shared,
         &SettingChange::GuardDesk(guards),
@@ -184,6 +193,15 @@ pub(super) async fn set_guards(
     .map(drop)
 }
 
+fn in_force(map: &ShardMap) -> DeskGuards {
+    map.view().desk_guards.unwrap_or(DeskGuards::STANDARD)
+}
+
+fn is_counting_shard_lost(map: &ShardMap) -> bool {
+    map.shard_at(POSITION)
+        .is_some_and(|shard| map.view().lacks_majority(shard))
+}
+
 /// The loss of the counting shard must not stop work that has no budget. The audit log has that work in any case.
 async fn send_if_possible(
     shared: &Shared,
@@ -191,10 +209,7 @@ async fn send_if_possible(
     command: CountDeskWork,
     admitted: &Admitted,
 ) {
-    let is_lost = map
-        .shard_at(POSITION)
-        .is_some_and(|it| map.view().lacks_majority(it));
-    let timeout = if is_lost {
+    let timeout = if is_counting_shard_lost(map) {
         limits::LOST_SHARD_WAIT
     } else {
         limits::DEFER_AFTER

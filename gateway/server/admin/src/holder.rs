@@ -162,7 +162,15 @@ pub(super) async fn set_hold(
     let deadline = call.admitted.deadline;
     let person = shared.person(id, &request.program, deadline).await?;
     let reason = parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
-    let hold = Hold::new(request.is_held, decided_ms(request.decided_at)?);
+    let ordered_ms = if request.is_held && request.decided_at.is_none() {
+        // An operator who has used up their look-ups knows neither the ledger's time nor the last order.
+        let found = find(shared, &person, deadline).await?.answer;
+        let last = found.row.and_then(|row| row.hold);
+        last.map_or(found.now_ms, |last| found.now_ms.max(last.ordered_ms + 1))
+    } else {
+        decided_ms(request.decided_at)?
+    };
+    let hold = Hold::new(request.is_held, ordered_ms);
     let map = shared.shard_map(deadline).await?;
     let program = super::register::numbered_program(&map, &request.program)?;
     let what = if hold.is_held { "on hold" } else { "released" };

@@ -594,9 +594,6 @@ export const words = {
     },
     unlimited: "unlimited",
     perDay: (count) => `${count} a day`,
-    reserved: "New rows and releases",
-    registrarsOnly: "only by registrars",
-    supportToo: "by registrars and support",
   },
   editor: {
     title: "Edit a program",

@@ -590,9 +590,6 @@ export const words = {
     },
     unlimited: "제한 없음",
     perDay: (count) => `하루 ${count}건`,
-    reserved: "명부 추가와 지급 정지 해제",
-    registrarsOnly: "registrar 역할만 가능",
-    supportToo: "registrar와 support 역할 모두 가능",
   },
   editor: {
     title: "프로그램 편집",

@@ -82,6 +82,7 @@ impl Stage {
         let (cluster, operator) = runtime.block_on(async {
             let mut cluster = Cluster::start(options).await?;
             give_card_keys(&mut cluster).await?;
+            cluster.lift_desk_budgets().await?;
             let operator = cluster.operator()?;
             for program in programs {
                 let put = admin::PutProgramRequest {

@@ -122,7 +122,7 @@ impl History {
             &format!("admin register set {holder} --class car"),
             &format!("admin register hold {holder} --reason stolen"),
             &format!("admin register release {holder} --reason found"),
-            &format!("admin help-desk guards {budgets} --registrars-only on"),
+            &format!("admin help-desk guards {budgets}"),
         ] {
             self.operate(command).await?;
         }

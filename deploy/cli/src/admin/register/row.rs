@@ -198,14 +198,22 @@ pub(super) async fn hold(
 ) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
     let program = with_register(program, context).await?;
-    let GetHolderResponse { row, read_at, .. } = holder(&id, &program, context).await?;
-    let before = row.unwrap_or_default();
+    let (before, decided_at) = match holder(&id, &program, context).await {
+        Ok(GetHolderResponse { row, read_at, .. }) => {
+            let before = row.unwrap_or_default();
+            let time = decided_at(read_at, before.hold_changed_at);
+            (before, Some(time))
+        }
+        // No budget may stop a hold. The gateway then chooses its time.
+        Err(failure) if is_held && failure.is_from_guard() => (RegisterRow::default(), None),
+        Err(failure) => return Err(failure),
+    };
     let request = SetHoldRequest {
         citizen: Some(id.to_message()),
         program: program.id().to_string(),
         is_held,
         reason: args.reason,
-        decided_at: Some(decided_at(read_at, before.hold_changed_at)),
+        decided_at,
     };
     let answer = context.change(request, AdminClient::set_hold).await?;
     if answer.is_outdated {
@@ -221,7 +229,7 @@ pub(super) async fn hold(
             (false, false) => "the holder was not on hold".to_owned(),
         };
         let row = facts(describe(answer.row.as_ref(), &program));
-        let unlisted = before.dated_at.is_none();
+        let unlisted = answer.row.as_ref().is_none_or(|row| row.dated_at.is_none());
         let note = unlisted
             .then_some("\nnote: the holder has no row; if they should have one, check the ID");
         format!(

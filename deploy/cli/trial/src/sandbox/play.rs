@@ -6,7 +6,9 @@ use quorate_client::{
 };
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
-    admin::{ListCitizenSalesRequest, RevokeDeviceRequest},
+    admin::{
+        HelpDeskGuards, ListCitizenSalesRequest, RevokeDeviceRequest, SetHelpDeskGuardsRequest,
+    },
     ids::SiteCode,
     status::ErrorReason,
     v1::{CitizenId, GetStockRequest},
@@ -70,6 +72,13 @@ impl Play {
         self.front.close_all();
         let mut transcript = self.front.transcript().clone();
         transcript.stopped_by = stopped_by;
+        // A terminal that is slow to return online gets more customers than an operator may look up in a day.
+        let unlimited = SetHelpDeskGuardsRequest {
+            guards: Some(HelpDeskGuards::default()),
+        };
+        self.cluster
+            .change(unlimited, AdminClient::set_help_desk_guards)
+            .await?;
         for visit in &mut transcript.visits {
             visit.units_recorded = self.units_recorded(visit).await?;
         }

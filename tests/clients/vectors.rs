@@ -52,7 +52,8 @@ fn the_ledgers_time_is_that_of_the_vectors() {
             ahead_ms: number("ahead_ms"),
             answered_at_ms: vectors["answered_at_ms"].as_i64().unwrap(),
         };
-        let time = ledger_time(known, number("steady_ms"), number("machine_ms"));
+        let is_whole = case["is_whole"] == true;
+        let time = ledger_time(known, number("steady_ms"), is_whole, number("machine_ms"));
         let expected = (number("now_ms"), case["impossible_ms"].as_i64());
         assert_eq!(time, expected, "{}", case["note"]);
     }

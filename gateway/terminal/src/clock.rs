@@ -1,12 +1,15 @@
 //! The ledger's time at a terminal whose clock may be wrong. Pure.
 //!
-//! Invariant: the time by which a terminal decides is never before the last answer. `proto/vectors/clock.json` has examples.
+//! Invariant: the time by which a terminal decides is never before the last answer, nor far beyond a count of all the time since.
+//! `proto/vectors/clock.json` has examples.
 
 use std::time::Duration;
 
+use quorate_link::Env;
+
 use crate::limits::{
-    CLOCK_NOTED_STEP_MS, CLOCK_SET_AFTER_MS_MAX, CLOCK_SET_WITHIN_MS, CLOCK_SLOW_MS_MAX,
-    CLOCK_TOLERANCE_MS, OUTAGE_MS_MAX,
+    CLOCK_DRIFT_DIVISOR, CLOCK_NOTED_STEP_MS, CLOCK_SET_AFTER_MS_MAX, CLOCK_SET_WITHIN_MS,
+    CLOCK_SLOW_MS_MAX, CLOCK_TOLERANCE_MS, OUTAGE_MS_MAX,
 };
 
 /// What the answers of gateways have shown about this terminal's clock.
@@ -25,13 +28,34 @@ pub(crate) struct LedgerTime {
     pub(crate) now_ms: i64,
     /// What the corrected clock shows, if that is impossible. A slip gets it, so that the ledger waits for the true time.
     pub(crate) impossible_ms: Option<i64>,
+    /// The time that has certainly come, if only the wall clock shows that `now_ms` is much later.
+    pub(crate) proven_ms: Option<i64>,
 }
 
-/// The time since an answer, by the monotonic clock. It restarts with the process and may miss sleep, so it is a lower bound.
-#[derive(Clone, Copy, Debug, Default)]
+/// The time that a monotonic clock has counted since an answer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Elapsed {
+    pub(crate) ms: i64,
+    /// It began with an answer and includes sleep, so it is an upper bound too. Otherwise it is only a lower bound.
+    pub(crate) is_whole: bool,
+}
+
+/// This machine's clocks at one instant.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reading {
+    machine_ms: i64,
+    steady: Duration,
+    counts_sleep: bool,
+}
+
+/// Carries the ledger's time forward by a monotonic clock. It ends with the process.
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Stopwatch {
-    started: Option<Duration>,
-    pub(crate) elapsed_ms: i64,
+    /// The ledger's time at `started`, Unix milliseconds: exactly if `is_whole`, and otherwise at least.
+    from_ms: i64,
+    started: Duration,
+    last: Reading,
+    is_whole: bool,
 }
 
 impl KnownClock {
@@ -51,16 +75,21 @@ impl KnownClock {
         self.ahead_since(self.answered_at_ms, now_ms)
     }
 
-    /// The ledger's time when this machine's clock shows `machine_ms`, at least `steady_ms` after the answer.
-    pub(crate) fn ledger_time(self, steady_ms: i64, machine_ms: i64) -> LedgerTime {
-        let earliest_ms = self.answered_at_ms.saturating_add(steady_ms);
+    /// The ledger's time when this machine's clock shows `machine_ms`.
+    pub(crate) fn ledger_time(self, counted: Elapsed, machine_ms: i64) -> LedgerTime {
+        let earliest_ms = self.answered_at_ms.saturating_add(counted.ms);
         let shown_ms = machine_ms.saturating_sub(self.ahead_since(earliest_ms, machine_ms));
-        if is_possible(self.answered_at_ms, shown_ms) {
-            return LedgerTime::of(shown_ms.max(earliest_ms));
+        let slack_ms = CLOCK_SET_WITHIN_MS + counted.ms / CLOCK_DRIFT_DIVISOR;
+        let is_uncounted = shown_ms.saturating_sub(earliest_ms) > slack_ms;
+        if !is_possible(self.answered_at_ms, shown_ms) || (is_uncounted && counted.is_whole) {
+            return LedgerTime {
+                impossible_ms: Some(shown_ms),
+                ..LedgerTime::of(earliest_ms)
+            };
         }
         LedgerTime {
-            now_ms: earliest_ms,
-            impossible_ms: Some(shown_ms),
+            proven_ms: is_uncounted.then_some(earliest_ms),
+            ..LedgerTime::of(shown_ms.max(earliest_ms))
         }
     }
 
@@ -90,15 +119,71 @@ impl LedgerTime {
         Self {
             now_ms,
             impossible_ms: None,
+            proven_ms: None,
+        }
+    }
+}
+
+impl Elapsed {
+    pub(crate) const NOTHING: Self = Self {
+        ms: 0,
+        is_whole: false,
+    };
+}
+
+impl Reading {
+    pub(crate) fn of(env: &Env) -> Self {
+        let since_boot = env.clock.since_boot();
+        Self {
+            machine_ms: env.unix_ms(),
+            steady: since_boot.unwrap_or_else(|| env.monotonic()),
+            counts_sleep: since_boot.is_some(),
         }
     }
 }
 
 impl Stopwatch {
-    /// The first reading starts it.
-    pub(crate) fn read(&mut self, monotonic: Duration) {
-        let elapsed = monotonic.saturating_sub(*self.started.get_or_insert(monotonic));
-        self.elapsed_ms = i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX);
+    /// Starts with an answer that was decided at this time and has just arrived.
+    pub(crate) const fn at_answer(decided_at_ms: i64, reading: Reading) -> Self {
+        Self {
+            from_ms: decided_at_ms,
+            started: reading.steady,
+            last: reading,
+            is_whole: reading.counts_sleep,
+        }
+    }
+
+    /// The stopwatch after a reading. It starts anew if none runs, or if another program has had an answer that it has not reached.
+    pub(crate) fn read(running: Option<Self>, clock: KnownClock, last: Reading) -> Self {
+        let reached_ms = clock.answered_at_ms.saturating_sub(CLOCK_TOLERANCE_MS);
+        running
+            .map(|running| Self { last, ..running })
+            .filter(|running| running.shown_ms() >= reached_ms)
+            .unwrap_or(Self {
+                is_whole: false,
+                ..Self::at_answer(clock.answered_at_ms, last)
+            })
+    }
+
+    /// The time since the answer in `clock`, when this machine's clock shows `machine_ms`.
+    pub(crate) fn counted(self, clock: KnownClock, machine_ms: i64) -> Elapsed {
+        // An old reading is no upper bound. Every sale takes a new one, so the wall clock adds nothing to its time.
+        let unread_ms = if self.is_whole {
+            machine_ms.saturating_sub(self.last.machine_ms).max(0)
+        } else {
+            0
+        };
+        let now_ms = self.shown_ms().saturating_add(unread_ms);
+        Elapsed {
+            ms: now_ms.saturating_sub(clock.answered_at_ms).max(0),
+            is_whole: self.is_whole,
+        }
+    }
+
+    fn shown_ms(self) -> i64 {
+        let elapsed = self.last.steady.saturating_sub(self.started);
+        let elapsed_ms = i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX);
+        self.from_ms.saturating_add(elapsed_ms)
     }
 }
 

@@ -20,7 +20,7 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::KnownClock,
+    clock::{KnownClock, Reading},
     file::JournalFile,
     frame::{frame, scan},
     limits::{
@@ -124,6 +124,7 @@ impl Journal {
                 .truncate(scan.end as u64)
                 .map_err(JournalError::Read)?;
         }
+        slips.keep_stopwatch(&self.slips);
         (self.slips, self.length) = (slips, scan.end as u64);
         Ok(recovery)
     }
@@ -482,9 +483,14 @@ impl Journal {
         }
     }
 
+    /// Counts the time from an answer that has just arrived.
+    pub(crate) const fn start_stopwatch(&mut self, decided_at_ms: i64, reading: Reading) {
+        self.slips.start_stopwatch(decided_at_ms, reading);
+    }
+
     /// Notes how much time has certainly passed since the last answer, whatever this machine's clock shows.
-    pub(crate) fn read_stopwatch(&mut self, monotonic: Duration) {
-        self.slips.read_stopwatch(monotonic);
+    pub(crate) fn read_stopwatch(&mut self, reading: Reading) {
+        self.slips.read_stopwatch(reading);
     }
 
     /// Stores the gateways' key for the next outage.
@@ -553,6 +559,7 @@ impl Journal {
         records
             .into_iter()
             .for_each(|record| self.slips.apply(record));
+        self.slips.keep_stopwatch(&before);
         let given_up = before.waiting().saturating_sub(self.slips.waiting());
         if given_up > 0 {
             tracing::warn!(

@@ -90,6 +90,9 @@ pub(crate) const CLOCK_NOTED_STEP_MS: i64 = 15 * 60_000;
 /// A clock that somebody has set by hand is this close to the true time, milliseconds.
 pub(crate) const CLOCK_SET_WITHIN_MS: i64 = 5 * 60_000;
 
+/// A monotonic clock drifts by less than its count divided by this.
+pub(crate) const CLOCK_DRIFT_DIVISOR: i64 = 1000;
+
 /// A clock that was slower than this counts as set right once it has passed the last answer, milliseconds. Correcting it again could
 /// open a later ration.
 pub(crate) const CLOCK_SLOW_MS_MAX: i64 = 86_400_000;

@@ -62,6 +62,11 @@ impl<'a> Memory<'a> {
         visits.rfind(|it| !it.allowances.is_empty() || it.is_blocked)
     }
 
+    /// Whether the terminal knows anything of the customer, apart from the sale that is being decided.
+    pub(crate) fn is_known(&self) -> bool {
+        self.last_answer().is_some() || self.visits.iter().any(|(id, _)| Some(*id) != self.except)
+    }
+
     /// An allowance less this terminal's sales.
     pub(crate) fn left_of(&self, allowance: &Allowance) -> Option<Counted> {
         let (limit, amount) = (

@@ -70,6 +70,23 @@ pub(crate) fn decide(
     Decision { lines, review }
 }
 
+/// Whether a remembered customer had too little left at `at_ms` for the `lines` that [`decide`] grants at a later time.
+pub(crate) fn was_used_up(
+    order: &Order,
+    lines: &[SaleLine],
+    stored: Stored<'_>,
+    customer: &Memory<'_>,
+    at_ms: i64,
+) -> bool {
+    let case = Case {
+        order,
+        stored,
+        customer,
+        at_ms,
+    };
+    customer.is_known() && case.exceeds_ration(lines)
+}
+
 /// The arguments of [`decide`].
 struct Case<'a> {
     order: &'a Order,
@@ -122,18 +139,37 @@ impl Case<'_> {
     fn review_in_older_form(&self) -> Review {
         let sale = &self.order.sale;
         let mut review = rules::review(sale, self.stored.period, self.at_ms);
-        let mut holder = Holder::default();
-        holder.reading = sale.citizen.read(self.at_ms).ok().flatten();
-        let line = Measured::in_older_form(sale.program, sale.quantity);
-        let first = self
-            .ration(&holder)
-            .objections(&[line], false)
-            .into_iter()
-            .next();
+        let first = self.objection_in_older_form();
         // More than the whole ration has an objection of its own.
         let is_said = matches!(first, Some(Objection::OverAmount(left)) if review.objections.contains(&Objection::OverLimit(left.whole_down())));
         review.objections.extend(first.filter(|_| !is_said));
         review
+    }
+
+    fn objection_in_older_form(&self) -> Option<Objection> {
+        let sale = &self.order.sale;
+        let mut holder = Holder::default();
+        holder.reading = sale.citizen.read(self.at_ms).ok().flatten();
+        let line = Measured::in_older_form(sale.program, sale.quantity);
+        self.ration(&holder)
+            .objections(&[line], false)
+            .into_iter()
+            .next()
+    }
+
+    fn exceeds_ration(&self, lines: &[SaleLine]) -> bool {
+        let Some(program) = self.stored.program else {
+            return self.objection_in_older_form().is_some();
+        };
+        let lines = goods::measured(lines, program).unwrap_or_default();
+        let is_lifted = self.is_lifted(program);
+        self.holder(&self.order.sale.citizen, program)
+            .is_ok_and(|holder| {
+                !self
+                    .ration(&holder)
+                    .objections(&lines, is_lifted)
+                    .is_empty()
+            })
     }
 
     /// The clauses that do not depend on earlier sales, in the order in which the ledger applies them.

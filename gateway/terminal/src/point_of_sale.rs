@@ -31,7 +31,7 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::KnownClock,
+    clock::{KnownClock, Reading},
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
@@ -67,7 +67,7 @@ pub struct PaperReceipt {
     pub sold_at_ms: i64,
     /// How far this machine's clock is ahead of it, milliseconds; 0 if it is right, or nothing is known.
     pub clock_ahead_ms: i64,
-    /// Whether the clock is before the last answer, or more than a year after it. The slip has that time, which must be corrected.
+    /// Whether the clock is before the last answer, or later than it can be. The slip has that time, which must be corrected.
     pub is_time_wrong: bool,
     /// Why no gateway answered.
     pub cause: String,
@@ -457,7 +457,7 @@ impl<O: Online> PointOfSale<O> {
             Some(slip) => SaleLine::of_messages(&slip.lines),
             None => {
                 sale.require_check_digits().map_err(refused)?;
-                let decision = slips.decide(order, Some(request_id), by, time.now_ms);
+                let decision = slips.decide_alone(order, Some(request_id), by, time);
                 let lines = decision.lines.map_err(refused)?;
                 let mut objections = decision.review.objections;
                 let suspended = Objection::Closed(DenialReason::SiteSuspended);
@@ -638,12 +638,14 @@ impl<O: Online> PointOfSale<O> {
                 "this machine's clock is wrong: set it right before an online sale, not during an outage; until then, paper sales get the time of the cluster"
             );
         }
-        self.journal.lock().note_clock(clock);
-        self.read_stopwatch();
+        let reading = Reading::of(&self.env);
+        let mut journal = self.journal.lock();
+        journal.note_clock(clock);
+        journal.start_stopwatch(decided_at_ms, reading);
     }
 
     fn read_stopwatch(&self) {
-        self.journal.lock().read_stopwatch(self.env.monotonic());
+        self.journal.lock().read_stopwatch(Reading::of(&self.env));
     }
 }
 

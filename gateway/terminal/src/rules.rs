@@ -59,6 +59,8 @@ pub enum Objection {
     CardBlocked,
     /// The ledger has said that the holder must buy at another site.
     NotOwnSite,
+    /// The customer's ration is used up unless a new period has begun, and only the wall clock shows that. The clerk should check the date.
+    PeriodInDoubt,
 }
 
 /// The rules of one program, as a journal keeps them.
@@ -76,6 +78,7 @@ impl Objection {
         let reason = match self {
             Self::CheckDigit => return "ID_CHECKSUM_MISMATCH",
             Self::BuyerCheckDigit => return "BUYER_ID_CHECKSUM_MISMATCH",
+            Self::PeriodInDoubt => return "PERIOD_IN_DOUBT",
             Self::Closed(reason) => reason,
             Self::LargestSale(_) => DenialReason::QuantityTooLarge,
             Self::ProxyNotAllowed => DenialReason::ProxyNotAllowed,
@@ -106,6 +109,9 @@ impl fmt::Display for Objection {
             Self::CardRequired => f.write_str(DenialDetail::CardNotValid.text()),
             Self::CardBlocked => f.write_str("this card was refused as blocked"),
             Self::NotOwnSite => f.write_str(DenialDetail::NotOwnSite.text()),
+            Self::PeriodInDoubt => f.write_str(
+                "only this machine's clock shows that a new ration is due: check the date",
+            ),
             Self::NotEntitled => f.write_str(DenialDetail::NotEntitled.text()),
             Self::AlreadyVisited => f.write_str(DenialReason::AlreadyVisited.text()),
             Self::OverAmount(left) => write!(f, "at most {left} is left of the ration"),

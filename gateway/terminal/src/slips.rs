@@ -14,11 +14,11 @@ use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
     time::unix_ms,
-    v1::{Line, ProgramSummary, RulePeriod, SealedCitizen},
+    v1::{DenialReason, Line, ProgramSummary, RulePeriod, SealedCitizen},
 };
 
 use crate::{
-    clock::{KnownClock, LedgerTime, Stopwatch},
+    clock::{Elapsed, KnownClock, LedgerTime, Reading, Stopwatch},
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS, UPLOAD_BATCH},
     memory::Memory,
@@ -28,7 +28,7 @@ use crate::{
     programs::KnownProgram,
     record::{FORMAT_PLAIN, Record, Settled},
     resend::{self, Resend},
-    rules::{KnownRules, Review},
+    rules::{KnownRules, Objection, Review},
     settlement::Settlement,
     stored_void::StoredVoid,
     undo::{Undo, UndoState},
@@ -48,8 +48,8 @@ pub struct Slips {
     is_suspended: bool,
     round_trip: Duration,
     clock: Option<KnownClock>,
-    /// Since this process has learned of the answer in `clock`. Not durable.
-    stopwatch: Stopwatch,
+    /// Not durable.
+    stopwatch: Option<Stopwatch>,
     /// By the request id of the sale.
     undos: HashMap<RequestId, Undo>,
     programs: Vec<KnownProgram>,
@@ -215,8 +215,42 @@ impl Slips {
         by: &TerminalIdentity,
         now_ms: i64,
     ) -> Review {
-        let at_ms = self.ledger_time_ms(now_ms);
-        self.decide(order, request_id, by, at_ms).review
+        let time = self.ledger_time(now_ms);
+        self.decide_alone(order, request_id, by, time).review
+    }
+
+    /// Decides without a gateway. It also objects if the order fits only into a period that may not have begun.
+    pub(crate) fn decide_alone(
+        &self,
+        order: &Order,
+        request_id: Option<RequestId>,
+        by: &TerminalIdentity,
+        time: LedgerTime,
+    ) -> Decision {
+        let mut decision = self.decide(order, request_id, by, time.now_ms);
+        if let (Some(proven_ms), Ok(lines)) = (time.proven_ms, &decision.lines)
+            && decision.review.objections.is_empty()
+        {
+            let sale = &order.sale;
+            let stored = Stored {
+                program: self.summary(sale.program),
+                card_keys: self.card_keys(),
+                period: self.open_period_from(sale.program, proven_ms),
+            };
+            let customer = Memory::of(self, sale.program, &sale.citizen, request_id, by);
+            if offline_rule::was_used_up(order, lines, stored, &customer, proven_ms) {
+                decision.review.objections.push(Objection::PeriodInDoubt);
+            }
+        }
+        decision
+    }
+
+    /// The first rule from this time on that lets the site sell. A closed day has no limits.
+    fn open_period_from(&self, program: ProgramId, at_ms: i64) -> Option<&RulePeriod> {
+        self.rules(program)?.answer.periods.iter().find(|period| {
+            let end_ms = period.end.as_ref().and_then(unix_ms);
+            period.closed() == DenialReason::Unspecified && end_ms > Some(at_ms)
+        })
     }
 
     /// Applies the [offline rule](offline_rule) at this time of the ledger.
@@ -470,12 +504,30 @@ impl Slips {
     }
 
     pub(crate) fn ledger_time(&self, now_ms: i64) -> LedgerTime {
-        let known = |clock: KnownClock| clock.ledger_time(self.stopwatch.elapsed_ms, now_ms);
-        self.clock.map_or(LedgerTime::of(now_ms), known)
+        let Some(clock) = self.clock else {
+            return LedgerTime::of(now_ms);
+        };
+        let counted = self.stopwatch.map(|watch| watch.counted(clock, now_ms));
+        clock.ledger_time(counted.unwrap_or(Elapsed::NOTHING), now_ms)
     }
 
-    pub(crate) fn read_stopwatch(&mut self, monotonic: Duration) {
-        self.stopwatch.read(monotonic);
+    pub(crate) const fn start_stopwatch(&mut self, decided_at_ms: i64, reading: Reading) {
+        self.stopwatch = Some(Stopwatch::at_answer(decided_at_ms, reading));
+    }
+
+    pub(crate) fn read_stopwatch(&mut self, reading: Reading) {
+        let running = self.stopwatch;
+        self.stopwatch = self
+            .clock
+            .map(|clock| Stopwatch::read(running, clock, reading));
+    }
+
+    /// Goes on counting after the records were read again, unless the ledger's clock was set back.
+    pub(crate) fn keep_stopwatch(&mut self, before: &Self) {
+        let answered_at_ms = |slips: &Self| slips.clock.map(|clock| clock.answered_at_ms);
+        if answered_at_ms(before) <= answered_at_ms(self) {
+            self.stopwatch = before.stopwatch;
+        }
     }
 
     pub(crate) const fn format(&self) -> Option<u8> {
@@ -547,9 +599,7 @@ impl Slips {
             Record::Revoked(key) => self.revoked_key = key,
             Record::Suspended(is_suspended) => self.is_suspended = is_suspended,
             Record::RoundTrip(time) => self.round_trip = time,
-            Record::Clock(clock) => {
-                (self.clock, self.stopwatch) = (Some(clock), Stopwatch::default())
-            }
+            Record::Clock(clock) => (self.clock, self.stopwatch) = (Some(clock), None),
             Record::Undo(sale, undo) => {
                 if self.find(sale).is_some() && self.undo_state(sale) != Some(UndoState::Undone) {
                     self.undos.insert(sale, undo);

@@ -7,7 +7,7 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::KnownClock,
+    clock::{Elapsed, KnownClock},
     memory::Memory,
     record::Record,
     rules::{KnownRules, Objection},
@@ -29,8 +29,17 @@ pub struct Known {
 
 /// The time by which a terminal decides, and the impossible one that its slips get, in Unix milliseconds.
 #[must_use]
-pub fn ledger_time(clock: KnownClock, steady_ms: i64, machine_ms: i64) -> (i64, Option<i64>) {
-    let time = clock.ledger_time(steady_ms, machine_ms);
+pub fn ledger_time(
+    clock: KnownClock,
+    steady_ms: i64,
+    is_whole: bool,
+    machine_ms: i64,
+) -> (i64, Option<i64>) {
+    let counted = Elapsed {
+        ms: steady_ms,
+        is_whole,
+    };
+    let time = clock.ledger_time(counted, machine_ms);
     (time.now_ms, time.impossible_ms)
 }
 

@@ -47,7 +47,7 @@ async function open() {
   }
   dispatch(learned, { ...facts, device: null, siteSales: [], listing: null });
   await readJournal();
-  dispatch(timeRecalled);
+  dispatch(timeRecalled, JSON.parse(sessionStorage.getItem("dating") ?? "null"));
   dispatch(objectionsRecalled);
   dispatch(learned, { device: facts.device ?? undefined });
   if (facts.device) await look();
@@ -58,7 +58,11 @@ function renew() {
   const { entry, task, notes, beingSent, isBusy, isOnline } = till.value;
   const isInUse = entry.text !== "" || task !== null || notes.length + beingSent.length > 0;
   // A new page would forget the retry-after delay, and log in. In an outage, it opens only from the stored files.
-  if (!isInUse && !isBusy && isReloadDue(startedOn, new Date(), turn) && (isInstalled.value || isOnline)) reload();
+  if (isInUse || isBusy || !isReloadDue(startedOn, new Date(), turn) || !(isInstalled.value || isOnline)) return;
+  // The next page goes on counting an outage, so that a new week needs no confirmation. Any event reads the clocks.
+  dispatch(() => ({}));
+  sessionStorage.setItem("dating", JSON.stringify(till.value.time.dating));
+  reload();
 }
 
 function reload() {

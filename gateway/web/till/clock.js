@@ -14,6 +14,8 @@ const KEPT_STEP_MS = 900_000;
 const SLOW_MS_MAX = 86_400_000;
 /** A clock that shows a longer time since the last answer was not set right. The stored rules end then. */
 const SET_AFTER_MS_MAX = 14 * 86_400_000;
+/** A steady clock drifts by less than its count divided by this. */
+const DRIFT_DIVISOR = 1000;
 /** A clock that shows a longer time since the last answer is wrong. */
 const OUTAGE_MS_MAX = 366 * 86_400_000;
 /** Rejections of a slip because of its time: too old, in the future, and before the last answer. */
@@ -82,6 +84,15 @@ export function datingOf({ answeredAtMs }, { nowMs, impossibleMs }, steadyMs, ma
   const atMs = impossibleMs ?? nowMs;
   return { atMs, answeredAtMs, earliestMs, aheadMs: machineMs - atMs, isImpossible: impossibleMs !== null };
 }
+
+/**
+ * The time that has certainly come, if only the wall clock shows a much later one. Null: it does not. A browser's steady clock may miss
+ * sleep, so it cannot tell whether the wall clock has jumped.
+ * @param {Dating} dating
+ * @param {number} nowMs
+ */
+export const provenMs = ({ answeredAtMs, earliestMs }, nowMs) =>
+  nowMs - earliestMs > WARNING_MS + (earliestMs - (answeredAtMs ?? earliestMs)) / DRIFT_DIVISOR ? earliestMs : null;
 
 /**
  * Whether the clerk should set the machine's clock.

@@ -160,7 +160,7 @@ export function update(state, clocks, event, detail) {
  */
 export function timed(state, { machineMs, steadyMs }) {
   const { clock } = state.books;
-  const answeredAtSteadyMs = clock === state.time.clock ? state.time.answeredAtSteadyMs : steadyMs;
+  const answeredAtSteadyMs = clock.answeredAtMs === state.time.clock.answeredAtMs ? state.time.answeredAtSteadyMs : steadyMs;
   const ofLedger = ledgerTime(clock, steadyMs - answeredAtSteadyMs, machineMs);
   const dating = datingOf(clock, ofLedger, steadyMs - answeredAtSteadyMs, machineMs);
   const time = { steadyMs, clock, answeredAtSteadyMs, dating };
@@ -170,11 +170,12 @@ export function timed(state, { machineMs, steadyMs }) {
 /**
  * The page has opened. Its steady clock goes on from the last sale since the last answer, so that time does not run backwards.
  * @param {State} state
+ * @param {State["time"]["dating"]} [reloaded] when the page has last reloaded itself, which counts like a sale
  * @returns {Step}
  */
-export function timeRecalled({ books, time }) {
+export function timeRecalled({ books, time }, reloaded) {
   const { answeredAtMs } = books.clock;
-  const passed = books.sales.map(({ dating }) =>
+  const passed = [reloaded, ...books.sales.map((sale) => sale.dating)].map((dating) =>
     answeredAtMs && dating?.answeredAtMs === answeredAtMs ? dating.earliestMs - answeredAtMs : 0,
   );
   return { time: { ...time, answeredAtSteadyMs: time.answeredAtSteadyMs - Math.max(0, ...passed) } };

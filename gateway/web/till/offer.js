@@ -1,7 +1,7 @@
 // What the till offers to the customer at the counter under a program in the older form, which has whole units of one product.
 
 import { onSale, shelf, sumOfUnits, todayMs } from "./books.js";
-import { decide } from "./offline-rule.js";
+import { decide, isPeriodInDoubt } from "./offline-rule.js";
 import { denialBy, limitOf, ruleNow } from "./rule.js";
 import { salesIn, since } from "./shares.js";
 
@@ -20,6 +20,7 @@ const UNITS_WITHOUT_RULE_MAX = 99;
  * @property {boolean} wasToday All of those were bought today.
  * @property {number} [toldAtMs] When the ledger gave the earlier answer that the offer allows for.
  * @property {number} denial Why the rule denies the sale although the ledger was not asked. 0: it does not.
+ * @property {boolean} [needsDate] Only the machine's clock shows that a new ration is due.
  * @property {boolean} isDoubtful The clerk must overrule the till to sell.
  */
 
@@ -55,6 +56,8 @@ export function offerOf(state) {
   const usual = Math.max(1, Math.min(remaining || allowed, largestSale(state)));
   const most = verdict || (rule && !rule.closed) || shares.some((it) => it.toldAtMs) ? usual : UNITS_WITHOUT_RULE_MAX;
   const quantity = Math.min(choices.quantity ?? usual, most);
+  const lines = [{ product: product.id, quantity: String(quantity) }];
+  const needsDate = remaining > 0 && denial === 0 && isPeriodInDoubt({ lines, isLifted: false }, state, customer);
   return {
     quantity,
     most,
@@ -64,7 +67,8 @@ export function offerOf(state) {
     wasToday: since(state, sales, todayMs(state)).length === sales.length,
     toldAtMs: shares.find((it) => it.toldAtMs)?.toldAtMs,
     denial,
-    isDoubtful: remaining === 0 || denial !== 0 || !customer.reading.checkDigitFits,
+    needsDate,
+    isDoubtful: needsDate || remaining === 0 || denial !== 0 || !customer.reading.checkDigitFits,
   };
 }
 

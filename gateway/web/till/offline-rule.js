@@ -3,6 +3,7 @@
 // The Rust library and the Python package have the same function. `proto/vectors/offline-rule.json` has examples for all three.
 
 import { onSale } from "./books.js";
+import { msOf, provenMs } from "./clock.js";
 import { textOf } from "./quantity.js";
 import { denialBy, ruleNow } from "./rule.js";
 import { counted, covers, ONE, sharesOf, stepOf, stepsLeft } from "./shares.js";
@@ -72,4 +73,23 @@ export function decide({ product, orLess, exception, lines: asked }, state, cust
   const isTooLarge = largest !== null && counted(program, lines) > largest;
   const flags = { isLifted, isRefused, isEntitled, isBeyondAnswer: isBeyond("granted"), isTooLarge };
   return { denial: denials.find(Boolean) || 0, lines, shares, remaining, most, ...flags };
+}
+
+/**
+ * Whether the lines fit a remembered customer only in a new period, which may not have begun.
+ * @param {{ lines: Line[], isLifted: boolean }} granted
+ * @param {State} state
+ * @param {Customer} customer
+ */
+export function isPeriodInDoubt({ lines, isLifted }, state, customer) {
+  const { books, time } = state;
+  const nowMs = time.dating && provenMs(time.dating, state.nowMs);
+  if (nowMs === null || "verdict" in customer.answer) return false;
+  const { program } = onSale(books);
+  // A closed day has no limits, so the next open one stands in.
+  const open = books.rules[program.id]?.find(({ closed, end }) => !closed && nowMs < msOf(end));
+  const rules = { [program.id]: open ? [{ ...open, start: { seconds: 0, nanos: 0 } }] : [] };
+  return sharesOf({ ...state, nowMs, books: { ...books, rules } }, customer)
+    .filter((share) => share.toldAtMs || share.sales.length > 0)
+    .some(({ allowed, limit, left }) => allowed === 0n || (!isLifted && counted(program, lines, limit) > left));
 }

@@ -2,7 +2,7 @@
 
 import { linesOf, onSale, productOf, shelf } from "./books.js";
 import { mayOffer } from "./offer.js";
-import { decide } from "./offline-rule.js";
+import { decide, isPeriodInDoubt } from "./offline-rule.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
 import { ruleNow } from "./rule.js";
 import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, stepsLeft } from "./shares.js";
@@ -30,6 +30,7 @@ const LINES_MAX = 6;
  * @property {boolean} isEntitled Some amount covers each product.
  * @property {number} denial Why the rule denies the sale, as far as the till knows. 0: it does not.
  * @property {string | null} fault What the clerk must change before anything can be sold.
+ * @property {boolean} [needsDate] Only the machine's clock shows that a new ration is due.
  * @property {boolean} isDoubtful The clerk must overrule the till to sell.
  */
 
@@ -54,6 +55,7 @@ export function basketOf(state) {
   const { takesAll, fault } = formOf(state, product, first.isLifted ? 0 : first.most);
   const decision = takesAll ? decide({ ...written, orLess: true }, state, customer) : first;
   const { lines, shares, remaining, most, denial, isLifted, isEntitled } = decision;
+  const needsDate = denial === 0 && isPeriodInDoubt(decision, state, customer);
   return {
     lines,
     orLess: takesAll && Boolean(product.decimals),
@@ -68,7 +70,8 @@ export function basketOf(state) {
     isEntitled,
     denial,
     fault: fault ?? (hasVerdict && decision.isBeyondAnswer ? "beyondRation" : decision.isTooLarge ? "tooLarge" : null),
-    isDoubtful: denial !== 0 || !customer.reading.checkDigitFits,
+    needsDate,
+    isDoubtful: needsDate || denial !== 0 || !customer.reading.checkDigitFits,
   };
 }
 

@@ -230,6 +230,7 @@ function offered(state, { answer, reading, unsure }, offer) {
   const key = offer.isDoubtful ? OVERRULE_KEY : CONFIRM_KEY;
   const doubts = [
     offer.denial && words.reasons[offer.denial],
+    offer.needsDate && words.checkDate(day(state.nowMs)),
     !reading.checkDigitFits && !unsure && words.readAgain,
     offer.bought && (offer.wasToday ? words.boughtToday : words.boughtBefore)(offer.bought),
     offer.remaining === 0 && !offer.bought && (offer.toldAtMs ? words.reasons[1] : words.mayBuy(0)),

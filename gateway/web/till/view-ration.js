@@ -54,6 +54,7 @@ export function basketOffered(state, { answer, reading, unsure, memory }, basket
   }[denial];
   const [headline, ...details] = [
     isBeyond ? words.ration.beyondRation : denial && denialText({ reason: denial, detail }),
+    basket.needsDate && words.checkDate(day(state.nowMs)),
     !reading.checkDigitFits && !unsure && words.readAgain,
     basket.isLifted && words.ration.lifted,
     (!denial || (isBeyond && isOneRation)) && !basket.isLifted && available,

@@ -60,6 +60,10 @@ pub trait Clock: Send + Sync {
     }
     /// Time since an arbitrary instant that is fixed for the process; never decreases.
     fn monotonic(&self) -> Duration;
+    /// A monotonic time that also counts while the machine sleeps. `None`: this system has no such clock.
+    fn since_boot(&self) -> Option<Duration> {
+        None
+    }
     /// Completes after `duration` of monotonic time.
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()>;
 }

@@ -65,6 +65,11 @@ impl Clock for TrialClock {
         self.real.monotonic()
     }
 
+    /// It runs at the trial's speed, because terminals compare it with the wall clock.
+    fn since_boot(&self) -> Option<Duration> {
+        self.real.since_boot()?.checked_mul(self.set.speed)
+    }
+
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         self.real.sleep(duration)
     }

@@ -42,15 +42,17 @@ class Clerk:
     """Each public method but `obey` is a command."""
 
     def __init__(self) -> None:
-        self._ahead = 0.0
+        self._ahead = self._skipped = 0.0
         # Only the package sees the cluster's time: the deadlines of gRPC need the real one.
         shifted = SimpleNamespace(**vars(time) | {"time": lambda: time.time() + self._ahead})
+        shifted.clock_gettime = lambda clock: time.clock_gettime(clock) + self._skipped
         for name, module in sys.modules.items():
             if name.startswith("quorate.") and vars(module).get("time") is time:
                 vars(module)["time"] = shifted
 
     def obey(self, command: Fields) -> Fields:
         self._ahead, self._timeout = command["clock_ahead_ms"] / 1000, (command["timeout_ms"] or DEFAULT_TIMEOUT_MS) / 1000
+        self._skipped = command["skipped_ms"] / 1000
         if command["do"] != "open":
             self._till.terminal.timeout = self._timeout
         try:

@@ -13,7 +13,7 @@ const web = process.argv[2];
 const { chromium } = createRequire(join(web, "browser.mjs"))("playwright-core");
 const { lightest, quietFlags, until } = await import(pathToFileURL(join(web, "browser.mjs")).href);
 
-let child, page, clockAheadMs, ownProduct;
+let child, page, clockAheadMs, skippedMs, ownProduct;
 
 /** Starts a browser in this process group, so that a power cut kills it, too. */
 async function startBrowser(profile) {
@@ -48,6 +48,12 @@ function setClock(aheadMs) {
   Date.now = () => globalThis.realNow() + aheadMs;
   // A dialog for printing would stop the page.
   globalThis.print = () => {};
+}
+
+/** Runs in the page. Lets the till's steady clock count a skipped time, unless an answer has come since the cluster skipped it. */
+function skip({ books }, { store }, { ms, nowMs }) {
+  if (books.clock.answeredAtMs > nowMs - ms / 2) return;
+  store.dispatch(({ time }) => ({ time: { ...time, answeredAtSteadyMs: time.answeredAtSteadyMs - ms } }));
 }
 
 /** Calls a function in the page with the till's state, its modules by their names, and an argument. */
@@ -373,6 +379,9 @@ for await (const line of createInterface(process.stdin)) {
     clockAheadMs = request.clock_ahead_ms;
     if (page && isClockNew)
       await Promise.all([page.addInitScript(setClock, clockAheadMs), page.evaluate(setClock, clockAheadMs)]);
+    const ms = request.skipped_ms - skippedMs;
+    skippedMs = request.skipped_ms;
+    if (page && ms > 0) await inTill(skip, { ms, nowMs: Date.now() + skippedMs });
     console.log(JSON.stringify(await commands[request.do](request)));
   } catch (error) {
     console.log(JSON.stringify({ error: `${error.stack}\n${await screen().catch(() => "")}` }));

@@ -466,3 +466,20 @@ test("tills load their page again one after the other, in the four hours after m
     [0, 0, 1, 2, 3, 4],
   );
 });
+
+test("a new period that only the wall clock shows needs the clerk, unless the customer is new", () => {
+  const WEEK_MS = 7 * DAY_MS;
+  const next = rule({ start: at(MONDAY_MS + WEEK_MS), end: at(MONDAY_MS + 2 * WEEK_MS), windowStart: at(MONDAY_MS + WEEK_MS) });
+  const clock = { aheadMs: 0, answeredAtMs: NOW_MS, isAsGateway: true };
+  const slipsAfter = (key, { countedMs = 0, bought = 3, closed = 0, reloaded }) => {
+    const sales = bought ? [sale({ quantity: bought })] : [];
+    const till = new Till({ clock, sales, rules: { mask: [rule({ closed }), rule({ end: next.start }), next] } });
+    till.nowMs += WEEK_MS;
+    till.on(machine.timeRecalled, reloaded);
+    till.state = { ...till.state, time: { ...till.state.time, steadyMs: till.state.time.steadyMs + countedMs } };
+    return till.serve(adult, UNANSWERED).press(key).confirmed.length;
+  };
+  assert.deepEqual([slipsAfter("F12", {}), slipsAfter("F12", { closed: 4 }), slipsAfter("Shift+F12", {})], [0, 0, 1]);
+  assert.deepEqual([slipsAfter("F12", { countedMs: WEEK_MS }), slipsAfter("F12", { bought: 0 })], [1, 1]);
+  assert.equal(slipsAfter("F12", { reloaded: { answeredAtMs: NOW_MS, earliestMs: NOW_MS + WEEK_MS } }), 1);
+});

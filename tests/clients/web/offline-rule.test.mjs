@@ -30,7 +30,8 @@ const vectors = (name) => JSON.parse(readFileSync(join(repository, `proto/vector
 test("the ledger's time is that of the shared vectors", () => {
   const { answered_at_ms: answeredAtMs, cases } = vectors("clock");
   assert.ok(cases.length > 0);
-  for (const it of cases) {
+  // A browser has no count that is known to include sleep.
+  for (const it of cases.filter((it) => !it.is_whole)) {
     const time = clock.ledgerTime({ aheadMs: it.ahead_ms, answeredAtMs }, it.steady_ms, it.machine_ms);
     assert.deepEqual(time, { nowMs: it.now_ms, impossibleMs: it.impossible_ms }, it.note);
   }

@@ -429,3 +429,15 @@ test("every language has every text, with the same gaps, and the scripts use no 
   const { visits } = language.compile(file("ar"), new Intl.PluralRules("ar")).ration;
   assert.deepEqual([1, 2, 3, 11].map(visits), ["زيارة واحدة", "زيارتان", "3 زيارات", "11 زيارة"]);
 });
+
+test("more than was left before an uncounted week needs the clerk", () => {
+  const answeredAtMs = NOW_MS - 7 * 86_400_000;
+  const till = new Till({ clock: { aheadMs: 0, answeredAtMs, isAsGateway: true } });
+  const [today] = till.state.books.rules.fuel;
+  const start = at(answeredAtMs);
+  const before = { ...today, start, end: today.start, limits: LIMITS.map((limit) => ({ limit, windowStart: start })) };
+  till.on(machine.learned, { rules: { fuel: [before, today] } });
+  till.serve(car, UNANSWERED, memories.withSale(memories.NOTHING, "sale", sale("10", { soldAtMs: answeredAtMs })));
+  const slips = (litres) => till.write(litres).press("F12").work("sell").length;
+  assert.deepEqual([slips("6"), slips("5")], [0, 1]);
+});

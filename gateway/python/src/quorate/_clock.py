@@ -1,6 +1,7 @@
 """The ledger's time at a terminal whose clock may be wrong. Pure. Times are Unix seconds.
 
-Invariant: the time by which a terminal decides is never before the last answer. `proto/vectors/clock.json` has examples.
+Invariant: the time by which a terminal decides is never before the last answer, nor far beyond a count of all the time since.
+`proto/vectors/clock.json` has examples.
 """
 
 from dataclasses import dataclass
@@ -17,6 +18,8 @@ class LedgerTime:
     """The time by which the terminal decides and remembers."""
     impossible: float | None = None
     """What the corrected clock shows, if that is impossible. A slip gets it, so that the ledger waits for the true time."""
+    proven: float | None = None
+    """The time that has certainly come, if only the wall clock shows that `now` is much later."""
 
 
 @dataclass(frozen=True)
@@ -33,11 +36,17 @@ class KnownClock:
         ahead = now - answered_at
         return cls(ahead if abs(ahead) > limits.CLOCK_TOLERANCE_SECONDS else 0.0, answered_at)
 
-    def ledger_time(self, steady: float, machine: float) -> LedgerTime:
-        """The ledger's time when this machine's clock shows `machine`, at least `steady` seconds after the answer."""
+    def ledger_time(self, steady: float, machine: float, *, is_whole: bool) -> LedgerTime:
+        """The ledger's time when this machine's clock shows `machine`, at least `steady` seconds after the answer.
+
+        `is_whole`: that count began with an answer and includes sleep, so it is an upper bound too.
+        """
         earliest = self.answered_at + steady
         shown = machine if self._was_set_right(earliest, machine) else machine - self.ahead
-        return LedgerTime(max(shown, earliest)) if _is_possible(self.answered_at, shown) else LedgerTime(earliest, shown)
+        is_uncounted = shown - earliest > limits.CLOCK_SET_WITHIN_SECONDS + steady / limits.CLOCK_DRIFT_DIVISOR
+        if not _is_possible(self.answered_at, shown) or (is_uncounted and is_whole):
+            return LedgerTime(earliest, impossible=shown)
+        return LedgerTime(max(shown, earliest), proven=earliest if is_uncounted else None)
 
     def is_outdated_by(self, newer: Self) -> bool:
         has_changed = abs(newer.ahead - self.ahead) > limits.CLOCK_TOLERANCE_SECONDS

@@ -114,8 +114,8 @@ CLOCK_SLOW_SECONDS_MAX = 86_400.0
 CLOCK_SET_AFTER_SECONDS_MAX = 14 * 86_400.0
 # A clock that shows a longer time since the last answer is wrong.
 OUTAGE_SECONDS_MAX = 366 * 86_400.0
-# A customer is remembered for this much longer if only the machine's clock says that the time is up. It may have jumped ahead.
-CLOCK_DOUBTED_SECONDS = 14 * 86_400.0
+# A monotonic clock drifts by less than its count divided by this.
+CLOCK_DRIFT_DIVISOR = 1000
 # 1 January 2020, Unix time. A clock that shows less has lost its time.
 CLOCK_SECONDS_MIN = 1_577_836_800
 

@@ -5,9 +5,10 @@ Invariant: noting something never fails. A sale that the ledger has granted stay
 
 import json
 import logging
+import sys
 import time
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, dataclass, replace
 
 from google.protobuf.timestamp_pb2 import Timestamp
 
@@ -20,6 +21,20 @@ from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePer
 
 _log = logging.getLogger("quorate")
 
+# The monotonic clock that counts while the machine sleeps, if this system has one.
+_BOOT_CLOCK: int | None = getattr(time, "CLOCK_MONOTONIC" if sys.platform == "darwin" else "CLOCK_BOOTTIME", None)
+
+
+@dataclass(frozen=True)
+class _Stopwatch:
+    """Carries the ledger's time forward by a monotonic clock."""
+
+    offset: float
+    """The ledger's time less the monotonic one: exactly if `is_whole`, and otherwise at least."""
+    is_whole: bool
+    noted_at: float
+    """The time of the journal's answer at the last reading."""
+
 
 class Memory:
     """The facts of a journal, with their types. They are read each time, because other processes write them too."""
@@ -30,8 +45,7 @@ class Memory:
         self._known: dict[str, bytes] = {}
         self._unsaved: set[str] = set()
         self._noted_login: OpenSessionResponse | None = None
-        # The last answer, and the steady clock when this process has learned of it.
-        self._stopwatch: tuple[KnownClock, float] | None = None
+        self._stopwatch: _Stopwatch | None = None
 
     @property
     def login(self) -> OpenSessionResponse | None:
@@ -64,13 +78,15 @@ class Memory:
         return self.ledger_time().now
 
     def ledger_time(self) -> LedgerTime:
-        clock = self.clock
-        return clock.ledger_time(self._seconds_since(clock), time.time()) if clock else LedgerTime(time.time())
+        if (clock := self.clock) is None:
+            return LedgerTime(time.time())
+        seconds, is_whole = self._seconds_since(clock)
+        return clock.ledger_time(seconds, time.time(), is_whole=is_whole)
 
     def certain_time(self) -> float:
-        """A time that has passed even if the clock has jumped ahead by some days. What is deleted by it cannot be missed."""
-        clock, now = self.clock, self.now()
-        return max(clock.answered_at + self._seconds_since(clock), now - limits.CLOCK_DOUBTED_SECONDS) if clock else now
+        """A time that has passed even if the clock has jumped ahead. What is deleted by it cannot be missed."""
+        clock = self.clock
+        return clock.answered_at + self._seconds_since(clock)[0] if clock else time.time()
 
     def note_time(self, answered_at: Timestamp) -> None:
         """Compares the clocks. A slip that is dated last week would leave this week's ration untouched."""
@@ -79,7 +95,9 @@ class Memory:
             if clock.ahead:
                 _log.warning("this machine's clock differs from the ledger's by %+d s; slips get the ledger's time", clock.ahead)
             self._keep("clock", json.dumps(asdict(clock)).encode())
-            self._seconds_since(clock)
+            known = clock
+        if answered_at.seconds and known:
+            self._stopwatch = _Stopwatch(clock.answered_at - _steady(), _BOOT_CLOCK is not None, known.answered_at)
 
     def periods(self, program: str) -> Sequence[RulePeriod]:
         return GetRulesResponse.FromString(self._get(f"rules/{program}")).periods
@@ -87,6 +105,10 @@ class Memory:
     def rule(self, program: str, at: float) -> RulePeriod | None:
         periods = self.periods(program)
         return next((it for it in periods if it.start.ToMilliseconds() <= at * 1000 < it.end.ToMilliseconds()), None)
+
+    def open_rule_from(self, program: str, at: float) -> RulePeriod | None:
+        """The first rule from this time on that lets the site sell. A closed day has no limits."""
+        return next((it for it in self.periods(program) if not it.closed and at * 1000 < it.end.ToMilliseconds()), None)
 
     def note_rules(self, program: str, rules: GetRulesResponse) -> None:
         self.note_time(rules.read_at)
@@ -109,12 +131,15 @@ class Memory:
         if abs(seconds - self.round_trip) >= limits.ROUND_TRIP_NOTED_SECONDS:
             self._keep("round_trip", f"{seconds:.3f}".encode())
 
-    def _seconds_since(self, clock: KnownClock) -> float:
-        """A lower bound of the time since that answer. The first call for an answer starts the count."""
-        stopwatch = self._stopwatch
-        if stopwatch is None or stopwatch[0] != clock:
-            stopwatch = self._stopwatch = (clock, time.monotonic())
-        return time.monotonic() - stopwatch[1]
+    def _seconds_since(self, clock: KnownClock) -> tuple[float, bool]:
+        """A lower bound of the time since that answer, and whether it is an upper bound too."""
+        watch, steady, at = self._stopwatch, _steady(), clock.answered_at
+        # Another process may have noted an answer that contradicts the count.
+        if watch is None or not watch.noted_at <= at <= steady + watch.offset + limits.CLOCK_TOLERANCE_SECONDS:
+            watch = self._stopwatch = _Stopwatch(at - steady, is_whole=False, noted_at=at)
+        elif watch.noted_at != at:
+            self._stopwatch = replace(watch, noted_at=at)
+        return max(steady + watch.offset - at, 0), watch.is_whole
 
     def _get(self, name: str) -> bytes:
         if name not in self._unsaved:
@@ -134,3 +159,7 @@ class Memory:
         except JournalError as error:
             self._unsaved.add(name)
             _log.warning("cannot store `%s` for the next outage: %s", name, error)
+
+
+def _steady() -> float:
+    return time.monotonic() if _BOOT_CLOCK is None else time.clock_gettime(_BOOT_CLOCK)

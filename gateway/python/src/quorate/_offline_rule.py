@@ -44,6 +44,23 @@ def decide(
     return _apply_ration(granted, order, program or ration.ProgramSummary(), period, customer, now)
 
 
+def was_used_up(
+    order: Order, program: ration.ProgramSummary, period: ration.RulePeriod | None, customer: Customer, at: float
+) -> bool:
+    """Whether a remembered customer had too little left at this time for lines that `decide` grants at a later one."""
+    if not (allowances_of(customer.answer) or any(it.lines for it in customer.visits)):
+        return False
+    is_lifted = _is_lifted(order, program)
+    return any(
+        it.is_refusal or (not is_lifted and counted(program, it.limit, order.lines) > max(it.left, Fraction()))
+        for it in bounds_of(customer, order.citizen, program, period, at)
+    )
+
+
+def _is_lifted(order: Order, program: ration.ProgramSummary) -> bool:
+    return any(it.lifts_limits and it.ground == order.exception for it in program.exceptions)
+
+
 def _apply_ration(
     granted: Decision,
     order: Order,
@@ -58,8 +75,7 @@ def _apply_ration(
         return replace(granted, reason="ID_SCHEME_NOT_ACCEPTED", detail="CARD_NOT_VALID")
     if is_refused and customer.answer.detail == ration.DENIAL_DETAIL_NOT_OWN_SITE:
         return replace(granted, reason="SITE_TYPE_NOT_ALLOWED", detail="NOT_OWN_SITE")
-    is_lifted = any(it.lifts_limits and it.ground == order.exception for it in program.exceptions)
-    binding = [] if is_lifted else bounds
+    binding = [] if _is_lifted(order, program) else bounds
     lines = (_as_much_as_fits(order.lines[0], program, period, binding),) if order.or_less else order.lines
     if period and (reason := _objection(order, period, counted(program, ration.Limit(), lines))):
         return replace(granted, reason=reason)

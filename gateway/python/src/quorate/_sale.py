@@ -48,7 +48,8 @@ class Decision:
     verdict: ration.Verdict | None = field(default=None, repr=False)
     """The ledger's answer, with the limit and the earlier purchases. `None`: the terminal decided without a gateway."""
     detail: str | None = None
-    """Says more than `reason`, such as "NOT_ENTITLED", "CARD_NOT_VALID" or "NOT_OWN_SITE"."""
+    """Says more than `reason`, such as "NOT_ENTITLED", "CARD_NOT_VALID" or "NOT_OWN_SITE". With "PERIOD_IN_DOUBT", only this
+    machine's clock shows that a new ration is due: let the clerk check the date, and sell with `override_stored_rule`."""
     lines: tuple[Line, ...] = ()
     """What is granted, what was asked for if it is denied, or what was handed over if it is "SETTLED". With `or_less`, hand over
     no more than is granted."""
@@ -93,7 +94,7 @@ class Sale(Decision):
     on_paper: bool = False
     """Whether it was sold on a slip, which is in the journal."""
     time_is_wrong: bool = False
-    """The slip is dated before the last answer, or more than a year after it. See `PointOfSale.correct_time`."""
+    """The slip is dated before the last answer, or later than it can be. See `PointOfSale.correct_time`."""
 
 
 @dataclass(frozen=True)

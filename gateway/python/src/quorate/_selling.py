@@ -21,7 +21,7 @@ from quorate._id_reader import summary_of
 from quorate._journal import Journal, SlipEntry
 from quorate._memory import Memory
 from quorate._national_id import NationalId
-from quorate._offline_rule import decide
+from quorate._offline_rule import decide, was_used_up
 from quorate._open_sales import OpenSale
 from quorate._products import named_as, with_product_ids
 from quorate._quantity import Line, counted_lines, from_messages
@@ -119,11 +119,18 @@ class Selling:
     def decide(self, order: Order) -> Decision:
         """Applies the stored rule, and what is remembered of the customer."""
         self._availability.require_paper_allowed()
-        now = self._memory.now()
+        memory, time = self._memory, self._memory.ledger_time()
+        now = time.now
         # If the clock has lost its time, the clock is wrong and not the ID.
         if now >= limits.CLOCK_SECONDS_MIN:
             order.citizen.require_born(datetime.fromtimestamp(now, UTC))
-        return decide(order, self._memory.login, self._memory.rule(order.program, now), self._customer(order), now)
+        decision = decide(order, memory.login, memory.rule(order.program, now), self._customer(order, now), now)
+        if decision.granted and (proven := time.proven) is not None and not order.overrides_stored_rule:
+            program = summary_of(memory.login, order.program) or ProgramSummary()
+            period, customer = memory.open_rule_from(order.program, proven), self._customer(order, proven)
+            if was_used_up(replace(order, lines=decision.lines), program, period, customer, proven):
+                return replace(decision, reason="OVER_LIMIT", detail="PERIOD_IN_DOUBT", lines=order.lines)
+        return decision
 
     def on_paper(self, order: Order, sale_id: UUID, *, maybe_recorded: bool) -> Sale:
         """Decides without a gateway, and writes the slip of a sale that is granted."""
@@ -182,8 +189,8 @@ class Selling:
                     found[sale_id] = sale
         return sorted(found.values(), key=lambda it: it.sold_at)
 
-    def _customer(self, order: Order) -> Customer:
-        return self._journal.visits.customer(order.program, self._tag(order.citizen), self._memory.now())
+    def _customer(self, order: Order, at: float | None = None) -> Customer:
+        return self._journal.visits.customer(order.program, self._tag(order.citizen), self._memory.now() if at is None else at)
 
     def _denied(self, order: Order, sale_id: UUID) -> Sale | None:
         if (found := self._journal.denials.get(order, sale_id, self._tag(order.citizen))) is None:

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod batches;
+mod clock;
 mod line;
 mod objections;
 mod pumps;

@@ -38,6 +38,18 @@ impl Clock for SystemClock {
         self.started.elapsed()
     }
 
+    #[cfg(any(target_os = "linux", target_os = "android", target_os = "macos"))]
+    fn since_boot(&self) -> Option<Duration> {
+        use rustix::time::{ClockId, clock_gettime};
+
+        // On macOS, this clock counts sleep, unlike the one behind `Instant`.
+        #[cfg(target_os = "macos")]
+        let clock = ClockId::Monotonic;
+        #[cfg(not(target_os = "macos"))]
+        let clock = ClockId::Boottime;
+        Duration::try_from(clock_gettime(clock)).ok()
+    }
+
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
         #[expect(clippy::disallowed_methods, reason = "implements `Clock`")]
         let sleep = tokio::time::sleep(duration);

@@ -14,7 +14,7 @@ from scripted import ROOT
 
 from quorate import Card, InvalidIdError, Line, NationalId
 from quorate._allowances import to_remember
-from quorate._clock import KnownClock, LedgerTime
+from quorate._clock import KnownClock
 from quorate._offline_rule import decide
 from quorate._sale import Order
 from quorate._signing import seal, sign_challenge, sign_slip
@@ -115,8 +115,8 @@ def test_sealing(case):
 @vectors("clock")
 def test_clock(case):
     known = KnownClock(case["ahead_ms"] / 1000, case["answered_at_ms"] / 1000)
-    expected = LedgerTime(case["now_ms"] / 1000, case["impossible_ms"] and case["impossible_ms"] / 1000)
-    assert known.ledger_time(case["steady_ms"] / 1000, case["machine_ms"] / 1000) == expected
+    found = known.ledger_time(case["steady_ms"] / 1000, case["machine_ms"] / 1000, is_whole=case.get("is_whole", False))
+    assert (found.now, found.impossible) == (case["now_ms"] / 1000, case["impossible_ms"] and case["impossible_ms"] / 1000)
 
 
 @vectors("offline-rule")

@@ -15,6 +15,7 @@ from fuel import CAR, HOUSEHOLD, LIMITS, NO_LEADER, PLATE, UNKNOWN, open_pump, r
 from scripted import CITIZEN, changed
 
 import quorate
+from quorate import _memory
 
 DAY = 86_400
 MONDAY = {"seconds": int(time.time()) - DAY}
@@ -281,8 +282,39 @@ def test_allowances_hold_until_they_end_also_beyond_the_stored_rules(pump, gatew
     pump.check(CAR)
     monkeypatch.setattr(type(pump), "is_offline", True)
     for number, expected in ((1, Decimal("0.5")), (19, "OVER_LIMIT"), (20, Decimal("5.5")), (29, "OVER_LIMIT"), (30, 99)):
-        monkeypatch.setattr(time, "time", lambda number=number: day(number)["seconds"])
-        assert offline(pump, gateway, CAR) == expected
+        with monkeypatch.context() as patch:
+            let_pass(patch, day(number)["seconds"] + 60 - time.time())
+            assert offline(pump, gateway, CAR) == expected
+
+
+def let_pass(monkeypatch, seconds, *, is_counted=True):
+    wall, steady = time.time, _memory._steady
+    monkeypatch.setattr(time, "time", lambda: wall() + seconds)
+    monkeypatch.setattr(_memory, "_steady", lambda: steady() + seconds * is_counted)
+
+
+@pytest.mark.parametrize(("is_counted", "expected"), [(False, "OVER_LIMIT"), (True, 15)], ids=["jump", "week"])
+def test_a_running_terminal_tells_a_jump_from_a_week(pump, gateway, monkeypatch, is_counted, expected):
+    gateway.script["Record"] = [left("0")]
+    pump.sell(CAR, 15)
+    let_pass(monkeypatch, 8 * DAY, is_counted=is_counted)
+    monkeypatch.setattr(type(pump), "is_offline", True)
+    assert offline(pump, gateway, CAR, 15) == expected
+    new = pump.sell(PLATE, 1)
+    assert new.on_paper and new.time_is_wrong != is_counted
+
+
+@pytest.mark.parametrize("days", [8, 100])
+def test_after_a_restart_a_new_period_needs_the_clerk(weekly, gateway, monkeypatch, days):
+    with open_pump(weekly) as pump:
+        gateway.script["Record"] = [left("5")]
+        pump.sell(CAR, 10)
+    let_pass(monkeypatch, days * DAY)
+    monkeypatch.setattr(type(pump), "is_offline", True)
+    with open_pump(weekly) as pump:
+        assert offline(pump, gateway, PLATE, 15) == 15
+        assert [offline(pump, gateway, CAR, it) for it in (6, 99, 5, 1)] == ["PERIOD_IN_DOUBT"] * 2 + [5, "PERIOD_IN_DOUBT"]
+        assert offline(pump, gateway, CAR, 6, override_stored_rule=True) == 6
 
 
 def test_an_allowance_with_a_grant_replaces_its_limit_and_no_other(pump, gateway):

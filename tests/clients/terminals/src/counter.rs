@@ -274,6 +274,7 @@ impl Counter {
         let clock_ahead_ms = stage.clock_ahead_ms + self.clock.error_ms;
         self.process()?.send(&Request {
             clock_ahead_ms,
+            skipped_ms: stage.clock_ahead_ms,
             timeout_ms,
             command,
         })

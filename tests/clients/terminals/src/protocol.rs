@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Request {
     pub(crate) clock_ahead_ms: i64,
+    pub(crate) skipped_ms: i64,
     pub(crate) timeout_ms: Option<u64>,
     #[serde(flatten)]
     pub(crate) command: Command,

@@ -37,6 +37,7 @@ pub fn serve() -> anyhow::Result<()> {
     let clock = Arc::new(ShiftedClock {
         real: Env::system().clock,
         ahead_ms: AtomicI64::new(0),
+        skipped_ms: AtomicI64::new(0),
     });
     let env = Env {
         clock: clock.clone(),
@@ -50,6 +51,9 @@ pub fn serve() -> anyhow::Result<()> {
         clock
             .ahead_ms
             .store(request.clock_ahead_ms, Ordering::Relaxed);
+        clock
+            .skipped_ms
+            .store(request.skipped_ms, Ordering::Relaxed);
         let timeout = request.timeout_ms.map(Duration::from_millis);
         let answer = runtime.block_on(async {
             if let Command::Open {
@@ -300,10 +304,11 @@ fn refused(why: impl ToString) -> Answer {
     }
 }
 
-/// The real clock, with a wall time that the driver moves.
+/// The real clock, which the driver sets and moves forward.
 struct ShiftedClock {
     real: Arc<dyn Clock>,
     ahead_ms: AtomicI64,
+    skipped_ms: AtomicI64,
 }
 
 impl Clock for ShiftedClock {
@@ -313,6 +318,11 @@ impl Clock for ShiftedClock {
 
     fn monotonic(&self) -> Duration {
         self.real.monotonic()
+    }
+
+    fn since_boot(&self) -> Option<Duration> {
+        let skipped_ms = self.skipped_ms.load(Ordering::Relaxed).unsigned_abs();
+        Some(self.real.since_boot()? + Duration::from_millis(skipped_ms))
     }
 
     fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {

@@ -109,8 +109,8 @@ pub use quorate_proto::{
 pub use register::RegisterImportError;
 pub use restore::Restore;
 pub use rpc::{
-    AdminClient, FeedClient, ListImportsOfFile, RationClient, Rpc, ServiceClient, SessionsClient,
-    StockClient, WriteAnswer,
+    AdminClient, FeedClient, RationClient, Rpc, ServiceClient, SessionsClient, StockClient,
+    WriteAnswer,
 };
 pub use runtime::block_on;
 pub use sale::{Proxy, RecordedSale, SaleRequest};

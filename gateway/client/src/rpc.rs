@@ -1,7 +1,7 @@
 //! Methods of the generated clients as values: one function calls any of them, so that a new method of the contract
 //! needs no code here.
 
-use std::{future::Future, pin::Pin};
+use std::future::Future;
 
 use quorate_proto::{admin, ids::RequestId, v1};
 use tonic::{Request, Response, Status, Streaming, transport::Channel};
@@ -80,30 +80,6 @@ where
 
     fn send(&self, client: &'a mut Client, request: Request<Message>) -> Reply {
         self(client, request)
-    }
-}
-
-/// `AdminClient::list_imports` for a registrar who has the file with this SHA-256 hash, in hexadecimal digits. The cluster stores only
-/// keyed hashes, but lists the imports of that file with this one.
-#[derive(Clone, Debug)]
-pub struct ListImportsOfFile(pub String);
-
-impl<'a> Rpc<'a, AdminClient, admin::ListImportsRequest, admin::ListImportsResponse>
-    for ListImportsOfFile
-{
-    type Reply = Pin<
-        Box<dyn Future<Output = Result<Response<admin::ListImportsResponse>, Status>> + Send + 'a>,
-    >;
-
-    fn send(
-        &self,
-        client: &'a mut AdminClient,
-        mut request: Request<admin::ListImportsRequest>,
-    ) -> Self::Reply {
-        if let Ok(hash) = self.0.parse() {
-            request.metadata_mut().insert("quorate-file-sha256", hash);
-        }
-        Box::pin(client.list_imports(request))
     }
 }
 

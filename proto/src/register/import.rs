@@ -268,7 +268,7 @@ pub struct Guards {
     /// Who has asked to lift that. Another operator must ask, too.
     #[n(1)]
     pub lifting_proposed_by: Option<String>,
-    /// The command line stops before a file takes something from more than this share of the holders; 0: only if it is complete.
+    /// The command line stops before a file changes the rations of more than this share of the holders; 0: it uses its default.
     #[n(2)]
     pub mass_change_percent: u8,
     /// Whether it stops before it changes stored rows by a date that only the file system knows.

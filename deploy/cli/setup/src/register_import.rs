@@ -5,7 +5,7 @@
 use std::{convert::identity, sync::mpsc};
 
 use jiff::civil::Date;
-use quorate_client::{AdminClient, AdminError, ListImportsOfFile, RegisterImportError};
+use quorate_client::{AdminClient, AdminError, RegisterImportError};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -16,7 +16,6 @@ use quorate_proto::{
         BeginImportRequest, EffectKind, FileRow, HolderRow, ImportEffect, ImportHolderRowsRequest,
         ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
         ImportedRow, ListImportsRequest, ListImportsResponse, RefusedRow, RegisterImport,
-        RowValues,
     },
     limits::IMPORT_NAME_BYTES_MAX,
     program::Program,
@@ -57,8 +56,6 @@ pub struct Importer<'c> {
 pub struct Pass {
     /// By kind and classes. Before cluster version 6 they have no classes, and a dry run has only [`EffectKind::Unspecified`].
     pub effects: Vec<ImportEffect>,
-    /// The holders who keep their class, and whose household grows. Those who also become permanent are not counted.
-    pub grown: u64,
     /// The first rows that the cluster has refused.
     pub refused: Vec<RefusedRow>,
     /// The number of all of them.
@@ -97,10 +94,13 @@ pub async fn original(
 ) -> Result<Option<RegisterImport>, Failure> {
     let request = ListImportsRequest {
         program: program.id().to_string(),
+        file_sha256: file_sha256.to_owned(),
         ..ListImportsRequest::default()
     };
-    let method = ListImportsOfFile(file_sha256.to_owned());
-    let imports = context.admin(request, method).await?.imports;
+    let imports = context
+        .admin(request, AdminClient::list_imports)
+        .await?
+        .imports;
     Ok(imports.into_iter().find(|it| it.file_sha256 == file_sha256))
 }
 
@@ -334,9 +334,6 @@ impl Pass {
         self.refused.extend(refused);
         self.refused.truncate(REFUSED_ROWS_KEPT);
         for effect in effects {
-            if is_growth(&effect) {
-                self.grown += effect.holders.saturating_sub(effect.made_permanent);
-            }
             let found = self.effects.binary_search_by(|it| {
                 (it.kind, &it.class, &it.becomes).cmp(&(
                     effect.kind,
@@ -351,6 +348,7 @@ impl Pass {
                     sum.holders += effect.holders;
                     sum.endable += effect.endable;
                     sum.made_permanent += effect.made_permanent;
+                    sum.grown += effect.grown;
                     sum.examples.extend(effect.examples);
                     sum.examples.truncate(EXAMPLES_KEPT);
                 }
@@ -366,18 +364,6 @@ impl Pass {
         self.findings = read.map_err(|_| Failure::unexpected("the reading thread has ended"))??;
         Ok(())
     }
-}
-
-/// The gateway counts growing households apart from other changes, so the examples of an effect speak for all its holders.
-fn is_growth(effect: &ImportEffect) -> bool {
-    let members = |values: &Option<RowValues>| values.as_ref().and_then(|it| it.members);
-    let examples = &effect.examples;
-    effect.kind() == EffectKind::Changed
-        && effect.class == effect.becomes
-        && !examples.is_empty()
-        && examples
-            .iter()
-            .all(|it| members(&it.in_file) > members(&it.stored))
 }
 
 fn failure(error: RegisterImportError, is_write: bool) -> Failure {

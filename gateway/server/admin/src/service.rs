@@ -121,7 +121,7 @@ impl Admin for AdminService {
     ) -> Reply<admin::ListImportsResponse> {
         let call = self.admit(&request).await?;
         call.check_version(&self.shared).await?;
-        let list = register::imports::list(&self.shared, &request, &call.admitted);
+        let list = register::imports::list(&self.shared, request.get_ref(), &call.admitted);
         Ok(Response::new(list.await?))
     }
 

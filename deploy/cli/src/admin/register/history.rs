@@ -37,6 +37,7 @@ pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit
         program: program.id().to_string(),
         through: args.through.unwrap_or(0),
         limit: args.limit,
+        ..ListImportsRequest::default()
     };
     let answer = context.admin(request, AdminClient::list_imports).await?;
     context.output.print_message(&answer, |_| {

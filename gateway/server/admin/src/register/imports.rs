@@ -27,14 +27,11 @@ use quorate_proto::{
     },
     time::{parse_date, timestamp},
 };
-use tonic::{Request, Status};
+use tonic::Status;
 
 use super::super::{Admitted, Unrecorded};
 
 const KEEPER: Target = Target::Position(POSITION);
-
-/// In this metadata of `ListImports`, a registrar names the plain hash of a file. The imports of that file are then listed with it.
-const FILE_METADATA: &str = "quorate-file-sha256";
 
 pub(crate) async fn begin(
     shared: &Shared,
@@ -64,18 +61,14 @@ pub(crate) async fn begin(
 
 pub(crate) async fn list(
     shared: &Shared,
-    request: &Request<ListImportsRequest>,
+    request: &ListImportsRequest,
     admitted: &Admitted,
 ) -> Result<ListImportsResponse, Status> {
     // An auditor could otherwise test guessed files.
-    let sought = request
-        .metadata()
-        .get(FILE_METADATA)
-        .filter(|_| admitted.is_registrar);
-    let sought = sought
-        .map(|hex| sha256(FILE_METADATA, hex.as_bytes()))
+    let seeks_file = admitted.is_registrar && !request.file_sha256.is_empty();
+    let sought = seeks_file
+        .then(|| sha256(&request.file_sha256))
         .transpose()?;
-    let request = request.get_ref();
     let map = shared.shard_map(admitted.deadline).await?;
     let named = Some(&request.program).filter(|it| !it.is_empty());
     let program = named.map(|id| super::program(&map, id)).transpose()?;
@@ -294,10 +287,10 @@ async fn keyed(
     })
 }
 
-fn sha256(field: &str, hex: &[u8]) -> Result<[u8; 32], Status> {
-    let bytes = HEXLOWER_PERMISSIVE.decode(hex).ok();
+fn sha256(hex: &str) -> Result<[u8; 32], Status> {
+    let bytes = HEXLOWER_PERMISSIVE.decode(hex.as_bytes()).ok();
     let digest = bytes.and_then(|bytes| bytes.try_into().ok());
-    digest.ok_or_else(|| errors::invalid(field, "must be 64 hexadecimal digits"))
+    digest.ok_or_else(|| errors::invalid("file_sha256", "must be 64 hexadecimal digits"))
 }
 
 /// With plain digests.
@@ -312,7 +305,7 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
     let name = parse::without_ids(&request.file_name);
     Ok(File {
         name: parse::line("file_name", &name, IMPORT_NAME_BYTES_MAX)?,
-        sha256: sha256("file_sha256", request.file_sha256.as_bytes())?,
+        sha256: sha256(&request.file_sha256)?,
         dated_ms: super::start_ms(parse_date(&request.dated), program, now_ms)?,
         is_complete: request.is_complete,
         batches: digests.len() as u32,

@@ -261,11 +261,10 @@ fn counts(response: &ImportRowsResponse) -> RowCounts {
     counts
 }
 
-/// The rows of a batch, by their effect and today's classes. Changed rows whose household grows are counted apart from the others,
-/// so that a client can tell by an example whether an effect is growth or, say, a renewal.
+/// The rows of a batch, by their effect and today's classes.
 struct Effects {
     today: Date,
-    by_kind: BTreeMap<(EffectKind, ClassId, ClassId, bool), ImportEffect>,
+    by_kind: BTreeMap<(EffectKind, ClassId, ClassId), ImportEffect>,
 }
 
 impl Effects {
@@ -279,7 +278,6 @@ impl Effects {
     fn add(&mut self, line: u64, row: &RowEffect) {
         let (kind, today) = (row.kind(self.today), self.today);
         let (class, becomes) = (row.before.class_on(today), row.after().class_on(today));
-        let grows = kind == EffectKind::Changed && row.after().members > row.before.members;
         let new = || ImportEffect {
             kind: kind.into(),
             class: class.to_string(),
@@ -288,11 +286,14 @@ impl Effects {
         };
         let effect = self
             .by_kind
-            .entry((kind, class, becomes, grows))
+            .entry((kind, class, becomes))
             .or_insert_with(new);
         effect.holders += 1;
         effect.endable += u64::from(row.was_endable);
         effect.made_permanent += u64::from(row.becomes_permanent());
+        let keeps_class = kind == EffectKind::Changed && class == becomes;
+        let grows = row.after().members > row.before.members;
+        effect.grown += u64::from(keeps_class && grows && !row.becomes_permanent());
         if kind != EffectKind::Unchanged && effect.examples.len() < limits::REGISTER_EXAMPLES_MAX {
             let in_file = row.stated.unwrap_or(row.before);
             effect.examples.push(EffectExample {

@@ -123,7 +123,8 @@ impl Stops {
 
     /// New holders and renewals do not count, or sound files would stop during a launch.
     fn affected(&self, rows: &Pass) -> u64 {
-        losing(rows) + if self.counts_members { rows.grown } else { 0 }
+        let grown: u64 = rows.effects.iter().map(|effect| effect.grown).sum();
+        losing(rows) + if self.counts_members { grown } else { 0 }
     }
 }
 
@@ -209,7 +210,7 @@ mod tests {
         for (grown, counts_members, is_mass) in
             [(11, true, true), (10, true, false), (100, false, false)]
         {
-            (plan.grown, stops.counts_members) = (grown, counts_members);
+            (plan.effects[0].grown, stops.counts_members) = (grown, counts_members);
             assert_eq!(stops.mass_change(&plan, 0, 100).is_some(), is_mass);
             assert!(stops.needs_count(&plan) || !is_mass);
         }

@@ -293,7 +293,7 @@ impl List {
         self.ask(
             OPERATOR,
             OK,
-            &format!("{IMPORT_REGISTER} --keep-newer-rows"),
+            format!("{IMPORT_REGISTER} --keep-newer-rows"),
         );
         for vehicle in Vehicle::ALL {
             self.ask(OPERATOR, OK, format!("admin history {vehicle}"));

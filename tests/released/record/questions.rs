@@ -290,11 +290,7 @@ impl List {
     fn fuel(&mut self, issued: &Issued) {
         self.shows = "an extended program is kept, with its register, sales and stock";
         self.ask(OPERATOR, OK, "admin program show fuel");
-        self.ask(
-            OPERATOR,
-            OK,
-            format!("{IMPORT_REGISTER} --keep-newer-rows"),
-        );
+        self.ask(OPERATOR, OK, format!("{IMPORT_REGISTER} --keep-newer-rows"));
         for vehicle in Vehicle::ALL {
             self.ask(OPERATOR, OK, format!("admin history {vehicle}"));
         }

@@ -44,6 +44,12 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ("CHANGELOG.md", "has --strict", "says that it is gone"),
     ("CHANGELOG.md", "has --details", "says that it is gone"),
     ("CHANGELOG.md", "has --grounds", "says that it is gone"),
+    (
+        "CHANGELOG.md",
+        "has --invent-holders",
+        "says that it is gone",
+    ),
+    ("CHANGELOG.md", "has --not-now", "says that it is gone"),
     ("CHANGELOG.md", "has --lang", "says that it is gone"),
     (
         "docs/reference/upgrading-from-0.1.md",
@@ -74,6 +80,11 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "tests/clients/terminals/README.md",
         "named here",
         "flags of that test program",
+    ),
+    (
+        "deploy/cli/src/admin/program/apply.rs",
+        "--accept is missing in ",
+        "only `apply` and `activate` pass it losses",
     ),
     (
         "deploy/cli/src/counter/goods.rs",

@@ -133,8 +133,8 @@ fn people_whom_checks_turn_away_are_counted_once() {
         ensure!(day["program"] == "fuel", "{day}");
         let csv = shown(cluster, &format!("{daily} --format csv"))?;
         ensure!(
-            csv.contains(",denied_checks,program,irregular_sales\n")
-                && csv.ends_with(",5,fuel,0\n"),
+            csv.contains(",denied_checks,program,sold_out_sites,exceptions,irregular_sales\n")
+                && csv.ends_with(",5,fuel,0,0,0\n"),
             "{csv}"
         );
         let shadow = run(cluster, "admin program shadow-counts fuel")?["rules"][0].take();

@@ -161,6 +161,32 @@ fn a_doubt_stops_the_whole_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<
     Ok(())
 }
 
+/// The ledger cannot compare a line with a slip that it does not have yet.
+fn a_waiting_slip_is_also_on_the_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let [on_slip, other] = [40, 41].map(citizens::number);
+    let slip = cli.run(0, &["terminal", "sell", &on_slip, "--qty=1", "--on-paper"])?;
+    let sold_at: jiff::Timestamp = slip["sold_at"].as_str().context("a time")?.parse()?;
+    let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
+    let (file, day) = (cluster.path("both.csv"), zone.to_datetime(sold_at).date());
+    fs::write(
+        &file,
+        format!("date,time,id,quantity\n{day},00:00,{on_slip},1\n{day},00:00,{other},1\n"),
+    )?;
+    let upload = ["terminal", "upload", &file.to_string_lossy()];
+    let report = cli.run(2, &upload)?;
+    ensure!(
+        outcomes(&report)?.len() == 1 && report.to_string().contains("a waiting slip"),
+        "{report}"
+    );
+    cli.run(0, &["terminal", "hand-in"])?;
+    let report = cli.run(2, &upload)?;
+    ensure!(
+        outcomes(&report)?.len() == 1 && report.to_string().contains("this site has recorded"),
+        "{report}"
+    );
+    Ok(())
+}
+
 fn a_dry_run_records_nothing(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
     let (file, day, id) = (
         cluster.path("dry.csv"),
@@ -277,6 +303,7 @@ fn a_terminal_sells_on_paper_and_uploads_later() {
         sold_on_paper_and_handed_in(cluster, &cli).await?;
         a_list_is_typed_in_twice(cluster, &cli)?;
         a_doubt_stops_the_whole_list(cluster, &cli)?;
+        a_waiting_slip_is_also_on_the_list(cluster, &cli)?;
         a_dry_run_records_nothing(cluster, &cli)?;
         a_line_of_an_earlier_release_counts_once(cluster, &cli).await?;
         drained(cluster).await?;

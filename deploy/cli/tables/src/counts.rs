@@ -18,7 +18,7 @@ pub(crate) fn quantity(cell: &str) -> Option<u32> {
     let spelled = (1..).zip(KOREAN).find(|(_, word)| *word == number);
     let quantity = spelled.map(|(quantity, _)| quantity);
     let quantity = quantity.or_else(|| without_decimals(number).parse().ok());
-    let quantity = quantity.or_else(|| small_scientific(number));
+    let quantity = quantity.or_else(|| small_scientific(number)?.parse().ok());
     quantity.filter(|quantity| *quantity > 0)
 }
 
@@ -31,10 +31,10 @@ pub(crate) fn names_pieces(word: &str) -> bool {
         .contains(&word)
 }
 
-/// Reads `2.00E+00`. A number with more than two digits may have been rounded.
-fn small_scientific(text: &str) -> Option<u32> {
+/// Writes `2.50E+00` as `2.5`. `None` from 100 on, where such a number may have lost whole units.
+pub(crate) fn small_scientific(text: &str) -> Option<String> {
     let number = text.parse::<f64>().ok().filter(|_| is_scientific(text))?;
-    (1..100).find(|whole| f64::from(*whole) == number)
+    (number < 100.0).then(|| number.to_string())
 }
 
 /// Without the `.0` or `,00` of a cell that is formatted as a number. Three zeros stay: `2.000` can be two thousand.

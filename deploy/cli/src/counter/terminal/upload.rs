@@ -75,7 +75,8 @@ rows, stops the whole list before anything is recorded.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
 same person on the same day or at the same time of another day, or this terminal has uploaded the list with
-another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes.
+another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes,
+or whose buyer has a slip that still waits on this terminal.
 --yes-for uploads it as a sale of its own. The check looks up every person, and the
 gateway limits that: by default, after 120 visits that were not recorded, each further one takes a second.
 

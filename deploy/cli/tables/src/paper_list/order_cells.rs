@@ -69,7 +69,8 @@ impl Extended<'_> {
                 decimals.get()
             ));
         }
-        match decimals.parse(&text.replacen(',', ".", 1)) {
+        let number = text.replacen(',', ".", 1);
+        match decimals.parse(&counts::small_scientific(&number).unwrap_or(number)) {
             Ok(0) => Err("must be above 0".to_owned()),
             Ok(steps) => Ok(decimals.amount(steps)),
             Err(_)

@@ -32,12 +32,15 @@ use super::{
     report::LeftOut,
     same_sale::{self, Listed},
 };
-use crate::counter::terminal::uploaded_lines::{self, UploadedLine};
+use crate::counter::terminal::{
+    peek_at_slips,
+    uploaded_lines::{self, UploadedLine},
+};
 
 /// Persons whose earlier sales are read at once: enough to hide the latency, few enough to leave room for customers.
 const LISTS_AT_ONCE: usize = 8;
 
-const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its day or that of its upload, `quorate admin correct` later or if a pump was authorised on an earlier day";
+const HOW_TO_UNDO: &str = "undo the recorded sale first: `quorate void` on its day or that of its upload, `quorate admin correct` later or if a pump was authorised on an earlier day, `quorate admin large-sale reject` if it awaits confirmation";
 
 /// What the ledger has of a line.
 #[derive(Debug, PartialEq, Eq)]
@@ -150,8 +153,8 @@ impl<'a> EarlierSales<'a> {
         self
     }
 
-    /// Takes out the lines that are typed twice, and those that replace one of an earlier upload from this terminal. The ID may
-    /// have been corrected, so the cluster cannot tell.
+    /// Takes out the lines about which the cluster cannot tell: those that are typed twice, those that replace one of an earlier
+    /// upload from this terminal, perhaps with a corrected ID, and those that may repeat a slip that waits here.
     pub(super) fn hold_back_known(
         &self,
         before: &[UploadedLine],
@@ -172,6 +175,9 @@ impl<'a> EarlierSales<'a> {
             .iter()
             .filter(|it| corrections.contains_key(&it.number));
         let corrected: HashMap<_, _> = corrected.map(|it| (it.visit, it.number)).collect();
+        let (slips, by) = (peek_at_slips(self.context), self.terminal.identity());
+        let has_waiting_slip =
+            |line: &Line| slips.waiting() > 0 && slips.has_waiting_slip_of(&line.sale.sale, by);
         lines.retain_mut(|line| {
             if self.is_confirmed(line) {
                 return true;
@@ -189,6 +195,11 @@ impl<'a> EarlierSales<'a> {
                 (None, Some(first)) if !self.is_uploaded(line) => format!(
                     "it is the same as {}. If it was typed twice, delete it. If both were sold, upload again with --yes-for LINE",
                     left_out.sheets.line(first),
+                ),
+                _ if !self.is_uploaded(line) && has_waiting_slip(line) => format!(
+                    "{}, but this terminal has a waiting slip for the same person, which may be this sale. Run \
+                     `quorate terminal hand-in`, and upload the list again",
+                    self.in_words(line),
                 ),
                 _ => return true,
             };

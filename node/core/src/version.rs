@@ -39,7 +39,7 @@ use crate::{
 /// The cluster versions that this build supports.
 pub const SUPPORTED: SupportedVersions = SupportedVersions {
     first: ClusterVersion::FIRST,
-    last: ClusterVersion::EIGHTH,
+    last: ClusterVersion::NINTH,
 };
 
 /// What a log entry contains.

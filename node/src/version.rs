@@ -68,6 +68,11 @@ pub(crate) fn sets_bad_records_aside(cluster: ClusterVersion) -> bool {
     cluster >= ClusterVersion::SIXTH
 }
 
+/// Whether the view has the date of the last restore or repair. Versions before 9 have no command for it.
+pub(crate) fn dates_losses(cluster: ClusterVersion) -> bool {
+    cluster >= ClusterVersion::NINTH
+}
+
 /// Whether the view can have a placement goal. Before version 8, every shard has three replicas.
 pub(crate) fn has_placement_goal(cluster: ClusterVersion) -> bool {
     cluster >= ClusterVersion::EIGHTH

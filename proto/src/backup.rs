@@ -10,8 +10,9 @@ use crate::{
     deferred::Deferred,
     desk::DeskGuards,
     encoding::added_list,
-    ids::ProgramId,
+    ids::{ClusterVersion, ProgramId},
     pepper::Peppers,
+    portal::Portal,
     program::Program,
 };
 
@@ -113,6 +114,9 @@ pub struct ClusterSettings {
     /// See [`ClusterView::desk_guards`].
     #[n(6)]
     pub desk_guards: Option<DeskGuards>,
+    /// See [`ClusterView::portals`]. From cluster version 9 on.
+    #[cbor(n(7), with = "added_list", has_nil)]
+    pub portals: Vec<Portal>,
 }
 
 impl ClusterSettings {
@@ -125,6 +129,8 @@ impl ClusterSettings {
 impl From<&ClusterView> for ClusterSettings {
     fn from(view: &ClusterView) -> Self {
         let programs = view.all_programs();
+        // Until an upgrade is finished, the previous release must be able to read a backup.
+        let has_portals = view.cluster_version >= ClusterVersion::NINTH;
         Self {
             programs: programs.map(Program::without_zone_rules).collect(),
             session_limits: view.session_limits.clone().unwrap_or_default(),
@@ -133,6 +139,7 @@ impl From<&ClusterView> for ClusterSettings {
             deferred: view.deferred.clone(),
             chosen_default: view.chosen_default,
             desk_guards: view.desk_guards,
+            portals: (view.portals.iter().filter(|_| has_portals).cloned()).collect(),
         }
     }
 }

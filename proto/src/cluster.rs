@@ -111,7 +111,7 @@ pub struct ClusterView {
     /// did not return in between have lost the sales from before.
     #[n(24)]
     pub sales_abandoned_before_ms: Option<i64>,
-    /// See [`Self::expects_archive`]. Never `Some(false)`.
+    /// See [`Self::expects_archive`]. `Some(false)` from [`ClusterVersion::NINTH`] on: an operator has decided to have no archive.
     #[n(25)]
     pub archive_expected: Option<bool>,
     /// The limits of the help desk; `None`: gateways apply [`DeskGuards::STANDARD`].
@@ -132,6 +132,9 @@ pub struct ClusterView {
     /// The portals that may register holders, by name and program.
     #[cbor(n(31), with = "added_list", has_nil)]
     pub portals: Vec<Portal>,
+    /// An instant after the last restore or repair, Unix milliseconds. `None`: there was none, or it has no date yet.
+    #[n(32)]
+    pub loss_dated_ms: Option<i64>,
 }
 
 /// A replica on a disk that its node has started without. If the disk returns, the replica has its place again.
@@ -277,6 +280,12 @@ impl ClusterView {
     #[must_use]
     pub fn repairs(&self) -> u64 {
         self.last_repair.unwrap_or(0)
+    }
+
+    /// Whether the cluster was ever restored or repaired. Any shard may be affected: splits and new peppers move holders.
+    #[must_use]
+    pub fn may_have_lost_writes(&self) -> bool {
+        self.restored.is_some() || self.repairs() > 0
     }
 
     /// Whether a replica is among [`Self::absent`].

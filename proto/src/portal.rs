@@ -25,6 +25,19 @@ pub struct Portal {
     pub members_max: u16,
 }
 
+impl Portal {
+    /// What is left of this permission among later ones, which may have withdrawn or narrowed it. It never grows.
+    #[must_use]
+    pub fn within(&self, later: &[Self]) -> Option<Self> {
+        let is_same = |it: &&Self| (&it.name, it.program) == (&self.name, self.program);
+        let later = later.iter().find(is_same)?;
+        let mut left = self.clone();
+        left.classes.retain(|class| later.classes.contains(class));
+        left.members_max = left.members_max.min(later.members_max);
+        (!left.classes.is_empty()).then_some(left)
+    }
+}
+
 /// One call of a portal about one holder. It is idempotent. From cluster version 8 on.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
 pub struct PortalCall {

@@ -157,6 +157,7 @@ fn decide(
             operations::shard_outgrown(view, *shard, *epoch)
         }
         SystemCommand::NameFounding { founding } => Ok(name_founding(view, *founding)),
+        SystemCommand::DateLoss { repairs, at_ms } => Ok(date_loss(view, *repairs, *at_ms)),
         SystemCommand::UpdateZoneRules { time_zone, rules } => {
             Ok(programs::update_zone_rules(view, time_zone, rules))
         }
@@ -248,8 +249,10 @@ fn change_setting(view: ClusterView, change: &SettingChange) -> Decided {
 
 /// `None` if nothing changes.
 fn expect_archive(mut view: ClusterView, expected: bool) -> Option<ClusterView> {
-    (view.expects_archive() != expected).then(|| {
-        view.archive_expected = expected.then_some(true);
+    let is_kept = expected || crate::ledger::versions::remembers_declined_archive(&view);
+    let decision = is_kept.then_some(expected);
+    (view.archive_expected != decision).then(|| {
+        view.archive_expected = decision;
         view
     })
 }
@@ -258,6 +261,14 @@ fn expect_archive(mut view: ClusterView, expected: bool) -> Option<ClusterView> 
 fn name_founding(mut view: ClusterView, founding: FoundingId) -> Option<ClusterView> {
     view.founding.is_none().then(|| {
         view.founding = Some(founding);
+        view
+    })
+}
+
+/// `None` if the loss has its date, or a later repair has made this one too early.
+fn date_loss(mut view: ClusterView, repairs: u64, at_ms: i64) -> Option<ClusterView> {
+    (view.loss_dated_ms.is_none() && view.repairs() == repairs).then(|| {
+        view.loss_dated_ms = Some(at_ms);
         view
     })
 }

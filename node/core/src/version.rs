@@ -223,6 +223,7 @@ impl Logged for SystemCommand {
             Self::AdoptGoal(_) | Self::ReplicaLeft { .. } | Self::ConfirmView => {
                 ClusterVersion::EIGHTH
             }
+            Self::DateLoss { .. } => ClusterVersion::NINTH,
             Self::ChangeSetting(change) => setting_since(change),
         }
     }
@@ -274,6 +275,7 @@ fn setting_since(change: &SettingChange) -> ClusterVersion {
             needs(ClusterVersion::SECOND, !settings.deferred.is_empty()),
             needs(ClusterVersion::THIRD, settings.chosen_default.is_some()),
             needs(ClusterVersion::SEVENTH, settings.desk_guards.is_some()),
+            needs(ClusterVersion::NINTH, !settings.portals.is_empty()),
             latest(settings.programs.iter().map(program_since)),
         ]),
     }

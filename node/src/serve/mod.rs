@@ -116,6 +116,7 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
         SystemCommand::ChangeSetting(_) => Err("only a gateway changes settings".to_owned()),
         SystemCommand::NameFounding { .. }
         | SystemCommand::UpdateZoneRules { .. }
+        | SystemCommand::DateLoss { .. }
         | SystemCommand::AdoptGoal(_) => {
             Err("only the leader of the system shard completes the cluster view".to_owned())
         }

@@ -188,6 +188,16 @@ pub enum SystemCommand {
     /// Changes nothing. Its outcome has the version of the current view.
     #[n(19)]
     ConfirmView,
+    /// Gives the cluster its [`loss_dated_ms`](super::ClusterView::loss_dated_ms). Ignored if it has one, or was repaired since.
+    #[n(20)]
+    DateLoss {
+        /// The [`repairs`](super::ClusterView::repairs) that the leader has seen.
+        #[n(0)]
+        repairs: u64,
+        /// The leader's time, Unix milliseconds.
+        #[n(1)]
+        at_ms: i64,
+    },
 }
 
 /// A change for which a cluster can require a second operator.

@@ -68,6 +68,9 @@ impl Archive {
             (None, None) => self.chosen(&tenants, target).await?,
         };
         recovery.later = Later::read(self, &tenants, &recovery, target.to_ms.is_some()).await?;
+        let logged = recovery.log.as_mut().and_then(|log| log.settings.as_mut());
+        let settings = logged.unwrap_or(&mut recovery.base.manifest.settings);
+        recovery.later.narrow(&mut settings.portals);
         recovery.other_founding = recovery.base_of_other_founding(&tenants);
         Ok(recovery)
     }

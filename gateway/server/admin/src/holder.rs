@@ -9,7 +9,7 @@ use prost_types::Timestamp;
 use quorate_gateway_access::{auth::Person, errors};
 use quorate_gateway_api::{
     answers,
-    card_serial::{KnownCards, may_have_lost_blocks},
+    card_serial::KnownCards,
     parse,
     service::{Shared, holders},
 };
@@ -285,7 +285,7 @@ pub(super) async fn block_cards(
     let cards = KnownCards {
         valid_from: found.row.unwrap_or_default().card_serial,
         shown: person.card_serial,
-        may_have_lost_blocks: may_have_lost_blocks(map.view()),
+        may_have_lost_blocks: map.view().may_have_lost_writes(),
         now_ms: found.now_ms,
     };
     let below_serial = cards.block_below(request.below_serial).map_err(|unused| {

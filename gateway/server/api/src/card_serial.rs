@@ -15,16 +15,28 @@ pub struct KnownCards {
     pub valid_from: u32,
     /// The serial of the card that names the holder in this call. Its signature is checked, so it was issued.
     pub shown: Option<u32>,
-    /// See [`may_have_lost_blocks`].
+    /// See [`ClusterView::may_have_lost_writes`].
     pub may_have_lost_blocks: bool,
     /// The ledger's time, Unix milliseconds.
     pub now_ms: i64,
 }
 
-/// Whether the cluster was ever restored or repaired. Any shard may be affected: splits and new peppers move holders.
-#[must_use]
-pub fn may_have_lost_blocks(view: &ClusterView) -> bool {
-    view.restored.is_some() || view.repairs() > 0
+/// The serial by which a portal names a holder's cards: no card that was ever printed has a higher one.
+///
+/// A portal's replacement blocks the cards up to the serial that it names, so it has the same effect whenever it is repeated, also
+/// after a restore. Only this number changes with a loss.
+pub(crate) fn highest_serial(valid_from: u32, view: &ClusterView, now_ms: i64) -> u32 {
+    if view.may_have_lost_writes() {
+        valid_from.max(serial_at(view.loss_dated_ms.unwrap_or(now_ms)))
+    } else {
+        valid_from
+    }
+}
+
+fn serial_at(at_ms: i64) -> u32 {
+    // A clock outside this range is wrong, and must not use up the holder's serials.
+    let seconds = i32::try_from(at_ms.saturating_sub(EPOCH_MS) / 1000);
+    seconds.unwrap_or(0).try_into().unwrap_or(0)
 }
 
 impl KnownCards {
@@ -55,9 +67,7 @@ impl KnownCards {
         if !self.may_have_lost_blocks && self.newest() == self.valid_from {
             return next;
         }
-        // A clock outside this range is wrong, and must not use up the holder's serials.
-        let seconds = i32::try_from(self.now_ms.saturating_sub(EPOCH_MS) / 1000);
-        next.max(seconds.unwrap_or(0).try_into().unwrap_or(0))
+        next.max(serial_at(self.now_ms))
     }
 }
 

@@ -10,12 +10,14 @@
 //! | [`edit`] | what one command does to a row |
 //! | [`imports`] | the list of imports, and the cluster's guards |
 //! | [`numbered`] | plans and writes the rows of a numbered import |
+//! | [`listing`] | whether a file has listed a holder |
 //! | [`mark`] | what a row remembers of the imports that wrote it |
 //! | [`portal`] | the calls of portals at which people register |
 //! | [`scan`] | counts rows, ends those that a file lacks, and undoes an import |
 
 mod edit;
 pub(super) mod imports;
+mod listing;
 pub(super) mod mark;
 pub(super) mod numbered;
 pub(super) mod portal;
@@ -181,8 +183,8 @@ pub(super) fn erase_orders(record: &mut CitizenRecord, erased_ms: i64) -> bool {
 
 /// Erases a row that has meant the same as no row for the program's period. Returns whether the record has changed.
 ///
-/// Three things stay: a block of cards and a hold, because the holder could buy again, and the date of a row that was cut, because
-/// an older file would bring the holder back.
+/// Three things stay: a block of cards and a hold, because the holder could buy again, and the row's date, because a portal or an
+/// older file would bring the holder back.
 pub(super) fn erase_lapsed(
     step: &Step<'_, '_>,
     record: &mut CitizenRecord,
@@ -215,7 +217,7 @@ pub(super) fn erase_lapsed(
     }
     let was_cut = record.was_cut.unwrap_or(entitlement.until.is_none());
     let rest = RegisterRow {
-        dated_ms: row.dated_ms.filter(|_| was_cut),
+        dated_ms: (row.dated_ms).filter(|_| was_cut || step.facts.remembers_lapsed_holders()),
         card_serial: row.card_serial,
         hold: row.hold,
         ..RegisterRow::default()
@@ -281,15 +283,16 @@ fn change(
     let known = known.ok_or_else(|| unknown_program(program))?;
     let key = keys::citizen(citizen, program);
     let mut record = rows::load_record(&*step.overlay, &key)?;
-    let (before, was_cut) = (edit::row_of(&record), record.was_cut);
+    let (before, flags) = (edit::row_of(&record), (record.was_cut, record.is_listed));
     check_time(&edit, &before, step.now_ms)?;
-    let noted = Noted::of(&step.facts, None);
-    let change = edit.apply(&mut record, step.now_ms, known.program.zone(), noted);
+    let (noted, zone) = (Noted::of(&step.facts, None), known.program.zone());
+    listing::note(&mut record, &edit, &step.facts, zone);
+    let change = edit.apply(&mut record, step.now_ms, zone, noted);
     let row = edit::row_of(&record);
     if (row.entitlement, row.dated_ms) != (before.entitlement, before.dated_ms) {
         mark::all_mut(&mut record).for_each(mark::ImportMark::supersede);
     }
-    if row != before || record.was_cut != was_cut {
+    if row != before || (record.was_cut, record.is_listed) != flags {
         rows::store(step.overlay, key, &record);
     }
     Ok(RowOutcome { change, row })

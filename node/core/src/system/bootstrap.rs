@@ -73,6 +73,7 @@ pub(super) fn first_view(
         portals: Vec::new(),
         goal: None,
         last_repair: None,
+        loss_dated_ms: None,
         sales_abandoned_before_ms: None,
         archive_expected: None,
     })

@@ -1,6 +1,4 @@
 //! The permissions of portals.
-//!
-//! A backup does not have them, because a restore must not bring back one that was withdrawn later.
 
 use quorate_proto::{cluster::ClusterView, portal::Portal};
 

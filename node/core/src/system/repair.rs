@@ -164,6 +164,7 @@ fn restart(
     number: u64,
 ) -> Result<ShardRepair, String> {
     view.last_repair = Some(number);
+    view.loss_dated_ms = None;
     view.absent.retain(|absent| absent.shard != shard);
     let replicas_max = view.replicas_wanted();
     let info = find(view, shard)?;

@@ -69,6 +69,7 @@ pub(super) fn finish(
     view.chosen_default = settings.chosen_default.or(view.chosen_default);
     view.peppers = settings.peppers;
     view.desk_guards = settings.desk_guards.or(view.desk_guards);
+    view.portals.extend_from_slice(&settings.portals);
     for kept in &settings.deferred {
         deferred::push(&mut view, kept.write.clone(), kept.at_ms);
     }

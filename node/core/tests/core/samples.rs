@@ -556,6 +556,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
         copied_hold: None,
         scheme: None,
         earlier_imports: Vec::new(),
+        is_listed: None,
         grants: Vec::new(),
         import: None,
         totals: Vec::new(),
@@ -1426,6 +1427,7 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
         backup,
         settings: ClusterSettings {
             desk_guards: None,
+            portals: Vec::new(),
             deferred: Vec::new(),
             programs: vec![program()],
             session_limits: Vec::new(),

@@ -20,6 +20,7 @@ pub(super) fn record(old: stored::CitizenRecord) -> Result<CitizenRecord, Decode
         copied_hold: None,
         scheme: None,
         earlier_imports: Vec::new(),
+        is_listed: None,
         grants: Vec::new(),
         import: None,
         totals: Vec::new(),

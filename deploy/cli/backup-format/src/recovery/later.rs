@@ -16,6 +16,7 @@ use quorate_proto::{
     backup::ClusterSettings,
     command::CommandBody,
     deferred::Deferred,
+    portal::Portal,
 };
 
 use super::Recovery;
@@ -47,6 +48,8 @@ const UNCHANGING: [&str; 10] = [
 #[derive(Debug, Default)]
 pub struct Later {
     pub(super) distrust: Distrust,
+    /// The last permissions of portals. `None`: no later settings were read.
+    portals: Option<Vec<Portal>>,
     /// Actions up to this time are in the restored state, Unix milliseconds.
     restored_ms: i64,
     actions: BTreeSet<LostAction>,
@@ -91,6 +94,13 @@ impl Later {
         !self.distrust.is_empty()
     }
 
+    /// Takes from the restored permissions of portals what was withdrawn later.
+    pub(super) fn narrow(&self, portals: &mut Vec<Portal>) {
+        if let Some(later) = &self.portals {
+            *portals = portals.iter().filter_map(|it| it.within(later)).collect();
+        }
+    }
+
     /// Reads the restored cluster, and those that have followed it. `is_cut`: the restore ends at a chosen instant.
     pub(super) async fn read(
         archive: &Archive,
@@ -123,10 +133,11 @@ impl Later {
             }
             // The owner has all that its predecessors have withdrawn. Any other cluster may have been an exercise.
             let counts = tenant.cluster_id == id || tenants.owner() == Some(&tenant.cluster_id);
-            let kept = (!counts).then(|| std::mem::take(&mut later.distrust));
+            let kept =
+                (!counts).then(|| (std::mem::take(&mut later.distrust), later.portals.take()));
             later.read_tenant(archive, tenant, &base.name).await?;
             if let Some(kept) = kept {
-                later.distrust = kept;
+                (later.distrust, later.portals) = kept;
             }
         }
         Ok(later)
@@ -218,8 +229,12 @@ impl Later {
         Ok(())
     }
 
-    /// A revocation may never have reached its shard.
     fn note_settings(&mut self, settings: &ClusterSettings) {
+        // A successor has no settings until its restore is complete.
+        if !settings.programs.is_empty() {
+            self.portals = Some(settings.portals.clone());
+        }
+        // A revocation may never have reached its shard.
         for deferred @ Deferred { at_ms, .. } in &settings.deferred {
             self.distrust.note_command(&deferred.command(), *at_ms);
         }

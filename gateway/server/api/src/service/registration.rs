@@ -26,7 +26,7 @@ use tonic::{Request, Response, Status};
 
 use super::{Services, Shared, cards};
 use crate::{
-    card_serial::{KnownCards, may_have_lost_blocks},
+    card_serial::highest_serial,
     parse::{self, dates},
 };
 
@@ -45,7 +45,7 @@ impl Registration for Services {
         }
         let job = PortalJob::Register(values, call.person.scheme_tag);
         let outcome = call.send(job).await?;
-        call.answer(outcome)
+        call.answer(outcome).await
     }
 
     async fn get_card(&self, mut request: Request<GetCardRequest>) -> Reply {
@@ -53,7 +53,7 @@ impl Registration for Services {
         let call = Admitted::new(&self.shared, &request, id, &request.get_ref().program).await?;
         cards::ensure_issuable(call.shared, call.program()?)?;
         let outcome = call.send(PortalJob::GetCard).await?;
-        call.answer(outcome)
+        call.answer(outcome).await
     }
 
     async fn replace_lost_card(&self, mut request: Request<ReplaceLostCardRequest>) -> Reply {
@@ -74,15 +74,18 @@ impl Registration for Services {
                 ..call.send(PortalJob::GetCard).await?
             },
             None => {
-                let below_serial = call.next_serial(&found, lost_serial).await?;
+                if lost_serial > call.highest_serial(row.card_serial).await? {
+                    let why = "no card has been issued with this serial";
+                    return Err(errors::invalid("lost_serial", why));
+                }
                 let job = PortalJob::ReplaceCard {
                     lost_serial,
-                    below_serial,
+                    below_serial: lost_serial.saturating_add(1),
                 };
                 call.send(job).await?
             }
         };
-        call.answer(outcome)
+        call.answer(outcome).await
     }
 }
 
@@ -209,18 +212,11 @@ impl<'s> Admitted<'s> {
         Ok(found.await?.answer)
     }
 
-    /// The serial of the card that replaces this one.
-    async fn next_serial(&self, found: &HolderAnswer, lost_serial: u32) -> Result<u32, Status> {
+    async fn highest_serial(&self, valid_from: u32) -> Result<u32, Status> {
         // Read again: a repaired shard answers only once the view has its repair.
         let map = self.shared.shard_map(self.deadline).await?;
-        let cards = KnownCards {
-            valid_from: found.row.unwrap_or_default().card_serial,
-            shown: None,
-            may_have_lost_blocks: may_have_lost_blocks(map.view()),
-            now_ms: found.now_ms,
-        };
-        let next = cards.block_below(lost_serial.saturating_add(1));
-        next.map_err(|_| errors::invalid("lost_serial", "no card has been issued with this serial"))
+        let now_ms = self.shared.snapshot.now_ms();
+        Ok(highest_serial(valid_from, map.view(), now_ms))
     }
 
     async fn send(&self, job: PortalJob) -> Result<PortalOutcome, Status> {
@@ -239,7 +235,7 @@ impl<'s> Admitted<'s> {
         Ok(sent.await.map_err(failed)?.answer)
     }
 
-    fn answer(&self, outcome: PortalOutcome) -> Reply {
+    async fn answer(&self, outcome: PortalOutcome) -> Reply {
         let (program, mut card) = (self.program()?, None);
         if outcome.result.has_card() && program.cards().is_some() {
             let printed = Printed {
@@ -248,9 +244,10 @@ impl<'s> Admitted<'s> {
                 serial: outcome.card_serial,
             };
             let id = cards::copy(&self.id);
+            let text = self.shared.auth.issue_card(id, program, printed)?.to_text();
             card = Some(HolderCard {
-                text: self.shared.auth.issue_card(id, program, printed)?.to_text(),
-                serial: printed.serial,
+                text,
+                serial: self.highest_serial(printed.serial).await?,
                 holder_class: printed.class.to_string(),
                 members: printed.members.into(),
             });

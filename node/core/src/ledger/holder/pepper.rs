@@ -168,6 +168,7 @@ pub(crate) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
                 record.usage = frozen.usage;
                 record.grants = frozen.grants;
                 record.was_cut = frozen.was_cut;
+                record.is_listed = frozen.is_listed;
                 record.earlier = frozen.earlier;
                 record.outside = frozen.outside.map(|it| Box::new(it.without_rows()));
             }

@@ -78,6 +78,9 @@ pub struct CitizenRecord {
     /// The numbered imports that wrote `row` before `import` did, newest first. From cluster version 7 on.
     #[cbor(n(17), with = "added_list", has_nil)]
     pub earlier_imports: Vec<ImportMark>,
+    /// Whether a file has listed the holder. `None`: nothing has stated `row` since cluster version 9.
+    #[n(18)]
+    pub is_listed: Option<bool>,
 }
 
 impl CitizenRecord {

@@ -114,6 +114,16 @@ impl ShardFacts {
         self.version >= ClusterVersion::SIXTH
     }
 
+    /// Whether every erased row keeps its date. Versions before 9 keep it only if the row was cut short.
+    pub(crate) fn remembers_lapsed_holders(&self) -> bool {
+        self.version >= ClusterVersion::NINTH
+    }
+
+    /// Whether a complete file ends only holders whom a file has listed. Versions before 9 end all that it lacks.
+    pub(crate) fn spares_unlisted_holders(&self) -> bool {
+        self.version >= ClusterVersion::NINTH
+    }
+
     /// Whether a row has the marks of several imports, so that each can be undone. Versions before 7 keep one mark.
     pub(crate) fn remembers_several_imports(&self) -> bool {
         self.version >= ClusterVersion::SEVENTH
@@ -353,6 +363,11 @@ pub(crate) fn drops_ended_rules(view: &ClusterView) -> bool {
 /// Whether adding a program leaves the default as it is. Versions before 3 take the program whose id sorts first.
 pub(crate) fn pins_default_program(view: &ClusterView) -> bool {
     view.cluster_version >= ClusterVersion::THIRD
+}
+
+/// Whether the cluster remembers a decision to have no archive. Versions before 9 only stop expecting one.
+pub(crate) fn remembers_declined_archive(view: &ClusterView) -> bool {
+    view.cluster_version >= ClusterVersion::NINTH
 }
 
 /// Whether shards can be repaired. Versions before 4 refuse a repair.

@@ -35,6 +35,9 @@ pub struct ImportMark {
     /// `None`: only numbered imports have written the row since, if any.
     #[n(4)]
     pub(super) fate: Option<Fate>,
+    /// [`CitizenRecord::is_listed`] before the import.
+    #[n(5)]
+    was_listed: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
@@ -57,6 +60,7 @@ pub(super) struct Prior {
     pub(super) dated_ms: Option<i64>,
     pub(super) values: Entitlement,
     was_cut: Option<bool>,
+    is_listed: Option<bool>,
 }
 
 impl ImportMark {
@@ -92,6 +96,7 @@ impl ImportMark {
             dated_ms: self.dated_before_ms,
             values,
             was_cut,
+            is_listed: self.was_listed,
         }
     }
 
@@ -99,6 +104,7 @@ impl ImportMark {
     fn remember(&mut self, prior: Prior, values: &Entitlement) {
         let is_replaced = prior.dated_ms.is_some() && prior.values != *values;
         self.dated_before_ms = prior.dated_ms;
+        self.was_listed = prior.is_listed;
         self.replaced = is_replaced.then_some((prior.values, prior.was_cut));
     }
 }
@@ -157,6 +163,7 @@ fn present(record: &CitizenRecord) -> Prior {
         dated_ms: row.dated_ms,
         values: row.entitlement,
         was_cut: record.was_cut,
+        is_listed: record.is_listed,
     }
 }
 
@@ -174,6 +181,7 @@ pub(super) fn set(
         dated_before_ms: None,
         replaced: None,
         fate: None,
+        was_listed: None,
     };
     mark.remember(prior, &row_of(record).entitlement);
     let before = record.import.replace(Box::new(mark));
@@ -225,6 +233,7 @@ fn restore(record: &mut CitizenRecord, prior: Prior, facts: &ShardFacts) {
     let is_needed = row != RegisterRow::default() || pepper::frozen_epoch(facts).is_some();
     record.row = is_needed.then(|| Box::new(row));
     record.was_cut = prior.was_cut;
+    record.is_listed = prior.is_listed;
     record.scheme.take_if(|_| row.dated_ms.is_none());
 }
 

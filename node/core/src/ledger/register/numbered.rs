@@ -16,7 +16,7 @@ use quorate_proto::{
 use super::{
     Register,
     edit::{Edit, kept, row_of, stated},
-    mark,
+    listing, mark,
 };
 use crate::{
     codec,
@@ -91,7 +91,10 @@ impl Register<'_> {
             .scheme
             .zip(record.scheme)
             .is_some_and(|(listed, own)| listed != own);
+        let is_spared =
+            self.facts.spares_unlisted_holders() && !listing::is_listed(record, &self.zone);
         !is_foreign
+            && !is_spared
             && self.gives_more(&row_of(record).entitlement)
             && !mark::is_up_to_date(record, stamp)
     }
@@ -143,6 +146,7 @@ impl Register<'_> {
             None => {}
         }
         let noted = Noted::of(self.facts, Some(stamp.begun_ms));
+        listing::note(record, &edit, self.facts, &self.zone);
         effect.change = edit.apply(record, self.now_ms, &self.zone, noted);
         mark::set(
             record,

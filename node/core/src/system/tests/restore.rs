@@ -16,13 +16,10 @@ fn begin(backup: BackupId) -> SystemCommand {
 /// Ends a restore with one program. Changes of programs need approval from then on.
 fn finish(backup: BackupId) -> SystemCommand {
     let settings = ClusterSettings {
-        deferred: Vec::new(),
         programs: vec![Program::new(program(2)).unwrap()],
-        session_limits: Vec::new(),
         approval_required: true,
         peppers: Some(Peppers::first(PepperName(1))),
-        chosen_default: None,
-        desk_guards: None,
+        ..ClusterSettings::default()
     };
     SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
 }

@@ -58,6 +58,7 @@ impl Cluster {
             deferred: Vec::new(),
             chosen_default: self.view.chosen_default,
             desk_guards: self.view.desk_guards,
+            portals: self.view.portals.clone(),
         };
         if !new.change_setting(SettingChange::FinishRestore { backup, settings })? {
             return Err(failed("the programs of the backup were refused"));

@@ -306,7 +306,7 @@ fn a_restore_waits_for_splits_that_are_under_way() {
 }
 
 #[test]
-fn an_extract_without_the_system_shard_warns_of_default_settings() {
+fn an_extract_without_the_system_shard_stops_at_default_settings() {
     let options = ClusterOptions {
         nodes: 4,
         shards: 1,
@@ -319,16 +319,35 @@ fn an_extract_without_the_system_shard_warns_of_default_settings() {
         let arguments: Vec<_> = arguments.split(' ').collect();
         cluster.cli().run(0, &arguments)?;
         cluster.verify().await?;
-        for (node, warns) in [(4, true), (1, false)] {
+        for (node, stops) in [(4, true), (1, false)] {
             cluster.node(node).kill();
             let data = cluster.path(&format!("node-{node}/data"));
             let data = format!("--data={}", data.display());
-            let extract = archive.arguments(&["admin", "backup", "extract", &data]);
-            let output = cluster.cli().output(&extract)?;
-            let log = String::from_utf8_lossy(&output.stderr);
-            ensure!(output.status.success(), "{log}");
-            ensure!(log.contains("approval require") == warns, "{log}");
+            let mut extract = archive.arguments(&["admin", "backup", "extract", &data]);
+            if stops {
+                let refused = cluster.cli().error(2, &extract)?;
+                ensure!(refused.contains("default settings"), "{refused}");
+                extract.push("--accept=default-settings");
+            }
+            cluster.cli().run(0, &extract)?;
         }
+        Ok(())
+    });
+}
+
+#[test]
+fn production_without_an_archive_passes_the_check_only_after_a_backup() {
+    let options = ClusterOptions {
+        shards: 1,
+        is_production: true,
+        ..ClusterOptions::new(PROGRAM)
+    };
+    with_cluster(options, async |cluster| {
+        let checked = cluster.cli().run(6, &["admin", "status", "--check"])?;
+        ensure!(checked.to_string().contains("NO_ARCHIVE"), "{checked}");
+        Archive::new(cluster)?.create(cluster)?;
+        let status = cluster.cli().run(0, &["admin", "status"])?;
+        ensure!(!status.to_string().contains("NO_ARCHIVE"), "{status}");
         Ok(())
     });
 }

@@ -123,7 +123,9 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
         }
         let sale = first["slips"][0]["request_id"].as_str().context("no id")?;
         shop.run(0, &format!("void {holder} --sale {sale}"))?;
-        ensure_outcomes(&upload(0, "", &BASKET)?, &["DUPLICATE"; 3])?;
+        let tried = upload(0, "--dry-run", &BASKET)?;
+        ensure!(tried["lines"][2]["is_undone"] == true, "{tried}");
+        ensure_outcomes(&upload(0, "", &BASKET)?, &["UNDONE"; 3])?;
         shop.ensure_sales(holder, &[])?;
         if index == 0 && !is_elsewhere {
             // The unchanged lines must wait for the corrected one.
@@ -148,7 +150,7 @@ fn a_visit_waits_until_it_can_be_one_sale(shop: &Shop) -> anyhow::Result<()> {
         (["rice,4", "oil,2.5", "rice,6"], "add them up"),
         (["rice,10,flood", "oil,2.5", "sugar,3"], "different grounds"),
     ] {
-        for options in ["--dry-run", ""] {
+        for options in ["--dry-run", "--skip-bad-rows"] {
             let held = shop.upload(2, options, &shop.rows("11:00", "A3000", &goods))?;
             ensure!(held["bad_lines"][0].to_string().contains(words), "{held}");
         }
@@ -319,7 +321,10 @@ async fn upload_line_by_line(
 
 fn ensure_outcomes(report: &Value, expected: &[&str]) -> anyhow::Result<()> {
     let slips = report["slips"].as_array().context("no slips")?.iter();
-    let outcomes = slips.filter_map(|it| it["outcome"].as_str()?.strip_prefix("SLIP_OUTCOME_"));
+    let outcomes = slips.filter_map(|it| match it["undone_at"] {
+        Value::Null => it["outcome"].as_str()?.strip_prefix("SLIP_OUTCOME_"),
+        _ => Some("UNDONE"),
+    });
     ensure!(
         outcomes.eq(expected.iter().copied()),
         "not {expected:?}: {report}"

@@ -71,23 +71,16 @@ async fn sold_on_paper_and_handed_in(cluster: &mut Cluster, cli: &Cli) -> anyhow
 
     cluster.gateways[0].start(&[])?;
     cluster.await_whole().await?;
-    // The ledger would grant this, because it lacks the slip.
-    let error = cli.error(3, &["sell", &modest, "--qty", "1"])?;
-    ensure!(error.contains("a slip of this customer waits"), "{error}");
-    let handed_in = outcomes(&cli.run(0, &["terminal", "hand-in"])?)?;
-    ensure!(
-        count(&handed_in, "SLIP_OUTCOME_OVER_QUOTA_RECORDED") == 1,
-        "{handed_in:?}"
-    );
-    ensure!(
-        count(&handed_in, "SLIP_OUTCOME_ACCEPTED") == 1,
-        "{handed_in:?}"
-    );
-    // Paper sales count against later ones.
+    // The ledger would grant this, so the customer's slip is uploaded first.
     let denied = cli.run(3, &["sell", &modest, "--qty", "1"])?;
     ensure!(
         denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
         "{denied}"
+    );
+    let handed_in = outcomes(&cli.run(0, &["terminal", "hand-in"])?)?;
+    ensure!(
+        handed_in.len() == 1 && count(&handed_in, "SLIP_OUTCOME_OVER_QUOTA_RECORDED") == 1,
+        "{handed_in:?}"
     );
 
     drained(cluster).await?;
@@ -119,8 +112,11 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
     text += &format!("{yesterday},09:30,{bad_id},2,\n");
     fs::write(&file, text)?;
     let path = file.to_string_lossy().into_owned();
+    let stop = cli.error(2, &["terminal", "upload", &path])?;
+    let names_line = stop.contains("line 6, id") && !stop.contains("990230");
+    ensure!(names_line && stop.contains("--skip-bad-rows"), "{stop}");
     let upload = |code: i32| -> anyhow::Result<Vec<(String, String)>> {
-        let report = cli.run(code, &["terminal", "upload", &path])?;
+        let report = cli.run(code, &["terminal", "upload", &path, "--skip-bad-rows"])?;
         ensure!(!report.to_string().contains("990230"), "an ID is echoed");
         outcomes(&report)
     };
@@ -129,13 +125,22 @@ fn a_list_is_typed_in_twice(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> 
     ensure!(first.len() == 3, "a line that is typed twice counts twice");
     let again = upload(2)?;
     ensure!(count(&again, "SLIP_OUTCOME_DUPLICATE") == 3, "{again:?}");
-    cli.run(2, &["terminal", "upload", &path, "--yes-for=5"])?;
+    cli.run(
+        2,
+        &[
+            "terminal",
+            "upload",
+            &path,
+            "--skip-bad-rows",
+            "--yes-for=5",
+        ],
+    )?;
     let both = upload(2)?;
     ensure!(count(&both, "SLIP_OUTCOME_DUPLICATE") == 4, "{both:?}");
     Ok(())
 }
 
-/// Its other lines are sound, and must wait too.
+/// Its other lines are sound, and must wait too. Once the wrong ID is recorded, the right one is no second sale.
 fn a_doubt_stops_the_whole_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
     let (file, day) = (cluster.path("doubtful.csv"), yesterday(cluster)?);
     let [sound, mut mistyped] = [30, 31].map(citizens::number);
@@ -158,6 +163,16 @@ fn a_doubt_stops_the_whole_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<
         count(&uploaded, "SLIP_OUTCOME_ACCEPTED") == 2,
         "{uploaded:?}"
     );
+    let [right, other] = [31, 32].map(citizens::number);
+    fs::write(
+        &file,
+        format!(
+            "date,time,id,quantity\n{day},08:01,{right},1\n{day},08:00,{other},1\n{day},08:02,{other},1\n"
+        ),
+    )?;
+    let report = cli.run(2, &upload)?;
+    let is_held = report["bad_lines"][0]["line"] == 2;
+    ensure!(is_held && outcomes(&report)?.len() == 2, "{report}");
     Ok(())
 }
 

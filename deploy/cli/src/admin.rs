@@ -26,7 +26,7 @@ mod report;
 mod sales;
 mod sessions;
 pub(crate) mod sites;
-mod status;
+pub(crate) mod status;
 mod stock;
 mod support_bundle;
 mod upgrade;

@@ -13,9 +13,7 @@ use quorate_link::{Env, HttpProxy, SealingKey, TlsMaterial};
 use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
 use thiserror::Error;
 
-pub use file::{
-    ArchiveName, ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry,
-};
+pub use file::{ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry};
 
 use crate::{
     builder::TerminalBuilder,
@@ -87,7 +85,6 @@ impl Context {
             time_zone,
             id_scheme,
             purpose,
-            archive,
             clock,
             terminal,
             operator,
@@ -100,7 +97,6 @@ impl Context {
             time_zone,
             id_scheme,
             purpose,
-            archive,
             clock,
             terminal,
             operator,

@@ -12,7 +12,7 @@ use quorate_gateway_access::{
     auth::Auth,
     config::TerminalsConfig,
     lockout::Lockout,
-    metrics::{LastBackup, Metrics, Monitor},
+    metrics::{Metrics, Monitor},
     quota::{Lookups, PaperSales},
     readiness::{NotReady, Readiness},
     trust,
@@ -170,7 +170,9 @@ async fn run_until(
     tasks.push(env.spawn("readiness", assessing));
     let rotation = certificates.clone().follow(config.tls.changes);
     tasks.push(env.spawn("certificates", rotation));
-    let last_backup = Arc::<LastBackup>::default();
+    let last_backup = shared
+        .as_ref()
+        .map_or_else(Arc::default, |shared| shared.last_backup.clone());
     if shared.is_some() {
         tasks.push(env.spawn("backups", last_backup.clone().follow(dispatcher.clone())));
     }
@@ -288,6 +290,7 @@ fn shared(
             snapshot.clone(),
             env,
         )),
+        last_backup: Arc::default(),
         lookups: Lookups::new(config.lookups_per_minute),
         paper_sales: PaperSales::new(config.paper_sales_per_day),
         metrics,

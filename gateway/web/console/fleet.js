@@ -147,7 +147,7 @@ function archiveFacts({ report, silent }) {
 /** Nothing, if no archiver has reported. That one is missing is among the problems. */
 export function Archives() {
   /** @type {Archive[]} */
-  const archives = overview.value.status.archives?.filter((/** @type {Archive} */ { report }) => report) ?? [];
+  const archives = overview.value.status.archives ?? [];
   if (archives.length === 0) return null;
   return html`<section aria-labelledby="archive"><h2 id="archive">${words.archive}</h2>${archives.map(archiveFacts)}</section>`;
 }

@@ -38,11 +38,12 @@ function reason({ headline, problems, error }) {
 /** It has no figure, so that a screen reader announces it only when the state changes. */
 export function Headline() {
   /** @type {Verdict} */
-  const { level, headline } = verdict.value;
+  const { level, headline, health } = verdict.value;
   const isAlarming = level === "stopped" || headline === "unknown";
   return html`<div class="verdict" data-level=${level} role=${isAlarming ? "alert" : "status"}>
     <${Sign} level=${level} />
-    <div><h2>${textOf(words.headline, headline)}</h2><p>${reason(verdict.value)}</p></div>
+    <div><h2>${textOf(words.headline, headline)}</h2><p>${reason(verdict.value)}</p>
+      ${health && html`<small>${words.overallHealth}: ${words.health[health]}</small>`}</div>
   </div>`;
 }
 

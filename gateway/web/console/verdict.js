@@ -25,11 +25,12 @@ const SALE_AGE_MAX = 60_000;
  * @property {string} headline its name in `words.headline`
  * @property {Problem[]} problems the worst first
  * @property {boolean} isCurrent whether the rest of the page shows the present
+ * @property {string} [health] as in the heading of `quorate admin status`
  * @property {string} [error] why the console itself does not answer, or is not let in
  */
 
 /**
- * @param {{ status: Status, unanswered: string[] } | null} overview the last answer
+ * @param {{ status: Status, health: string, unanswered: string[] } | null} overview the last answer
  * @param {Error | null} failure why a later call has failed
  * @param {boolean} isOld whether that answer is too old, or there has been none for too long
  * @returns {Verdict}
@@ -43,19 +44,20 @@ export function judge(overview, failure, isOld) {
     const headline = failure || isOld ? "unknown" : "loading";
     return { level: "unknown", headline, problems: [], isCurrent: false, error: failure?.message };
   }
-  const { status, unanswered } = overview;
+  const { status, health, unanswered } = overview;
   const reported = status.selling === "SELLING_UNSPECIFIED" ? ofEarlierRelease(status) : status.problems;
   const problems = [...reported, ...silentAddresses(unanswered, reported)];
-  const [level, headline] = headlineOf(status, problems);
-  return { level, headline, problems, isCurrent: true };
+  const [level, headline] = headlineOf(status, problems, health);
+  return { level, headline, health, problems, isCurrent: true };
 }
 
 /**
  * @param {Status} status
  * @param {Problem[]} problems
+ * @param {string} health
  * @returns {[Verdict["level"], string]}
  */
-function headlineOf(status, problems) {
+function headlineOf(status, problems, health) {
   const selling = problems[0]?.selling ?? "SELLING_YES";
   if (selling === "SELLING_NO") return ["stopped", "stopped"];
   if (selling === "SELLING_PARTLY") return ["stopped", "partly"];
@@ -64,7 +66,7 @@ function headlineOf(status, problems) {
   if (selling !== "SELLING_YES") return ["stopped", "probablyNot"];
   if (status.selling === "SELLING_UNSPECIFIED") return ["warning", "probably"];
   const hasSold = (status.last_sale_age_ms ?? Number.POSITIVE_INFINITY) <= SALE_AGE_MAX;
-  if (problems.length > 0) return ["warning", hasSold ? "sellingWarned" : "readyWarned"];
+  if (problems.length > 0 || health !== "HEALTH_OK") return ["warning", hasSold ? "sellingWarned" : "readyWarned"];
   return hasSold ? ["good", "selling"] : ["idle", "ready"];
 }
 

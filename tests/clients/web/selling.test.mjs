@@ -66,6 +66,7 @@ test("it is green only after a sale", async () => {
   sell(SALES);
   await says("good", "We are selling");
   await shows(".figures > div", new RegExp(`^Sales today${SALES} `));
+  await shows(".verdict small", "Health of the cluster: ok");
   await shows(".figures > div", "Gateways2 / 2");
   await shows(".disks tr", /Node 3.*GiB free/s);
 });

@@ -45,10 +45,6 @@ use crate::place;
 
 pub use self::status::metrics_page;
 
-/// The note in the report of a production archiver without a period. The report has no field for that, so `admin status` looks for
-/// this text, which therefore must not change.
-pub const NO_PERIOD_NOTE: &str = "it has no `keep_days`, so it keeps erased purchases for ever";
-
 /// How an archiver works.
 pub struct Settings {
     /// The place of the archive, as the operator has named it.
@@ -117,7 +113,9 @@ async fn archive_until(
         settings.is_on_own_disk.then(|| own_disk.to_owned()),
     );
     if !settings.has_period && context.file.value.purpose != Some(PurposeName::Trial) {
-        status.set_note(Topic::Period, Some(NO_PERIOD_NOTE.to_owned()));
+        let fault = "it has no `keep_days`, so it keeps erased purchases for ever: set 35 in archiver.toml, another number, or \"forever\"";
+        tracing::error!("about the archive: {fault}");
+        status.set_pruning_fault(Some(fault.to_owned()));
     }
     let archiver = Arc::new(Archiver {
         archive,

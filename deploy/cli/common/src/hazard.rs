@@ -92,6 +92,12 @@ pub fn refuse(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure> 
     Err(Failure::usage(what).next(steps.join("; ")))
 }
 
+/// [`confirm`] for the console, whose page has a checkbox for each hazard that is not accepted: its option, and its effect.
+pub fn checkboxes(hazards: impl IntoIterator<Item = Hazard>) -> Vec<(String, String)> {
+    let open = hazards.into_iter().filter(|hazard| !hazard.is_accepted);
+    open.map(|hazard| (hazard.option, hazard.effect)).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

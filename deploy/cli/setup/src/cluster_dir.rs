@@ -32,6 +32,8 @@ pub(crate) const PROGRAM_FILE: &str = "program.yaml";
 pub(crate) const SITES_FILES: [&str; 2] = ["first-site.csv", "sites.csv"];
 /// The ids of the clusters that this one was restored from, one in a line.
 pub(crate) const FORMER_IDS_FILE: &str = "former-clusters";
+/// Exists if the inventory says `archive = "none"`, for `quorate open` to tell the cluster.
+pub(crate) const NO_ARCHIVE_FILE: &str = "no-archive";
 pub(crate) const MACHINES: &str = "machines";
 pub(crate) const OPERATORS: &str = "operators";
 pub(crate) const INTEGRATIONS: &str = "integrations";

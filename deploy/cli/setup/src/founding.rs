@@ -91,14 +91,14 @@ impl Founder {
         .await
     }
 
-    /// Makes it a problem if no archiver ever reports. A cluster of an earlier version cannot note that, and works without it.
-    pub(crate) async fn expect_archive(&self) {
-        let request = ExpectArchiveRequest { expected: true };
+    /// Tells the cluster whether it has an archive. One of an earlier version cannot note that, and works without it.
+    pub(crate) async fn expect_archive(&self, expected: bool) {
+        let request = ExpectArchiveRequest { expected };
         let noted = self
             .operator
             .change(request, AdminClient::expect_archive, self.time_limit);
         if let Err(failure) = self.with_latest_version(noted).await {
-            tracing::warn!(%failure, "the cluster will not notice if its archiver never starts");
+            tracing::warn!(%failure, "the cluster has not noted whether it has an archive; `quorate admin status` will ask");
         }
     }
 

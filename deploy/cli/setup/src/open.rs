@@ -21,7 +21,7 @@ use serde_json::json;
 
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, ClusterDir, DirArg, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        CONTEXT_FILE, ClusterDir, DirArg, NO_ARCHIVE_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL,
         bundle::ARCHIVER_FILE, shell_word,
     },
     first_day::{self, FirstDay},
@@ -134,8 +134,9 @@ pub(crate) async fn found(
     })?;
     let was_open = noted.is_some_and(|text| text.contains(OPENED));
     let mut bundles = dir.bundles()?.into_iter();
-    if !was_open && bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists()) {
-        founder.expect_archive().await;
+    let has_archiver = bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists());
+    if !was_open && (has_archiver || dir.path(NO_ARCHIVE_FILE).exists()) {
+        founder.expect_archive(has_archiver).await;
     }
     Ok((status, was_open))
 }

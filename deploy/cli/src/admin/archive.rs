@@ -33,7 +33,7 @@ pub(crate) enum ArchiveCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Tell the cluster that it no longer has an archiver, so that its absence is no problem
+    /// Declare that the cluster has no archiver, and accept that a disaster loses all sales since the last backup
     Forget,
 }
 

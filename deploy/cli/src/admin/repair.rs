@@ -143,7 +143,9 @@ fn unread_archive(status: &GetStatusResponse) -> Option<Hazard> {
     let reports = status.archives.iter().filter_map(|it| it.report.as_ref());
     let places: Vec<&str> = reports.map(|report| &*report.place).collect();
     // Reports are kept only in memory, so after an outage of all machines the archive has no known place.
-    let is_expected = (status.problems.iter()).any(|it| it.kind() == ProblemKind::ArchiverSilent);
+    // A gateway of an earlier release has only the problem.
+    let is_expected = status.archive_expected
+        || (status.problems.iter()).any(|it| it.kind() == ProblemKind::ArchiverSilent);
     let archive = match places.as_slice() {
         [] if !is_expected && status.archives.is_empty() => return None,
         [] => "the cluster's archive".to_owned(),
@@ -249,6 +251,9 @@ mod tests {
             ..GetStatusResponse::default()
         };
         assert!(unread_archive(&with_problem(ProblemKind::ArchiverSilent)).is_some());
-        assert!(unread_archive(&with_problem(ProblemKind::RecordsSetAside)).is_none());
+        let mut cut_off = with_problem(ProblemKind::GatewayCutOff);
+        assert!(unread_archive(&cut_off).is_none());
+        cut_off.archive_expected = true;
+        assert!(unread_archive(&cut_off).is_some());
     }
 }

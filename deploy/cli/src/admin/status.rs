@@ -2,11 +2,7 @@
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use quorate_archive::archiver::NO_PERIOD_NOTE;
-use quorate_client::{
-    AdminClient,
-    context::{ContextFile, PurposeName},
-};
+use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -28,27 +24,16 @@ const ZONE_LINES_SHOWN: usize = 3;
 #[derive(Args, Debug)]
 pub(crate) struct StatusArgs {
     /// Exit with 5 if nobody can buy, a shard does not sell, or no gateway that reaches most nodes answers; with 6 if no node may be
-    /// stopped, calls fail or are rejected, production lacks an archive, or there is any other problem that is not harmless; else with 0
+    /// stopped, calls fail or are rejected, production lacks a recent backup, or there is any other problem that is not harmless; else with 0
     #[arg(long)]
     check: bool,
 }
 
 pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit, Failure> {
     let method = AdminClient::get_status;
-    let mut status = context.admin(GetStatusRequest {}, method).await?;
-    let undecided = archive_problems(&status, &context.file.value);
-    status.problems.extend(undecided);
+    let status = context.admin(GetStatusRequest {}, method).await?;
     let own = context.file.operator()?;
-    let expiries = context.expiries(&own.ca_pem, Some(&own.cert_pem));
-    status
-        .problems
-        .extend(expiries.into_iter().map(|expiry| Problem {
-            kind: ProblemKind::Certificate.into(),
-            selling: Selling::Yes.into(),
-            detail: expiry.text(&context.time_zone),
-            remedy: String::new(),
-            runbook: "QuorateCertificateExpiresSoon".to_owned(),
-        }));
+    let status = with_expiries(status, &own.ca_pem, &own.cert_pem, context);
     context
         .output
         .print_message(&status, |painter| render(&status, painter))?;
@@ -59,47 +44,22 @@ pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit,
     })
 }
 
-/// What the operator of a production cluster still has to decide about its archive. The gateway reports only an archive that fails.
-fn archive_problems(status: &GetStatusResponse, context: &ContextFile) -> Vec<Problem> {
-    // Without a program there is nothing to archive, and these gateways do not know the archivers.
-    let is_unknown = status.gateway_cut_off || matches!(status.selling(), Selling::Unspecified);
-    if context.purpose == Some(PurposeName::Trial) || status.programs.is_empty() || is_unknown {
-        return Vec::new();
-    }
-    let problem = |kind: ProblemKind, runbook: &str, detail: String, remedy: &str| Problem {
-        kind: kind.into(),
+/// Adds the problems of the caller's own certificate and authority, which the cluster cannot know.
+pub(crate) fn with_expiries(
+    mut status: GetStatusResponse,
+    ca_pem: &[u8],
+    cert_pem: &[u8],
+    context: &CliContext,
+) -> GetStatusResponse {
+    let expiries = context.expiries(ca_pem, Some(cert_pem)).into_iter();
+    status.problems.extend(expiries.map(|expiry| Problem {
+        kind: ProblemKind::Certificate.into(),
         selling: Selling::Yes.into(),
-        detail,
-        remedy: remedy.to_owned(),
-        runbook: runbook.to_owned(),
-    };
-    let is_explained = status.problems.iter().any(|it| {
-        matches!(
-            it.kind(),
-            ProblemKind::ArchiverSilent | ProblemKind::NoNodeAnswers
-        )
-    });
-    if status.archives.is_empty() && !is_explained && context.archive.is_none() {
-        return vec![problem(
-            ProblemKind::ArchiverSilent,
-            "NoArchive",
-            "the cluster has no archive: a disaster would lose all sales that no backup has"
-                .to_owned(),
-            "add an archiver; to do without one, write `archive = \"none\"` at the top of your context file",
-        )];
-    }
-    let reports = status.archives.iter().filter_map(|it| it.report.as_ref());
-    let unlimited = reports.filter(|it| it.notes.iter().any(|note| note == NO_PERIOD_NOTE));
-    let unlimited = unlimited.map(|report| {
-        problem(
-            // The API has no kind for it.
-            ProblemKind::Unspecified,
-            "ArchiveWithoutPeriod",
-            format!("the archive in {}: {NO_PERIOD_NOTE}", report.place),
-            "set `keep_days` in archiver.toml: 35 deletes what is older than 35 days, and \"forever\" deletes nothing",
-        )
-    });
-    unlimited.collect()
+        detail: expiry.text(&context.time_zone),
+        remedy: String::new(),
+        runbook: "QuorateCertificateExpiresSoon".to_owned(),
+    }));
+    status
 }
 
 /// The exit code of `--check`.
@@ -140,8 +100,8 @@ fn is_harmless(problem: &Problem) -> bool {
     }
 }
 
-/// The health in the heading, which is `ok` only if the check passes. The health in the answer covers only nodes and shards.
-fn overall_health(status: &GetStatusResponse) -> Health {
+/// The health in the heading here and in the console: `ok` only if the check passes. That in the answer covers only nodes and shards.
+pub(crate) fn overall_health(status: &GetStatusResponse) -> Health {
     match status.health() {
         Health::Ok if verdict(status) != Exit::Ok => Health::Bad,
         health => health,
@@ -250,8 +210,7 @@ fn archive(status: &ArchiveStatus) -> Option<String> {
     if status.silent {
         parts.push(format!("last reported {}", shown(status.reported_at)));
     }
-    // The missing period is among the problems.
-    let notes = report.notes.iter().filter(|note| *note != NO_PERIOD_NOTE);
+    let notes = report.notes.iter();
     let notes: String = notes.map(|note| format!("\n  note: {note}")).collect();
     Some(format!(
         "archive {}\n  {}{notes}",
@@ -491,9 +450,8 @@ fn programs(status: &GetStatusResponse) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_client::context::ArchiveName;
     use quorate_common::ui::output::{Format, Output};
-    use quorate_proto::admin::{ArchiveReport, GatewayStatus, NodeStatus, ProgramStatus};
+    use quorate_proto::admin::{GatewayStatus, NodeStatus};
 
     use super::*;
 
@@ -554,6 +512,12 @@ mod tests {
                 Exit::Difference,
             ),
             (Kind::SalesKept as i32, Selling::Yes, Exit::Difference),
+            (Kind::NoArchive as i32, Selling::Yes, Exit::Difference),
+            (
+                Kind::DefaultProgramClosed as i32,
+                Selling::Partly,
+                Exit::Difference,
+            ),
             (i32::MAX, Selling::Yes, Exit::Difference),
         ] {
             let status = GetStatusResponse {
@@ -570,41 +534,6 @@ mod tests {
             let text = render(&status, Output::new(Format::Table, true).painter());
             assert_eq!(text.starts_with("national ok"), exit == Exit::Ok, "{text}");
         }
-    }
-
-    #[test]
-    fn production_must_decide_about_its_archive_and_the_period() {
-        let runbooks = |notes: Option<&[&str]>, purpose, archive| {
-            let archives = notes.map(|notes| ArchiveStatus {
-                report: Some(ArchiveReport {
-                    notes: notes.iter().map(|note| (*note).to_owned()).collect(),
-                    ..ArchiveReport::default()
-                }),
-                ..ArchiveStatus::default()
-            });
-            let status = GetStatusResponse {
-                selling: Selling::Yes.into(),
-                programs: vec![ProgramStatus::default()],
-                archives: Vec::from_iter(archives),
-                ..GetStatusResponse::default()
-            };
-            let context = ContextFile {
-                purpose,
-                archive,
-                ..ContextFile::default()
-            };
-            let problems = archive_problems(&status, &context);
-            assert!(!problems.iter().any(is_harmless));
-            Vec::from_iter(problems.into_iter().map(|it| it.runbook)).join(" ")
-        };
-        let (production, none) = (Some(PurposeName::Production), Some(ArchiveName::None));
-        assert_eq!(runbooks(None, production, None), "NoArchive");
-        assert_eq!(runbooks(None, None, None), "NoArchive");
-        assert_eq!(runbooks(None, production, none), "");
-        assert_eq!(runbooks(None, Some(PurposeName::Trial), None), "");
-        assert_eq!(runbooks(Some(&["another note"]), production, None), "");
-        let unlimited = runbooks(Some(&[NO_PERIOD_NOTE]), production, none);
-        assert_eq!(unlimited, "ArchiveWithoutPeriod");
     }
 
     #[test]

@@ -17,6 +17,7 @@ use quorate_proto::{
 use serde_json::{Value, json};
 
 use super::Desk;
+use crate::admin::status::{overall_health, with_expiries};
 
 /// A gateway that does not answer in this time is left out.
 const GATEWAY_TIME_MAX: Duration = Duration::from_secs(2);
@@ -98,11 +99,13 @@ impl Desk {
         let admission = admission.iter().flatten().map(json::value);
         let status = status?;
         let (ca_pem, cert_pem) = (&self.certificate.ca_pem, &self.certificate.cert_pem);
+        let checked = with_expiries(status.clone(), ca_pem, cert_pem, &self.context);
         let extended = programs.iter().filter(|it| it.is_extended());
         let extended: Vec<_> = extended.map(admin::Program::from).collect();
         let default = extended.iter().find(|it| it.id == listed.default_program);
         Ok(json!({
             "status": json::value(&status),
+            "health": overall_health(&checked).as_str_name(),
             "operator": null,
             "expiries": self.context.expiries(ca_pem, Some(cert_pem)),
             "operations": json::value(&operations?)["operations"],

@@ -1,18 +1,17 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
-use quorate_client::{Order, ReadError, RecordedSale, RequestId, SaleLine, SessionError, Terminal};
+use quorate_client::{Order, ReadError, RecordedSale, SessionError};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     quantity::with_largest_sale,
     ui::{counter::Counter, show},
 };
-use quorate_terminal::Objection;
 use serde_json::json;
 
 use crate::counter::{
-    args::{self, ClerkArgs, NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
+    args::{ClerkArgs, NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
     goods::{self, Goods},
     sold::{goods_of, sold_online},
     terminal::{self, undo},
@@ -110,7 +109,7 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
     let order = typed.to_sell(summary.as_ref(), args.clerk)?;
     let request_id = args.request.id(&context.env);
     let limit = context.time_limit;
-    count_waiting_slips(request_id, &order, &terminal, context).await?;
+    terminal::count_waiting_slips(request_id, &order, &terminal, context).await?;
     let answer = match terminal.record_order(request_id, &order, limit).await {
         Ok(answer) => answer,
         Err(error) => return Err(with_largest_sale(error.into(), program, &terminal, limit).await),
@@ -133,43 +132,6 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
         context,
     )
     .await
-}
-
-/// Refuses a sale that the ledger would grant only because it lacks a slip that waits on this terminal.
-async fn count_waiting_slips(
-    request_id: RequestId,
-    order: &Order,
-    terminal: &Terminal,
-    context: &CliContext,
-) -> Result<(), Failure> {
-    let slips = terminal::peek_at_slips(context);
-    let is_repeated = slips.program_of(request_id).is_some();
-    if is_repeated
-        || order.override_stored_rule
-        || !slips.has_waiting_slip_of(&order.sale, terminal.identity())
-    {
-        return Ok(());
-    }
-    let verdict = terminal.check_order(order, context.time_limit).await?;
-    let id = request_id.to_string();
-    // The ledger denies it, or repeats its first answer.
-    if !verdict.is_granted() || verdict.purchases.iter().any(|it| it.request_id == id) {
-        return Ok(());
-    }
-    terminal::note_verdict(None, order, &verdict, terminal, context);
-    // The ledger would grant all that it takes to be left, so what counts is whether that much fits.
-    let mut offered = order.clone();
-    if order.or_less {
-        (offered.lines, offered.or_less) = (SaleLine::of_answer(&verdict.lines), false);
-    }
-    let mut objections = terminal::review(&offered, context).objections.into_iter();
-    let objection =
-        objections.find(|it| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_)));
-    objection.map_or(Ok(()), |it| {
-        Err(args::objected(format!(
-            "{it} (a slip of this customer waits here, which `quorate terminal sell` uploads first)"
-        )))
-    })
 }
 
 /// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.

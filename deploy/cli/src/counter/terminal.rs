@@ -21,6 +21,7 @@ mod uploaded_lines;
 pub(crate) use corrections::{note_settlement, note_void};
 pub(crate) use open::note_verdict;
 pub(crate) use peek::{peek_at_slips, read_slips, review};
+pub(crate) use sell::count_waiting_slips;
 pub(crate) use settle::run as settle;
 pub(crate) use slip_text::{WrittenIn, outcome as slip_outcome};
 

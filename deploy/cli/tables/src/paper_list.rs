@@ -1,6 +1,6 @@
 //! A list of sales on paper that was typed in.
 //!
-//! Invariants: an invalid line is reported by number and column and does not affect the others; no error repeats any
+//! Invariants: an invalid line is reported by number and column and does not change how the others are read; no error repeats any
 //! part of an ID; the same line of the same list always gets the same request id, whichever terminal of the site reads the
 //! list and in whatever order the lines are.
 
@@ -10,6 +10,7 @@ mod products;
 mod request_ids;
 #[cfg(test)]
 mod tests;
+mod typos;
 mod visits;
 
 use jiff::{Timestamp, civil::Time, tz::TimeZone};
@@ -31,6 +32,7 @@ use crate::{
 
 pub use baskets::{Basket, Baskets};
 pub use order_cells::Extended;
+pub use typos::Typos;
 
 /// With the columns of programs that take lines.
 const LAYOUT: Layout = Layout {

@@ -37,9 +37,6 @@ pub struct ContextKeys {
     /// Default: `production`.
     #[serde(default)]
     pub purpose: Option<PurposeName>,
-    /// Declares that a production cluster has no archive on purpose. Default: `quorate admin status --check` fails without one.
-    #[serde(default)]
-    pub archive: Option<ArchiveName>,
     /// The clock of the cluster, as in `cluster.toml`.
     #[serde(default)]
     pub clock: Option<ClockEntry>,
@@ -71,9 +68,6 @@ pub struct ContextFile {
     /// See [`ContextKeys::purpose`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purpose: Option<PurposeName>,
-    /// See [`ContextKeys::archive`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub archive: Option<ArchiveName>,
     /// See [`ContextKeys::clock`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockEntry>,
@@ -121,14 +115,6 @@ pub enum PurposeName {
     Trial,
 }
 
-/// What an operator has decided about the archive of a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ArchiveName {
-    /// There is none: a disaster loses all sales since the last `quorate admin backup create`.
-    None,
-}
-
 /// A clock that does not show real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -151,7 +137,6 @@ impl Default for ContextFile {
             time_zone: String::new(),
             id_scheme: kr_rrn(),
             purpose: None,
-            archive: None,
             clock: None,
             terminal: None,
             operator: None,

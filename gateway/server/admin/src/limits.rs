@@ -196,3 +196,6 @@ const _: () = {
         "a page has a smallest and a largest size"
     );
 };
+
+/// A backup stands in for an archive for this long: a day, and time to make the next one. The alert `QuorateBackupTooOld` agrees.
+pub(crate) const BACKUP_AGE_MAX: Duration = Duration::from_hours(26);

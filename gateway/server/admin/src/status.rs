@@ -13,7 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::{dispatch::Dispatcher, nodes::NodeCallError};
 use quorate_gateway_view::sites::Snapshot;
@@ -42,7 +42,19 @@ type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
 pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
     let own = shared.activity.sighting();
-    cluster_status(&shared.shards, &shared.snapshot, own, map, deadline).await
+    let shards = &shared.shards;
+    let status = cluster_status(shards, &shared.snapshot, own, map, deadline);
+    // A cluster has nothing to archive before it has a program.
+    let has_data = map.view().all_programs().next().is_some();
+    if !has_data || map.view().archive_expected.is_some() || shards.directory.is_trial() {
+        return status.await;
+    }
+    let time_limit = time_for_nodes(&shards.env, deadline);
+    let backup = shared.last_backup.read_now(shards, time_limit);
+    let (mut status, backup_ms) = join(status, backup).await;
+    let problem = problems::no_archive(map, &status, backup_ms, shards.env.unix_ms());
+    status.problems.extend(problem);
+    status
 }
 
 /// Asks every node. `own`: this gateway. `deadline` is by the monotonic clock.
@@ -82,11 +94,8 @@ pub async fn cluster_status(
     status.archives = gateways.archives;
     // An operator has said that the archiver is gone for good.
     let is_expected = map.view().expects_archive();
+    status.archive_expected = is_expected;
     status.archives.retain(|it| is_expected || !it.silent);
-    // A repair must learn of the archive, and a gateway that is cut off lists no problem of it.
-    if is_expected && status.gateway_cut_off && status.archives.is_empty() {
-        status.archives.push_mut(Default::default()).silent = true;
-    }
     status
 }
 

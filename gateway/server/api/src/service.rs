@@ -44,7 +44,7 @@ use quorate_gateway_access::{
     auth::{Auth, Person, Session},
     errors,
     lockout::{Lockout, Purpose},
-    metrics::Metrics,
+    metrics::{LastBackup, Metrics},
     quota::{LookupKind, Lookups, PaperSales, Refused},
     readiness::Readiness,
 };
@@ -68,6 +68,8 @@ pub struct Shared {
     pub auth: Arc<Auth>,
     /// The permits of calls.
     pub admission: Arc<Admission>,
+    /// When the last backup was completed.
+    pub last_backup: Arc<LastBackup>,
     /// Each device's budget of look-ups.
     pub lookups: Lookups,
     /// Each device's budget of paper sales.

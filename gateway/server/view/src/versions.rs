@@ -23,6 +23,8 @@ pub enum Feature {
     Holders,
     /// The cluster remembers that it has an archiver.
     ArchiveExpected,
+    /// The cluster remembers a decision to have no archive.
+    ArchiveDeclined,
     /// A shard answers queries for a holder's balance.
     Balances,
     /// A site stores the codes that were issued for its tills. Before, a code had only its signature.
@@ -66,6 +68,7 @@ impl Feature {
                 ClusterVersion::FOURTH
             }
             Self::Holders => ClusterVersion::FIFTH,
+            Self::ArchiveDeclined => ClusterVersion::NINTH,
             Self::ArchiveExpected
             | Self::Balances
             | Self::EnrollmentCodes

@@ -97,8 +97,12 @@ impl<O: Online> PointOfSale<O> {
             .filter(|it| it.tag.len() == tag.len() && it.tag != tag)
     }
 
-    /// Lets the customer's waiting slips count before an online sale. `Some`: why the sale must go on paper instead.
-    pub(super) async fn count_waiting_slips(
+    /// Lets the customer's waiting slips count before an online sale, as [`PointOfSale::sell_order`] does by itself. It uploads them,
+    /// and subtracts those that still wait. `Some`: why the sale must go on paper instead.
+    ///
+    /// # Errors
+    /// [`SellError::Objected`]: a slip that still waits has taken the ration.
+    pub async fn count_waiting_slips(
         &self,
         request_id: RequestId,
         order: &Order,
@@ -126,8 +130,13 @@ impl<O: Online> PointOfSale<O> {
             return Ok(None);
         }
         // Its pump may still run, or the gateway takes no uploads now. So the ledger says what is left, and the terminal subtracts.
+        let id = request_id.to_string();
         let offered = match self.online.check_order(order, time).await {
             Ok(verdict) if !verdict.is_granted() => return Ok(None),
+            // The ledger repeats its first answer.
+            Ok(verdict) if verdict.purchases.iter().any(|it| it.request_id == id) => {
+                return Ok(None);
+            }
             Ok(verdict) => {
                 self.compare_clocks(verdict.decided_at.as_ref().and_then(unix_ms));
                 let (id, by) = (new_request_id(&self.env), self.online.identity());

@@ -14,8 +14,13 @@ use crate::{copy, place};
 pub(super) async fn make_all(archiver: &Archiver, cluster: &Cluster) -> ! {
     let (env, status) = (&archiver.context.env, &archiver.status);
     let mut retry = Retry::new("make a base backup", limits::BASE_RETRY_PAUSE_MAX);
+    let mut prune_again_at = env.monotonic();
     loop {
         env.sleep(limits::CHECK_INTERVAL).await;
+        if status.has_pruning_fault() && env.monotonic() >= prune_again_at {
+            prune(archiver, cluster).await;
+            prune_again_at = env.monotonic() + limits::PRUNE_RETRY_PAUSE;
+        }
         let Some(start) = status.due_base(archiver.settings.base_every_ms) else {
             continue;
         };
@@ -50,23 +55,23 @@ async fn make(archiver: &Archiver, cluster: &Cluster, start: LogStart) -> Result
         "the base backup is complete"
     );
     copy::record(backup.name, context).await;
-    if let Some(keep_ms) = archiver.settings.keep_ms {
-        prune(archiver, cluster, keep_ms).await;
-        status.note_prune();
-    }
+    prune(archiver, cluster).await;
     if let Ok(all) = archive.tenants().await {
         tenants::note_others(archiver, cluster, &all);
     }
     Ok(())
 }
 
-/// What a failure leaves is deleted after the next base backup.
-async fn prune(archiver: &Archiver, cluster: &Cluster, keep_ms: i64) {
+/// Deletes what has expired, if the archive has a period.
+async fn prune(archiver: &Archiver, cluster: &Cluster) {
+    let Some(keep_ms) = archiver.settings.keep_ms else {
+        return;
+    };
     let (archive, status) = (&archiver.archive, &archiver.status);
     let pruned = archive.prune_own(&cluster.id, cluster.founding, keep_ms);
     match pruned.await {
         Ok(pruned) => {
-            status.set_note(Topic::Prune, None);
+            status.set_pruning_fault(None);
             tracing::info!(
                 backups = pruned.backups.len(),
                 segments = pruned.segments,
@@ -81,9 +86,10 @@ async fn prune(archiver: &Archiver, cluster: &Cluster, keep_ms: i64) {
                 BackupError::Store(_) => "",
                 _ => ": bring that file back, or move it out of the archive",
             };
-            let note = format!("nothing is pruned, because {}{remedy}", finding(&error));
-            status.set_note(Topic::Prune, Some(note));
+            let fault = format!("nothing is pruned, because {}{remedy}", finding(&error));
+            status.set_pruning_fault(Some(fault));
             tracing::error!(%error, "cannot delete what has expired");
         }
     }
+    status.note_prune();
 }

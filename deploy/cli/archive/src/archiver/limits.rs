@@ -52,3 +52,6 @@ pub(super) const TENANTS_WATCHED_MIN: Duration = Duration::from_secs(7);
 
 /// A log that has grown counts as alive for this long. That of an idle cluster grows twice in that time.
 pub(super) const TENANT_ALIVE_TIME: Duration = Duration::from_secs(150);
+
+/// Pause before a prune that has failed is repeated. Each reads the manifests of all backups.
+pub(super) const PRUNE_RETRY_PAUSE: Duration = Duration::from_mins(15);

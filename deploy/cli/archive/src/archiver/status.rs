@@ -29,9 +29,7 @@ pub(super) struct Claim {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Topic {
     Base,
-    Prune,
     Loss,
-    Period,
     Disk,
     Others,
 }
@@ -81,6 +79,8 @@ struct State {
     damage: Option<String>,
     /// Why the archiver does not begin.
     obstacle: Option<String>,
+    /// Why erased purchases stay for longer than an operator has chosen.
+    pruning_fault: Option<String>,
     notes: BTreeMap<Topic, String>,
     gaps: u64,
     store_errors: u64,
@@ -203,6 +203,15 @@ impl Status {
         state.obstacle = obstacle;
     }
 
+    /// `None`: the archive keeps no more than an operator has chosen.
+    pub(super) fn set_pruning_fault(&self, fault: Option<String>) {
+        self.state.lock().pruning_fault = fault;
+    }
+
+    pub(super) fn has_pruning_fault(&self) -> bool {
+        self.state.lock().pruning_fault.is_some()
+    }
+
     /// `None`: there is nothing to say about this topic.
     pub(super) fn set_note(&self, topic: Topic, note: Option<String>) {
         let notes = &mut self.state.lock().notes;
@@ -232,6 +241,7 @@ impl Status {
             proven_at: state.proven.map(|it| timestamp(it.at_unix_ms)),
             fault: restorable.err().unwrap_or_default(),
             notes: state.notes.values().cloned().collect(),
+            pruning_fault: state.pruning_fault.clone().unwrap_or_default(),
         }
     }
 
@@ -372,6 +382,11 @@ impl State {
             "files_unread",
             "Files that a restore needs, and that the checks have found but not read yet",
             self.proven.map(|it| it.proof.files_unread),
+        );
+        page.gauge(
+            "not_pruned",
+            "1 while a production archive has no `keep_days`, or what has expired could not be deleted",
+            self.pruning_fault.is_some(),
         );
         page.counter(
             "gaps_total",

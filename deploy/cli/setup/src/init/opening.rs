@@ -5,7 +5,7 @@ use std::{fs, path::Path};
 
 use quorate_client::{
     DeviceKey, NationalId,
-    context::{ArchiveName, ContextFile, TerminalEntry},
+    context::{ContextFile, TerminalEntry},
 };
 use quorate_common::{
     exit::Failure,
@@ -20,7 +20,7 @@ use quorate_tables::sites::{self, COLUMNS};
 use super::{operators, plan::Plan, tills};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, OPERATORS, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        CONTEXT_FILE, NO_ARCHIVE_FILE, OPERATORS, PROGRAM_FILE, SITES_FILES, TERMINAL,
         authority::{self, Issuer, TRUST_COPY},
         secrets::{self, SEALING_PUBLIC_FILE, Secrets},
     },
@@ -56,6 +56,10 @@ impl Opening {
             terminal: None,
             operators: Vec::new(),
         };
+        if inventory.value.declines_archive() {
+            let text = "The inventory declares that this cluster has no archive.\n";
+            opening.files.add(NO_ARCHIVE_FILE, text);
+        }
         if !fills {
             return Ok(opening);
         }
@@ -113,7 +117,6 @@ impl Opening {
             time_zone: self.program.time_zone().to_owned(),
             id_scheme: scheme.unwrap_or(NationalId::KR_RRN).to_owned(),
             purpose: Some(inventory.purpose),
-            archive: inventory.declines_archive().then_some(ArchiveName::None),
             clock: plan.cluster.clock,
             terminal: None,
             operator: None,
@@ -129,8 +132,6 @@ impl Opening {
         env: &Env,
     ) -> Tree {
         context.terminal = self.terminal;
-        // A terminal may run an earlier release, which would refuse the key.
-        context.archive = None;
         if context.terminal.is_some() {
             let mut terminal = Tree::default();
             terminal.add(CONTEXT_FILE, authority::context_text(&context));

@@ -5,7 +5,7 @@ use std::fs;
 use quorate_common::ui::output::Format;
 use tempfile::TempDir;
 
-use quorate_client::context::{ArchiveName, ContextFile};
+use quorate_client::context::ContextFile;
 use quorate_common::keys;
 
 use super::*;
@@ -443,16 +443,8 @@ fn production_needs_an_archive_or_the_declaration_of_none() {
 
     let declined = place(&[NO_ARCHIVE, DECLINED]);
     init(declined.path(), "new", false, None).unwrap();
-    let declared = |home: &str| {
-        let path = declined.path().join(home).join(CONTEXT_FILE);
-        quorate_common::context_file::load(&path)
-            .unwrap()
-            .value
-            .archive
-    };
-    let none = Some(ArchiveName::None);
-    let homes = ["new", "new/operators/first", "new/terminal"];
-    assert_eq!(homes.map(declared), [none, none, None]);
+    let dir = declined.path().join("new");
+    assert!(dir.join(crate::cluster_dir::NO_ARCHIVE_FILE).exists());
 
     let mistyped = place(&[NO_ARCHIVE, DECLINED, ("\"none\"", "\"no\"")]);
     let error = init(mistyped.path(), "new", false, None).unwrap_err();

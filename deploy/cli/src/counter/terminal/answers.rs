@@ -13,7 +13,7 @@ pub(super) fn summary<'a>(
     painter: Painter,
 ) -> String {
     let (mut accepted, mut duplicate, mut over, mut rejected) = (0, 0, 0, 0);
-    let (mut unconfirmed, mut irregular) = (0, 0);
+    let (mut unconfirmed, mut irregular, mut undone) = (0, 0, 0);
     for answer in answers {
         let is_new = matches!(
             answer.outcome(),
@@ -22,6 +22,7 @@ pub(super) fn summary<'a>(
         irregular += i32::from(is_new && answer.irregularity() != DenialReason::Unspecified);
         match answer.outcome() {
             SlipOutcome::Accepted => accepted += 1,
+            SlipOutcome::Duplicate if answer.undone_at.is_some() => undone += 1,
             SlipOutcome::Duplicate => duplicate += 1,
             SlipOutcome::OverQuotaRecorded => over += 1,
             SlipOutcome::Rejected if answer.is_final() => rejected += 1,
@@ -35,10 +36,13 @@ pub(super) fn summary<'a>(
     if unconfirmed > 0 {
         line.push_str(&format!(", {unconfirmed} to be confirmed by an operator"));
     }
+    if undone > 0 {
+        line.push_str(&format!(", {undone} undone and not counted"));
+    }
     if irregular > 0 {
         line.push_str(&format!("; {irregular} recorded as irregular"));
     }
-    let style = match (rejected + over + unconfirmed + irregular, waiting) {
+    let style = match (rejected + over + unconfirmed + irregular + undone, waiting) {
         (0, 0) => Style::Good,
         (_, 0) => Style::Warning,
         _ => Style::Bad,

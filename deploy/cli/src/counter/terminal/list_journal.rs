@@ -9,21 +9,20 @@ use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{ids::RequestId, v1::VoidResponse};
 use quorate_terminal::{SharedJournal, Slips};
 
-use super::{peek, undo};
+use super::{open, peek, undo};
 
-/// Opens it, or creates it. `None`, with a warning, if that fails: the sales of other commands do not depend on it.
-pub(super) fn open(context: &CliContext) -> Option<SharedJournal> {
-    let opened = SharedJournal::open(path(context).ok()?);
-    if let Err(error) = &opened {
-        tracing::warn!(%error, "lines of paper lists are neither kept nor sent again now");
-    }
-    opened.ok()
+/// Opens it, or creates it.
+pub(super) fn open(context: &CliContext) -> Result<SharedJournal, Failure> {
+    open::journal_at(path(context)?)
 }
 
-/// The same if this terminal has uploaded a list.
+/// For the commands that do not depend on it. `None`: this terminal has uploaded no list, or it is uploading one now.
 pub(super) fn open_existing(context: &CliContext) -> Option<SharedJournal> {
-    path(context).ok().filter(|path| path.exists())?;
-    open(context)
+    let opened = SharedJournal::open(path(context).ok().filter(|path| path.exists())?);
+    if let Err(error) = &opened {
+        tracing::warn!(%error, "lines of paper lists are not sent again now");
+    }
+    opened.ok()
 }
 
 /// Reads it without its lock.
@@ -39,8 +38,8 @@ pub(super) fn note_void(
     context: &CliContext,
 ) -> bool {
     let is_line = read(context).is_ok_and(|lines| lines.find(sale).is_some());
-    if is_line && let Some(journal) = open(context) {
-        undo::note_in(Ok(journal), sale, request_id, answer);
+    if is_line {
+        undo::note_in(open(context), sale, request_id, answer);
     }
     is_line
 }

@@ -1,6 +1,6 @@
 //! Opens the context's terminal and its journal.
 
-use std::time::Duration;
+use std::{path::PathBuf, time::Duration};
 
 use quorate_client::{Order, SaleLine, Terminal};
 use quorate_common::{context::CliContext, exit::Failure};
@@ -19,14 +19,18 @@ const NOTE_WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// The journal of the context's terminal. Logs what it had to skip.
 pub(super) fn journal(context: &CliContext) -> Result<SharedJournal, Failure> {
-    SharedJournal::open_within(context.file.journal()?, limits::JOURNAL_WAIT_MAX, sleep).map_err(
-        |error| match error {
-            SetupError::File(OpenError::InUse(_)) => Failure::usage(error.to_string())
-                .next("use the program that has it open, or end it"),
-            SetupError::File(_) => Failure::usage(error.to_string()),
-            _ => Failure::unexpected(error.to_string()),
-        },
-    )
+    journal_at(context.file.journal()?)
+}
+
+/// Waits a moment while another command has the journal open.
+pub(super) fn journal_at(path: PathBuf) -> Result<SharedJournal, Failure> {
+    SharedJournal::open_within(path, limits::JOURNAL_WAIT_MAX, sleep).map_err(|error| match error {
+        SetupError::File(OpenError::InUse(_)) => {
+            Failure::usage(error.to_string()).next("use the program that has it open, or end it")
+        }
+        SetupError::File(_) => Failure::usage(error.to_string()),
+        _ => Failure::unexpected(error.to_string()),
+    })
 }
 
 /// The same for a command that can do without it. `None`: the terminal has none, or it cannot be opened now.

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::{SaleLine, Terminal};
+use quorate_client::{Order, RequestId, SaleLine, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -17,7 +17,7 @@ use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
 use quorate_terminal::{Objection, PaperReceipt, PointOfSale, Review, SellError, Sold};
 use serde_json::{Value, json};
 
-use super::{open, resend};
+use super::{open, read_slips, resend};
 use crate::counter::{
     args::{self, ClerkArgs, NewRequest, SaleArgs, TypedSale},
     goods::{self, Goods},
@@ -178,6 +178,25 @@ async fn sell(
     Ok(Exit::Ok)
 }
 
+/// For `quorate sell`, which writes no slip. It locks the journal only for a customer whose slip waits.
+pub(crate) async fn count_waiting_slips(
+    request_id: RequestId,
+    order: &Order,
+    by: &Terminal,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    if !read_slips(context)?.has_waiting_slip_of(&order.sale, by.identity()) {
+        return Ok(());
+    }
+    let cause = open::with_terminal(context, async |it| {
+        let counted = it.count_waiting_slips(request_id, order, context.time_limit);
+        counted.await.map_err(failure)
+    });
+    cause.await?.map_or(Ok(()), |cause| {
+        Err(Failure::new(Exit::Unavailable, cause).next("`quorate terminal sell` sells on paper"))
+    })
+}
+
 fn to_json(receipt: &PaperReceipt, review: &Review) -> Value {
     let sold_at = Timestamp::from_millisecond(receipt.sold_at_ms);
     json!({
@@ -279,7 +298,6 @@ pub(super) fn failure(error: SellError) -> Failure {
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use quorate_common::ui::output::{Format, Output};
-    use quorate_proto::ids::RequestId;
 
     use super::*;
 

@@ -67,8 +67,13 @@ pub(crate) fn outcome(answer: &UploadSlipsResponse, written_in: WrittenIn) -> St
     let mut text = match answer.outcome() {
         SlipOutcome::Accepted => "accepted".to_owned(),
         SlipOutcome::Duplicate if answer.undone_at.is_some() => {
-            "NOT COUNTED: this sale was undone; if the customer has kept the goods, sell them again"
-                .to_owned()
+            let advice = match written_in {
+                WrittenIn::Journal => "sell them again",
+                WrittenIn::List => "give the line another minute, and upload the file again",
+            };
+            format!(
+                "NOT COUNTED: this sale was undone; if the customer has kept the goods, {advice}"
+            )
         }
         SlipOutcome::Duplicate => "duplicate: counted once".to_owned(),
         SlipOutcome::OverQuotaRecorded => "OVER QUOTA, recorded".to_owned(),

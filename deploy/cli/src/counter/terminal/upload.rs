@@ -1,10 +1,12 @@
 //! `quorate terminal upload`: uploads a list of paper sales.
 //!
 //! Visits are compared with the ledger and recorded a few at a time, the oldest first. The new lines of a visit become one sale.
-//! Invariants: uploading the same file again, also from another terminal of the site or after an upgrade, counts no line twice; a
-//! line that was corrected since, or typed twice, adds a second sale only with `--yes-for`; a sale that this terminal has undone stays
-//! undone; a line beside an open sale settles it with `--settle`, and is added to it only with `--yes-for`.
+//! Invariants: a doubt about the file stops all lines, and a doubt whether a line is recorded holds back only that line; uploading
+//! the same file again, also from another terminal of the site or after an upgrade, counts no line twice; a line that was
+//! corrected since, or typed twice, adds a second sale only with `--yes-for`; a sale that this terminal has undone stays undone; a
+//! line beside an open sale settles it with `--settle`, and is added to it only with `--yes-for`.
 
+mod corrected_lines;
 mod dry_run;
 mod earlier_sales;
 mod hazards;
@@ -36,14 +38,16 @@ use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
     status::ErrorReason,
-    time::unix_ms,
+    time::{timestamp, unix_ms},
     v1::{GetRulesRequest, ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
 };
-use quorate_tables::paper_list::{self, Basket, Baskets, Extended, Line, ListContext, PaperList};
+use quorate_tables::paper_list::{
+    self, Basket, Baskets, Extended, Line, ListContext, PaperList, Typos,
+};
 use quorate_terminal::{JournalError, SharedJournal};
 
 use super::{
-    answers, list_journal, open, resend,
+    answers, list_journal, open, read_slips, resend,
     uploaded_lines::{self, UploadedLine},
 };
 use earlier_sales::{EarlierSales, Found};
@@ -66,17 +70,17 @@ const DAY_MS: i64 = 24 * 60 * 60 * 1000;
 /// The format of the file.
 const UPLOAD_HELP: &str = "\
 A header names the columns: date, time, id, quantity and, if needed, proxy_reason and product (or 날짜, 시각,
-주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone. Invalid lines are listed
-and do not stop the others. Uploading the same file again counts no sale twice, whichever terminal of the site
-does it. If the program allows it, a quantity may have decimals, and a column exception may name a ground.
+주민등록번호, 수량, 대리사유, 품목), in any order; times are in the context's time zone.
+Uploading the same file again counts no sale twice, whichever terminal of the site does it.
+If the program allows it, a quantity may have decimals, and a column exception may name a ground.
 Lines with the same ID and time are one visit, and are recorded as one basket if the program allows that.
-If the program has several products, each line needs one. A sign of damage, such as rounded IDs or hidden
-rows, stops the whole list before anything is recorded.
+If the program has several products, each line needs one. An invalid line, or a sign of damage such as rounded
+IDs or hidden rows, stops the whole list before anything is recorded.
 
 A line is held back if it seems to correct one that was uploaded before: this site has another paper sale to the
-same person on the same day or at the same time of another day, or this terminal has uploaded the list with
-another line of the same time. So is a line that is typed twice, or that this site sold online within 15 minutes,
-or whose buyer has a slip that still waits on this terminal.
+same person on the same day or at the same time of another day, or this terminal has uploaded a line of the same
+time that this one seems to replace, also in another file. So is a line that is typed twice, or that this site
+sold online within 15 minutes, or whose buyer has a slip that still waits on this terminal.
 --yes-for uploads it as a sale of its own. The check looks up every person, and the
 gateway limits that: by default, after 120 visits that were not recorded, each further one takes a second.
 
@@ -116,6 +120,10 @@ pub(crate) struct UploadArgs {
     #[arg(long, value_name = "LINE,…", value_delimiter = ',')]
     yes_for: Vec<String>,
 
+    /// Upload the valid lines although others are invalid. The exit code is still 2
+    #[arg(long)]
+    skip_bad_rows: bool,
+
     /// Let a line settle the open sale of the same person and product, instead of holding it back
     #[arg(long)]
     settle: bool,
@@ -149,30 +157,33 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         .await
         .map_err(refused_login)?;
     let program = program(&args, &terminal, context)?;
-    let (list, baskets) = read(&args, &program, &terminal, context)?;
+    let (list, baskets, typos) = read(&args, &program, &terminal, context)?;
     let path = uploaded_lines::path(context)?;
     let (before, unreadable) = uploaded_lines::read(&path);
+    let slips = read_slips(context)?;
     let hazards = hazards::of_list(&list, unreadable, &args, &program, context);
     if args.dry_run {
+        // Its report lists the invalid lines, and then it fails too.
         hazard::refuse(hazards)?;
     } else {
-        hazard::confirm(hazards)?;
+        let invalid = hazards::of_invalid_lines(&list.findings, &args);
+        hazard::confirm(hazards.into_iter().chain(invalid))?;
     }
     args.table.save(&list.findings.dialect)?;
     let (mut lines, mut left_out) = (list.lines, LeftOut::new(list.findings));
+    if args.dry_run && left_out.count() > 0 && !args.skip_bad_rows {
+        let note = "the upload would record nothing, because some lines are invalid";
+        left_out.notes.push(note.to_owned());
+    }
     let baskets = match baskets {
         Some(baskets) => Some(with_rule(baskets, &program, &terminal, context).await?),
         None => None,
     };
     let ledger_ms = baskets.as_ref().map(|it| it.ledger_ms);
-    tracing::warn!(
-        file = %args.file.display(),
-        "this file contains readable national IDs; delete it when every line is recorded"
-    );
     let confirmed = confirmed_visits(&args.yes_for, &lines, &left_out)?;
     let earlier = EarlierSales::new(&before, &mut lines, baskets, &args, &terminal, context);
     let earlier = earlier.with_confirmed(confirmed);
-    earlier.hold_back_known(&before, &mut lines, &mut left_out);
+    earlier.hold_back_known(&before, &typos, &slips, &mut lines, &mut left_out);
     // If the device reaches its limit for a day, it is the last sales that wait.
     lines.sort_by_key(|line| (line.sale.sold_at_ms, line.visit));
     if args.dry_run {
@@ -184,10 +195,8 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         Some(key) => key,
         None => context.file.sealing_key()?.ok_or_else(unpublished)?,
     };
-    let journal = list_journal::open(context);
-    if let Some(journal) = &journal {
-        resend::catch_up(&terminal, journal, context).await;
-    }
+    let journal = list_journal::open(context)?;
+    resend::catch_up(&terminal, &journal, context).await;
     let mut upload = Upload {
         bar: progress::counter("lines", lines.len() as u64, context.output),
         terminal: &terminal,
@@ -195,6 +204,7 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         earlier,
         key,
         path,
+        list: uploaded_lines::list_of(&before, &lines),
         journal,
         answers: BTreeMap::new(),
         left_out,
@@ -207,6 +217,12 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     let notes = upload.earlier.notes(&upload.left_out.sheets);
     upload.left_out.notes.extend(notes);
     report::print(&upload.answers, &upload.left_out, args.format, context)?;
+    let file = args.file.display();
+    if upload.left_out.count() == 0 && upload.answers.values().all(is_accepted) {
+        tracing::warn!(%file, "the ledger has every line: delete this file, which contains readable IDs");
+    } else {
+        tracing::warn!(%file, "some lines are not recorded: keep this file and the paper");
+    }
     if let Some(error) = stopped_by {
         return Err(Failure::from(error).next("upload the same file again; no sale counts twice"));
     }
@@ -282,7 +298,7 @@ fn read(
     program: &ProgramSummary,
     terminal: &Terminal,
     context: &CliContext,
-) -> Result<(PaperList, Option<Baskets>), Failure> {
+) -> Result<(PaperList, Option<Baskets>, Typos), Failure> {
     let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
     let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
@@ -304,7 +320,7 @@ fn read(
     let read = paper_list::read(source, &list);
     let read = read
         .map_err(|error| Failure::usage(format!("cannot read {}: {error}", args.file.display())))?;
-    Ok((read, Baskets::new(&list)))
+    Ok((read, Baskets::new(&list), Typos::new(&list)))
 }
 
 /// Reads the rule that says how many lines one sale may have.
@@ -333,8 +349,10 @@ struct Upload<'a> {
     key: SealingKey,
     /// Where the recorded lines are noted.
     path: PathBuf,
-    /// Keeps their slips. `None`: it cannot be opened.
-    journal: Option<SharedJournal>,
+    /// Names this list in those notes.
+    list: Option<String>,
+    /// Keeps their slips.
+    journal: SharedJournal,
     bar: ProgressBar,
     /// By line; `NOT_DECIDED` if there was no answer.
     answers: BTreeMap<u64, UploadSlipsResponse>,
@@ -397,8 +415,8 @@ impl Upload<'_> {
                 continue;
             }
             let request_id = self.earlier.slip_id(line);
-            if self.is_undone(request_id) {
-                self.answers.insert(line.number, duplicate(request_id));
+            if let Some(answer) = self.undone(request_id) {
+                self.answers.insert(line.number, answer);
                 self.bar.inc(1);
                 continue;
             }
@@ -458,6 +476,7 @@ impl Upload<'_> {
             journal.lock().note_handed_over(sale, line.exact.as_slice());
         }
         UploadedLine {
+            list: self.list.clone(),
             settles: settled.map(|sale| sale.to_string()),
             basket: self
                 .earlier
@@ -467,10 +486,16 @@ impl Upload<'_> {
         }
     }
 
-    /// Whether this terminal has undone the sale of a line. A cluster that has lost both would record it as a sale.
-    fn is_undone(&self, sale: RequestId) -> bool {
-        let has_undo = |it: &SharedJournal| it.lock().slips().undo(sale).is_some();
-        self.journal.as_ref().is_some_and(has_undo)
+    /// The answer for a sale that this terminal has undone. It is not sent: a cluster that has lost both would record it as a sale.
+    fn undone(&self, sale: RequestId) -> Option<UploadSlipsResponse> {
+        let void = self.journal.lock().slips().undo(sale)?.answer.clone();
+        let now = || timestamp(open::env(self.context).unix_ms());
+        Some(UploadSlipsResponse {
+            request_id: sale.to_string(),
+            outcome: SlipOutcome::Duplicate.into(),
+            undone_at: Some(void.and_then(|it| it.decided_at).unwrap_or_else(now)),
+            ..UploadSlipsResponse::default()
+        })
     }
 
     /// Stores the slips that the cluster has accepted.
@@ -479,10 +504,7 @@ impl Upload<'_> {
         slips: BTreeMap<RequestId, SignedSlip>,
         answers: &BTreeMap<RequestId, UploadSlipsResponse>,
     ) -> Result<(), JournalError> {
-        let Some(journal) = &self.journal else {
-            return Ok(());
-        };
-        let (mut journal, now_ms) = (journal.lock(), open::env(self.context).unix_ms());
+        let (mut journal, now_ms) = (self.journal.lock(), open::env(self.context).unix_ms());
         for (request_id, slip) in slips {
             if let Some(answer) = answers.get(&request_id).filter(|it| is_accepted(it)) {
                 journal.add_settled(slip, answer.clone(), now_ms)?;
@@ -531,15 +553,6 @@ fn for_line(
         decimal_over_by: String::new(),
         decimal_remaining: String::new(),
         ..answer.clone()
-    }
-}
-
-/// The answer of a ledger that has this sale, undone or not.
-fn duplicate(sale: RequestId) -> UploadSlipsResponse {
-    UploadSlipsResponse {
-        request_id: sale.to_string(),
-        outcome: SlipOutcome::Duplicate.into(),
-        ..UploadSlipsResponse::default()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The lines of paper lists that this terminal has uploaded, in a file beside its journal.
 //!
-//! They show that a list is uploaded again with a corrected line. If the ID was corrected, nothing else does: for the
+//! They show that a line is uploaded again after a correction. If the ID was corrected, nothing else does: for the
 //! cluster, the new line is a sale to another person. The file holds no IDs.
 //!
 //! During an upload, lines are appended to a second file, which is merged into the first at the end. An upload that was
@@ -17,6 +17,7 @@ use quorate_client::PaperSale;
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_core::limits::RETENTION_MS;
 use quorate_link::durable;
+use quorate_tables::paper_list::Line;
 use serde::{Deserialize, Serialize};
 
 const FILE_NAME: &str = "uploaded-lines.json";
@@ -29,6 +30,12 @@ pub(super) struct UploadedLine {
     /// Unix milliseconds.
     pub(super) sold_at_ms: i64,
     pub(super) quantity: u32,
+    /// As `program/product`. Earlier releases have not noted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) product: Option<String>,
+    /// The same for the lines that were first uploaded in one file, or added to it later. Earlier releases have not noted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) list: Option<String>,
     /// The request id of the open sale that it has settled, and under which the ledger has it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) settles: Option<String>,
@@ -48,10 +55,13 @@ impl UploadedLine {
 
 impl From<&PaperSale> for UploadedLine {
     fn from(sale: &PaperSale) -> Self {
+        let (program, product) = (sale.sale.program, sale.sale.product);
         Self {
             request_id: sale.request_id.to_string(),
             sold_at_ms: sale.sold_at_ms,
             quantity: sale.sale.quantity,
+            product: product.map(|product| format!("{program}/{product}")),
+            list: None,
             settles: None,
             basket: None,
         }
@@ -74,12 +84,28 @@ pub(super) fn read(path: &Path) -> (Vec<UploadedLine>, Option<io::Error>) {
         Err(error) => (Vec::new(), Some(error)),
     };
     lines.extend(appended);
+    // A line stays with its first list, so that the lines that were removed from that list are still found.
+    let mut lists = BTreeMap::new();
+    for line in &mut lines {
+        let first = lists.entry(line.request_id.clone());
+        line.list = first.or_insert_with(|| line.list.take()).clone();
+    }
     // A line of an undone basket may have been recorded again in another sale.
     let mut known = BTreeSet::new();
     lines.reverse();
     lines.retain(|line| known.insert(line.request_id.clone()));
     lines.reverse();
     (lines, error)
+}
+
+/// What the new ones of these lines get as their [`UploadedLine::list`]: that of a line that was uploaded before, or else a new name.
+pub(super) fn list_of(before: &[UploadedLine], lines: &[Line]) -> Option<String> {
+    let ids: BTreeSet<_> = lines
+        .iter()
+        .map(|it| it.sale.request_id.to_string())
+        .collect();
+    let known = before.iter().find(|old| ids.contains(&old.request_id));
+    known.map_or_else(|| ids.first().cloned(), |old| old.list.clone())
 }
 
 fn read_merged(path: &Path) -> io::Result<Vec<UploadedLine>> {
@@ -126,34 +152,6 @@ pub(super) fn merge(path: &Path) {
     }
 }
 
-/// The new lines of a list that was uploaded before, each with the line that it seems to correct: one of the same time
-/// that the list no longer has. `list` is by line number.
-pub(super) fn corrections<'a>(
-    before: &'a [UploadedLine],
-    list: &[(u64, UploadedLine)],
-) -> BTreeMap<u64, &'a UploadedLine> {
-    let known = ids(before.iter());
-    let listed = ids(list.iter().map(|(_, line)| line));
-    // Another list may have a sale of the same minute.
-    if known.is_disjoint(&listed) {
-        return BTreeMap::new();
-    }
-    let gone: BTreeMap<_, _> = before
-        .iter()
-        .filter(|line| !listed.contains(&*line.request_id))
-        .map(|line| (line.sold_at_ms, line))
-        .collect();
-    let new = list
-        .iter()
-        .filter(|(_, line)| !known.contains(&*line.request_id));
-    new.filter_map(|(number, line)| Some((*number, *gone.get(&line.sold_at_ms)?)))
-        .collect()
-}
-
-fn ids<'a>(lines: impl Iterator<Item = &'a UploadedLine>) -> BTreeSet<&'a str> {
-    lines.map(|line| &*line.request_id).collect()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -164,25 +162,11 @@ mod tests {
             request_id: request_id.to_owned(),
             sold_at_ms,
             quantity: 1,
+            product: None,
+            list: None,
             settles: None,
             basket: None,
         }
-    }
-
-    #[test]
-    fn a_corrected_id_is_noticed_and_another_list_is_not_mistaken() {
-        let before = [line("a", 1), line("b", 2), line("c", 3)];
-        let corrected = [
-            (2, line("a", 1)),
-            (3, line("x", 2)),
-            (4, line("c", 3)),
-            (5, line("y", 4)),
-        ];
-        let found = corrections(&before, &corrected);
-        assert_eq!(found, BTreeMap::from([(3, &before[1])]));
-        let other_list = [(2, line("x", 1)), (3, line("y", 2))];
-        assert!(corrections(&before, &other_list).is_empty());
-        assert!(corrections(&[], &corrected).is_empty());
     }
 
     #[test]
@@ -193,7 +177,14 @@ mod tests {
         let (old, new) = (line("old", 5), line("new", RETENTION_MS));
         append(&path, &[old.clone(), new.clone()]);
         assert_eq!(read(&path).0.len(), 2, "also if the upload is interrupted");
-        append(&path, std::slice::from_ref(&new));
+        let list = Some("a later list".to_owned());
+        append(
+            &path,
+            &[UploadedLine {
+                list,
+                ..new.clone()
+            }],
+        );
         merge(&path);
         assert_eq!(read(&path).0, [old, new.clone()]);
         let newest = line("newest", RETENTION_MS + 5);

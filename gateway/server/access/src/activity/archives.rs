@@ -11,8 +11,15 @@ use crate::limits;
 
 /// Adds a report to those that a gateway keeps. `now_ms`: Unix milliseconds.
 pub(super) fn keep(kept: &mut Vec<ArchiveStatus>, mut report: ArchiveReport, now_ms: i64) {
-    report.notes.truncate(limits::ARCHIVE_NOTES_MAX);
-    let texts = [&mut report.place, &mut report.fault].into_iter();
+    // The size of a report is limited, so this fault takes the room of a note.
+    let notes_max = limits::ARCHIVE_NOTES_MAX - usize::from(!report.pruning_fault.is_empty());
+    report.notes.truncate(notes_max);
+    let texts = [
+        &mut report.place,
+        &mut report.fault,
+        &mut report.pruning_fault,
+    ]
+    .into_iter();
     for text in texts.chain(&mut report.notes) {
         *text = text.replace(char::is_control, " ");
         text.truncate(text.floor_char_boundary(limits::ARCHIVE_TEXT_BYTES_MAX));
@@ -98,6 +105,7 @@ mod tests {
             let notes = vec![long.clone(); 9];
             let report = ArchiveReport {
                 notes,
+                pruning_fault: long.clone(),
                 ..report(&long, &long)
             };
             keep(&mut kept, report, 0);

@@ -1,8 +1,8 @@
 //! Finds the last completed backup in the audit log, so that every gateway knows it, also after a restart.
 //!
-//! The log is read only after a scrape, and each entry only once.
+//! The log is read only for a scrape or a status, and each entry only once.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use quorate_gateway_router::dispatch::{CallError, Dispatcher};
 use quorate_gateway_view::directory::Target;
@@ -11,7 +11,7 @@ use quorate_proto::{
     limits::PAGE_ROWS_MAX,
     query::Query,
 };
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Mutex, Notify, watch};
 
 use crate::limits;
 
@@ -20,6 +20,7 @@ use crate::limits;
 pub struct LastBackup {
     completed_ms: watch::Sender<Option<i64>>,
     scraped: Notify,
+    progress: Mutex<Progress>,
 }
 
 /// How far the audit log has been read.
@@ -39,16 +40,26 @@ impl LastBackup {
         *self.completed_ms.borrow()
     }
 
+    /// Unix milliseconds, as of now if the log can be read in this time; otherwise as of the last complete read.
+    pub async fn read_now(&self, shards: &Dispatcher, time_limit: Duration) -> Option<i64> {
+        let _too_slow = shards.env.timeout(time_limit, self.update(shards)).await;
+        *self.completed_ms.borrow()
+    }
+
     /// Never returns.
     pub async fn follow(self: Arc<Self>, shards: Dispatcher) {
-        let mut progress = Progress::default();
         loop {
             self.scraped.notified().await;
-            match progress.read_to_end(&shards).await {
-                Ok(()) => drop(self.completed_ms.send_replace(Some(progress.completed_ms))),
-                Err(error) => tracing::debug!(?error, "cannot read the audit log for backups"),
-            }
+            self.update(&shards).await;
             shards.env.sleep(limits::BACKUP_CHECK_PAUSE).await;
+        }
+    }
+
+    async fn update(&self, shards: &Dispatcher) {
+        let mut progress = self.progress.lock().await;
+        match progress.read_to_end(shards).await {
+            Ok(()) => drop(self.completed_ms.send_replace(Some(progress.completed_ms))),
+            Err(error) => tracing::debug!(?error, "cannot read the audit log for backups"),
         }
     }
 }

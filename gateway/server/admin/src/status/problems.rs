@@ -7,6 +7,7 @@ mod placement;
 use std::{collections::BTreeMap, time::Duration};
 
 use jiff::Timestamp;
+use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     activity::LATENCY_BOUNDS_US,
     admin::{
@@ -78,6 +79,41 @@ pub(super) fn find(evidence: &Evidence) -> Vec<Problem> {
     found.0
 }
 
+/// The problem of a production cluster whose operators have not decided about an archive, unless it has a recent backup. The times are
+/// Unix milliseconds.
+pub(super) fn no_archive(
+    map: &ShardMap,
+    status: &GetStatusResponse,
+    backup_ms: Option<i64>,
+    now_ms: i64,
+) -> Option<Problem> {
+    let is_recent =
+        |at_ms: i64| Duration::from_millis(now_ms.abs_diff(at_ms)) <= limits::BACKUP_AGE_MAX;
+    // A gateway without nodes knows neither of the archivers nor of the backups.
+    let is_alone = status
+        .nodes
+        .iter()
+        .all(|node| node.health() == Health::Unknown);
+    if status.gateway_cut_off
+        || is_alone
+        || !status.archives.is_empty()
+        || backup_ms.is_some_and(is_recent)
+    {
+        return None;
+    }
+    let first = if Feature::ArchiveDeclined.is_on(map) {
+        ""
+    } else {
+        "finish the upgrade, and "
+    };
+    let detail = "no archive and no backup of the last day is known: a disaster would lose all sales since the last backup";
+    let mut found = Found::default();
+    found.add(Kind::NoArchive, "NoArchive", detail).remedy(format!(
+        "add an archiver, or make a backup every day; to do without both, {first}run `quorate admin archive forget`"
+    ));
+    found.0.pop()
+}
+
 /// Whether people can buy in spite of these problems.
 pub(super) fn selling(problems: &[Problem]) -> Selling {
     let each = problems.iter().map(Problem::selling);
@@ -124,7 +160,20 @@ impl Found {
             return;
         }
         let mut programs = evidence.map.programs().iter();
-        if !programs.any(|program| is_open(program, evidence.ledger_ms)) {
+        let sells = |program: &&Program| is_open(program, evidence.ledger_ms);
+        let default = evidence.map.view().default_program();
+        if let Some(open) = programs.find(sells) {
+            // Terminals that name their program still sell. The cluster does not know how many do.
+            if let Some(closed) = default.filter(|default| !sells(default)) {
+                let (closed, open) = (closed.id(), open.id());
+                let detail = format!(
+                    "the default program {closed} allows no sale now, so terminals that name no program sell nothing"
+                );
+                self.add(Kind::DefaultProgramClosed, "DefaultProgramClosed", detail)
+                    .limits(Selling::Partly)
+                    .remedy(format!("if they should sell under {open}, run `quorate admin program default {open}`"));
+            }
+        } else {
             self.add(
                 Kind::NoProgramInForce,
                 "NoProgramInForce",
@@ -217,6 +266,10 @@ impl Found {
             let detail = format!("the archive in {}: {}", report.place, report.fault);
             let runbook = "QuorateArchiveNotRestorable";
             self.add(Kind::ArchiveNotRestorable, runbook, detail);
+        }
+        for report in reports.iter().filter(|it| !it.pruning_fault.is_empty()) {
+            let detail = format!("the archive in {}: {}", report.place, report.pruning_fault);
+            self.add(Kind::ArchiveNotPruned, "QuorateArchiveNotPruned", detail);
         }
     }
 

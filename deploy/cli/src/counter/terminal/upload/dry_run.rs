@@ -55,6 +55,9 @@ struct ReadLine {
     check_digit_fits: bool,
     /// Whether it would be a duplicate. `None`: it was not compared with the ledger.
     is_recorded: Option<bool>,
+    /// Its sale was recorded and undone, and would stay so.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_undone: bool,
     /// The request id of the open sale that it settles.
     #[serde(skip_serializing_if = "Option::is_none")]
     settles: Option<String>,
@@ -132,12 +135,13 @@ fn rejection(line: &Line, now_ms: i64) -> Option<SlipRejection> {
 }
 
 fn as_text(document: &Document, painter: Painter, context: &CliContext) -> String {
+    let undone = document.lines.iter().filter(|line| line.is_undone).count();
     let count = |is_recorded| {
-        let lines = document.lines.iter();
+        let lines = document.lines.iter().filter(|line| !line.is_undone);
         lines.filter(|line| line.is_recorded == is_recorded).count()
     };
     let summary = format!(
-        "dry run for program {}: {} new, {} duplicate, {} not compared with the ledger; nothing was recorded",
+        "dry run for program {}: {} new, {} duplicate, {undone} undone, {} not compared with the ledger; nothing was recorded",
         document.program,
         count(Some(false)),
         count(Some(true)),
@@ -193,6 +197,7 @@ impl ReadLine {
             proxy_ground: ground.unwrap_or_default(),
             check_digit_fits: reading.is_none_or(|reading| reading.check_digit_fits),
             is_recorded,
+            is_undone: earlier.is_undone(line),
             settles: earlier.settled_by(line).map(|sale| sale.to_string()),
             basket: goods.map(|it| it.to_message().product).collect(),
         }
@@ -200,6 +205,7 @@ impl ReadLine {
 
     fn outcome(&self) -> String {
         let outcome = match self.is_recorded {
+            _ if self.is_undone => "NOT COUNTED: undone",
             Some(true) => "duplicate",
             Some(false) if self.settles.is_some() => "settles an open sale",
             Some(false) => "new",

@@ -21,21 +21,18 @@ use quorate_proto::{
 };
 use quorate_tables::{
     Sheets,
-    paper_list::{Basket, Line},
+    paper_list::{Basket, Line, Typos},
 };
 use quorate_terminal::Slips;
 
 use super::{
-    UploadArgs,
+    UploadArgs, corrected_lines,
     list_baskets::{ListBaskets, Recorded},
     pump_sales::{self, PumpSale},
     report::LeftOut,
     same_sale::{self, Listed},
 };
-use crate::counter::terminal::{
-    peek_at_slips,
-    uploaded_lines::{self, UploadedLine},
-};
+use crate::counter::terminal::uploaded_lines::UploadedLine;
 
 /// Persons whose earlier sales are read at once: enough to hide the latency, few enough to leave room for customers.
 const LISTS_AT_ONCE: usize = 8;
@@ -67,6 +64,8 @@ pub(super) struct EarlierSales<'a> {
     baskets: Option<ListBaskets>,
     /// The visits that `--yes-for` names.
     confirmed: BTreeSet<u64>,
+    /// The undone sales that the look-ups or a dry run's journal have shown.
+    undone: HashSet<RequestId>,
     limit_explained: Once,
 }
 
@@ -101,6 +100,7 @@ impl<'a> EarlierSales<'a> {
             settled,
             baskets,
             confirmed: BTreeSet::new(),
+            undone: HashSet::new(),
             limit_explained: Once::new(),
         };
         this.remember_baskets(before, lines);
@@ -143,6 +143,8 @@ impl<'a> EarlierSales<'a> {
     /// Takes a line for recorded only if this journal has settled it under the cluster's present history. A dry run then looks
     /// the others up. An upload need not, because it sends every line.
     pub(super) fn with_journal(mut self, kept: &Slips) -> Self {
+        let sales = self.uploaded.iter().map(|id| self.recorded_as(*id));
+        self.undone = sales.filter(|id| kept.undo(*id).is_some()).collect();
         if self.terminal.history().id.is_some() {
             let is_current = kept.history() == self.terminal.history().id;
             let is_settled = |id: RequestId| kept.find(id).is_some() && !kept.waits(id);
@@ -158,24 +160,25 @@ impl<'a> EarlierSales<'a> {
     pub(super) fn hold_back_known(
         &self,
         before: &[UploadedLine],
+        typos: &Typos,
+        slips: &Slips,
         lines: &mut Vec<Line>,
         left_out: &mut LeftOut,
     ) {
         let as_uploaded = |line: &Line| {
             let known = ids(line).find(|id| self.uploaded.contains(id));
-            let uploaded = UploadedLine {
+            UploadedLine {
                 request_id: known.unwrap_or(line.sale.request_id).to_string(),
                 ..UploadedLine::from(&line.sale)
-            };
-            (line.number, uploaded)
+            }
         };
-        let listed: Vec<_> = lines.iter().map(as_uploaded).collect();
-        let corrections = uploaded_lines::corrections(before, &listed);
+        let listed: Vec<_> = lines.iter().map(|it| (it, as_uploaded(it))).collect();
+        let corrections = corrected_lines::find(before, &listed, typos, &self.context.time_zone);
         let corrected = lines
             .iter()
             .filter(|it| corrections.contains_key(&it.number));
         let corrected: HashMap<_, _> = corrected.map(|it| (it.visit, it.number)).collect();
-        let (slips, by) = (peek_at_slips(self.context), self.terminal.identity());
+        let by = self.terminal.identity();
         let has_waiting_slip =
             |line: &Line| slips.waiting() > 0 && slips.has_waiting_slip_of(&line.sale.sale, by);
         lines.retain_mut(|line| {
@@ -186,8 +189,8 @@ impl<'a> EarlierSales<'a> {
             line.left_out_of_visit = line.left_out_of_visit.or(in_visit);
             let message = match (corrections.get(&line.number), line.repeats) {
                 (Some(old), _) => format!(
-                    "{}, but this list was uploaded before with another line of that time: {} (request {}). If this line is a \
-                     correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes-for LINE",
+                    "{}, but this terminal has uploaded another line of that time, perhaps with a mistyped ID: {} (request {}). \
+                     If this line is a correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes-for LINE",
                     self.in_words(line),
                     show::units(old.quantity),
                     old.sale_id(),
@@ -211,6 +214,11 @@ impl<'a> EarlierSales<'a> {
     /// Whether this terminal has recorded the line.
     pub(super) fn is_uploaded(&self, line: &Line) -> bool {
         self.uploaded.contains(&line.sale.request_id)
+    }
+
+    /// Whether the line's sale is known to be undone.
+    pub(super) fn is_undone(&self, line: &Line) -> bool {
+        self.undone.contains(&self.slip_id(line))
     }
 
     /// The sale with `or_less` that the line settles.
@@ -324,6 +332,8 @@ impl<'a> EarlierSales<'a> {
         sheets: &Sheets,
     ) -> BTreeMap<u64, Found> {
         let (purchases, listed) = (&sales.purchases, &self.listed);
+        let undone = purchases.iter().filter(|sale| sale.voided_at.is_some());
+        self.undone.extend(undone.filter_map(id_of));
         let recorded = self.baskets.as_mut().map_or_else(Vec::new, |baskets| {
             baskets.find_recorded(visit, purchases, |line| listed.contains(&line))
         });

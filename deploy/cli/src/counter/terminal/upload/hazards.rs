@@ -3,11 +3,17 @@
 use std::io;
 
 use jiff::{Timestamp, tz::TimeZone};
-use quorate_common::{context::CliContext, hazard::Hazard};
+use quorate_common::{context::CliContext, hazard::Hazard, ui::output::counted_as};
 use quorate_proto::v1::ProgramSummary;
-use quorate_tables::paper_list::{Line, PaperList};
+use quorate_tables::{
+    Findings,
+    paper_list::{Line, PaperList},
+};
 
 use super::UploadArgs;
+
+/// Invalid lines that a stop describes. A dry run lists all of them.
+const NAMED_LINES_MAX: usize = 10;
 
 /// `unreadable`: why the lines of earlier uploads are not known.
 pub(super) fn of_list(
@@ -45,6 +51,16 @@ pub(super) fn of_list(
         Hazard::new(effect, "--without-earlier-uploads", args.without_earlier_uploads)
     }));
     hazards
+}
+
+/// If the valid lines were recorded first, every further edit of the file could make a second sale of one of them.
+pub(super) fn of_invalid_lines(findings: &Findings, args: &UploadArgs) -> Option<Hazard> {
+    let named = findings.bad_lines.iter().take(NAMED_LINES_MAX);
+    let named: Vec<_> = named.map(|bad| findings.sheets.describe(bad)).collect();
+    let lines = counted_as(findings.bad_count, "invalid line", "invalid lines");
+    let effect = format!("{lines} would not be recorded ({})", named.join("; "));
+    let hazard = Hazard::new(effect, "--skip-bad-rows", args.skip_bad_rows);
+    (findings.bad_count > 0).then(|| hazard.remedy("correct the file; --dry-run lists every line"))
 }
 
 /// Whether the clocks of the two zones differ at one of these times. Two names may stand for the same clocks.

@@ -191,7 +191,10 @@ pub(super) fn print(
 ) -> Result<(), Failure> {
     if format.has_records(context) {
         let records = answers.iter().map(|(line, answer)| {
-            let outcome = answer.outcome().as_str_name();
+            let outcome = match answer.undone_at {
+                Some(_) => "UNDONE",
+                None => answer.outcome().as_str_name(),
+            };
             [
                 line.to_string(),
                 answer.request_id.clone(),

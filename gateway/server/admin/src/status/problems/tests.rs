@@ -5,6 +5,7 @@ use quorate_gateway_view::fixtures::view_with_programs;
 use quorate_proto::{
     activity::latency_bucket,
     admin::{ArchiveReport, ArchiveStatus, SiteTypeAdmission},
+    ids::ProgramId,
     internal::CallTally,
     program::{Rule, sample},
 };
@@ -21,7 +22,9 @@ use super::{
 struct Case {
     reports: Reports,
     gateways: Gateways,
+    /// The rule of the default program.
     rule: Rule,
+    other_rule: Option<Rule>,
     is_being_restored: bool,
     has_no_open_site: bool,
 }
@@ -68,13 +71,20 @@ fn problems_after(change: fn(&mut Case)) -> Vec<Problem> {
         reports: healthy(),
         gateways: Gateways::default(),
         rule: sample::rule("r1", 0, 2),
+        other_rule: None,
         is_being_restored: false,
         has_no_open_site: false,
     };
     case.add_gateway(GatewayState::Ready, 0);
     change(&mut case);
     let program = Program::new(sample::draft(vec![case.rule])).unwrap();
-    let map = view_with_programs(7, "demo", 2, vec![program]);
+    let mut programs = vec![program];
+    programs.extend(case.other_rule.map(|rule| {
+        let mut draft = sample::draft(vec![rule]);
+        draft.id = ProgramId::parse("other").unwrap();
+        Program::new(draft).unwrap()
+    }));
+    let map = view_with_programs(7, "demo", 2, programs);
     let mut status = assemble(&map, &case.reports, &case.gateways);
     status.being_restored = case.is_being_restored;
     find(&Evidence {
@@ -88,11 +98,12 @@ fn problems_after(change: fn(&mut Case)) -> Vec<Problem> {
 }
 
 #[test]
-fn an_archive_that_cannot_be_restored_is_a_problem_and_we_sell() {
+fn an_archive_that_cannot_be_restored_or_pruned_is_a_problem_and_we_sell() {
     let problems = problems_after(|case| {
         let report = ArchiveReport {
             place: "s3://archive".to_owned(),
             fault: "the archive is behind".to_owned(),
+            pruning_fault: "it has no period".to_owned(),
             ..ArchiveReport::default()
         };
         case.gateways.archives.push(ArchiveStatus {
@@ -103,8 +114,37 @@ fn an_archive_that_cannot_be_restored_is_a_problem_and_we_sell() {
     let kinds: Vec<_> = problems.iter().map(Problem::kind).collect();
     assert_eq!(
         (&*kinds, selling(&problems)),
-        (&[Kind::ArchiveNotRestorable][..], Selling::Yes)
+        (
+            &[Kind::ArchiveNotRestorable, Kind::ArchiveNotPruned][..],
+            Selling::Yes
+        )
     );
+}
+
+#[test]
+fn a_cluster_without_an_archive_needs_a_backup_of_the_last_day() {
+    const HOUR_MS: i64 = 3_600_000;
+    let map = view_with_programs(7, "demo", 2, Vec::new());
+    let mut status = assemble(&map, &healthy(), &Gateways::default());
+    let asks = |status: &_, backup_ms| no_archive(&map, status, backup_ms, 100 * HOUR_MS).is_some();
+    assert!(asks(&status, None) && asks(&status, Some(0)) && asks(&status, Some(73 * HOUR_MS)));
+    assert!(!asks(&status, Some(75 * HOUR_MS)));
+    status.archives.push(ArchiveStatus::default());
+    assert!(!asks(&status, None));
+}
+
+#[test]
+fn a_closed_program_beside_an_open_one_is_a_problem_only_if_it_is_the_default() {
+    let problems = problems_after(|case| {
+        case.other_rule = Some(case.rule.clone());
+        case.rule.closed = true;
+    });
+    assert_eq!(
+        (problems[0].kind(), selling(&problems)),
+        (Kind::DefaultProgramClosed, Selling::Partly)
+    );
+    let problems = problems_after(|case| case.other_rule.insert(case.rule.clone()).closed = true);
+    assert_eq!(problems, []);
 }
 
 #[test]

@@ -145,12 +145,12 @@ async fn status_of(
     operator: &Operator,
     context: &CliContext,
 ) -> Result<Option<Status>, Failure> {
-    let pages = operator.pages(
-        ListSitesRequest {},
-        AdminClient::list_sites,
-        context.time_limit,
-    );
+    let request = ListSitesRequest {
+        site_code: code.to_owned(),
+    };
+    let pages = operator.pages(request, AdminClient::list_sites, context.time_limit);
     let mut pages = pages.await?;
+    // A gateway of 1.2.0 sends all sites.
     while let Some(page) = pages.next().await? {
         let has_code =
             |listed: &&ListedSite| listed.site.as_ref().is_some_and(|site| site.code == code);

@@ -94,7 +94,9 @@ impl Desk {
 
     async fn all_sites(&self) -> Result<Vec<ListedSite>, Failure> {
         let (method, time_limit) = (AdminClient::list_sites, self.context.time_limit);
-        let pages = self.operator.pages(ListSitesRequest {}, method, time_limit);
+        let pages = self
+            .operator
+            .pages(ListSitesRequest::default(), method, time_limit);
         let (mut pages, mut sites) = (pages.await?, Vec::new());
         while let Some(page) = pages.next().await? {
             sites.extend(page.sites);

@@ -154,6 +154,7 @@ impl Admin for AdminService {
         Ok(Response::new(Box::pin(site_list::list(
             &self.shared,
             &map,
+            &request.get_ref().site_code,
         )?)))
     }
 

@@ -137,7 +137,7 @@ async fn languages(context: &CliContext) -> Result<Vec<Names>, Failure> {
 async fn stored_sites(operator: &Operator, context: &CliContext) -> Result<Vec<Site>, AdminError> {
     context.env.sleep(LIST_DELAY).await;
     let (method, time_limit) = (AdminClient::list_sites, context.full_read_time_limit());
-    let pages = operator.pages(ListSitesRequest {}, method, time_limit);
+    let pages = operator.pages(ListSitesRequest::default(), method, time_limit);
     let (mut pages, mut sites) = (pages.await?, Vec::new());
     while let Some(page) = pages.next().await? {
         sites.extend(page.sites.into_iter().filter_map(|listed| listed.site));

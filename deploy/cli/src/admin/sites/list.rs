@@ -21,7 +21,7 @@ pub(crate) struct ListArgs {
 pub(super) async fn run(args: ListArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (operator, method) = (context.operator()?, AdminClient::list_sites);
     let mut pages = operator
-        .pages(ListSitesRequest {}, method, context.time_limit)
+        .pages(ListSitesRequest::default(), method, context.time_limit)
         .await?;
     let mut rows = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
     while let Some(page) = pages.next().await? {

@@ -50,6 +50,8 @@ async fn a_cluster_is_founded_once_and_managed_from_its_directory() -> Result<()
     ensure!(site.run(0, "open")?["was_open"] == false);
     site.sell(0)?;
     ensure!(site.run(0, "open")?["was_open"] == true);
+    // There is no backup yet, but the inventory declares that there is no archive.
+    site.until(0, "admin status --check", "").await?;
 
     an_operator_is_revoked(&site).await?;
     the_authority_and_keys_are_replaced(&site).await?;

@@ -50,6 +50,22 @@ fn the_version_rises_when_every_node_supports_a_later_one_and_never_falls() {
 }
 
 #[test]
+fn the_decision_to_have_no_archive_is_kept_from_version_9_on() {
+    let mut cluster = Cluster::formed(1, &[1, 2, 3]);
+    for (last, declined) in [(8, None), (9, Some(false))] {
+        for id in 1..=3 {
+            cluster.apply(register(build(id, last))).unwrap();
+        }
+        cluster.apply(FINISH).unwrap();
+        for (expected, kept) in [(false, declined), (true, Some(true)), (false, declined)] {
+            let change = SettingChange::ExpectArchive { expected };
+            cluster.apply(SystemCommand::ChangeSetting(change)).unwrap();
+            assert_eq!(cluster.view().unwrap().archive_expected, kept);
+        }
+    }
+}
+
+#[test]
 fn a_build_that_is_too_new_cannot_join() {
     let mut cluster = Cluster::formed(1, &[1, 2, 3]);
     let supported = SupportedVersions::only(ClusterVersion(2));

@@ -34,6 +34,11 @@ fn the_demo_converts_its_directory_and_denies_a_used_ration() -> anyhow::Result<
     // What an interrupted conversion leaves.
     fs::create_dir_all(root.join("migrating/node-1/data/db"))?;
     let demo = start()?;
+    let upgrade = cli.run(0, &["admin", "upgrade", "status"])?;
+    ensure!(
+        upgrade["cluster_version"] == upgrade["nodes"][0]["last"],
+        "the demo finishes its upgrade: {upgrade}"
+    );
     let denied = cli.run(3, &["sell", SERVED])?;
     ensure!(
         denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",

@@ -67,7 +67,7 @@ pub(crate) enum AdminCommand {
     /// Changes of the cluster that take a while
     #[command(subcommand, visible_aliases = ["ops", "operation"])]
     Operations(operations::OperationsCommand),
-    /// Pin the cluster version during an upgrade, and finish the upgrade
+    /// Show the state of an upgrade, and finish it
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeCommand),
     /// The secret with which national IDs become keys

@@ -15,7 +15,7 @@ use super::System;
 use crate::calls::SystemError;
 use crate::limits;
 use crate::raft::{Applied, CheckedProposal, Proposed};
-use crate::version::completes_view;
+use crate::version::{completes_view, must_hold};
 
 impl System {
     /// Proposes through the leader, on this node or another one. Repeats the proposal until it is decided or
@@ -42,10 +42,23 @@ impl System {
     }
 
     /// Proposes through this node's replica, which must lead the system shard.
+    ///
+    /// During an upgrade, it first holds the cluster version, which would otherwise rise with the last node's registration. By then
+    /// the leader runs the new build, and its log has the hold before that entry, whatever fails in between.
     pub(crate) async fn propose_locally(
         &self,
         command: &SystemCommand,
     ) -> Result<SystemOutcome, SystemError> {
+        let hold = SystemCommand::ChangeSetting(SettingChange::HoldVersion { held: true });
+        let view = self.views.borrow().clone();
+        let is_unheld = view.is_some_and(|map| must_hold(map.view(), self.version.supported));
+        if is_unheld && *command != hold {
+            self.submit(&hold).await?;
+        }
+        self.submit(command).await
+    }
+
+    async fn submit(&self, command: &SystemCommand) -> Result<SystemOutcome, SystemError> {
         let group = self
             .replica
             .borrow()

@@ -52,7 +52,7 @@ number_id! {
     Epoch(u64)
 }
 number_id! {
-    /// Version of the log's format, and of the rules by which its entries are applied. It rises when every node supports a
+    /// Version of the log's format, and of the rules by which its entries are applied. It can rise when every node supports a
     /// later one, and never falls.
     ClusterVersion(u32)
 }

@@ -9,12 +9,13 @@ use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_core::version::SUPPORTED;
 use quorate_link::Env;
 use quorate_policy::stored;
 use quorate_proto::{
     admin::{
-        self, ExpectArchiveRequest, FoundClusterRequest, GetStatusRequest, GetStatusResponse,
-        GetUpgradeRequest, SetImportGuardsRequest,
+        self, ExpectArchiveRequest, FinishUpgradeRequest, FoundClusterRequest, GetStatusRequest,
+        GetStatusResponse, GetUpgradeRequest, SetImportGuardsRequest,
     },
     limits::MASS_CHANGE_PERCENT_DEFAULT,
     program::Program,
@@ -87,6 +88,27 @@ impl Founder {
             Err(not_yet(format!(
                 "some node has not joined, or runs an earlier release{silent}"
             )))
+        })
+        .await
+    }
+
+    /// Brings a cluster whose processes all run this binary to its version, also if an earlier release has founded it.
+    pub async fn finish_upgrade(&self) -> Result<(), Failure> {
+        let latest = SUPPORTED.last.get();
+        self.until_done(|| async {
+            let (request, method) = (GetUpgradeRequest {}, AdminClient::get_upgrade);
+            let answer = self.operator.call(request, method, self.time_limit).await?;
+            let upgrade = answer.upgrade.unwrap_or_default();
+            if upgrade.cluster_version >= latest {
+                return Ok(());
+            }
+            if upgrade.nodes.iter().any(|node| node.last < latest) {
+                return Err(not_yet("some node has not joined with this release"));
+            }
+            let (request, method) = (FinishUpgradeRequest {}, AdminClient::finish_upgrade);
+            let finished = self.operator.change(request, method, self.time_limit);
+            finished.await?;
+            Ok(())
         })
         .await
     }

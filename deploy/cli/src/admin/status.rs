@@ -140,6 +140,10 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
         Some(goal) => format!("{headline}\n{}", placement::describe(goal)),
         None => headline,
     };
+    let headline = match status.upgrade.as_ref().and_then(super::upgrade::unfinished) {
+        Some(upgrade) => format!("{headline}\n{}", painter.paint(Style::Warning, &upgrade)),
+        None => headline,
+    };
     let tables = [nodes(status), shards(status), programs(status)];
     let parts = [headline].into_iter().chain(selling(status, painter));
     let parts = parts.chain(bottlenecks(status, painter));

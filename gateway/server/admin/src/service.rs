@@ -1164,15 +1164,14 @@ impl Admin for AdminService {
         &self,
         request: Request<admin::HoldUpgradeRequest>,
     ) -> Reply<admin::HoldUpgradeResponse> {
-        let subject = |it: &admin::HoldUpgradeRequest| {
-            String::from(if it.held {
-                "the cluster version rises only when an upgrade is finished"
-            } else {
-                "the cluster version rises by itself"
-            })
-        };
+        let subject =
+            |_: &_| "the cluster version rises only when an upgrade is finished".to_owned();
         let (request, admitted) = self.audited(request, subject).await?;
-        let change = SettingChange::HoldVersion { held: request.held };
+        if !request.held {
+            let why = "must be true: only FinishUpgrade raises the cluster version";
+            return Err(errors::invalid("held", why));
+        }
+        let change = SettingChange::HoldVersion { held: true };
         let upgrade = Some(upgrade::change(&self.shared, change, &admitted).await?);
         Ok(Response::new(admin::HoldUpgradeResponse { upgrade }))
     }

@@ -70,6 +70,7 @@ pub async fn cluster_status(
     let mut gateways = Gateways::of(own, &reports, shards.env.unix_ms());
     let mut status = assemble(map, &reports, &gateways);
     status.trial = shards.directory.is_trial();
+    status.upgrade = Some(crate::upgrade::get(map));
     if shards.directory.awaits_restore(map) {
         status.being_restored = true;
         status.set_health(Health::Bad);

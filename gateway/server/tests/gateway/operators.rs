@@ -398,6 +398,10 @@ async fn an_operator_holds_and_finishes_an_upgrade() {
     assert!(known.nodes.iter().all(|node| node.last == 1));
     assert_eq!(cluster.node(1).proposals(), []);
 
+    let release = HoldUpgradeRequest { held: false };
+    let status = operator.hold_upgrade(release).await.unwrap_err();
+    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+
     let hold = HoldUpgradeRequest { held: true };
     operator.hold_upgrade(hold).await.unwrap();
     operator

@@ -236,6 +236,7 @@ impl Status {
         let span = restorable.as_ref().ok();
         ArchiveReport {
             place: place.to_owned(),
+            release: env!("CARGO_PKG_VERSION").to_owned(),
             restorable_from: span.map(|(from_ms, _)| timestamp(*from_ms)),
             restorable_until: span.map(|(_, until_ms)| timestamp(*until_ms)),
             proven_at: state.proven.map(|it| timestamp(it.at_unix_ms)),

@@ -89,6 +89,7 @@ pub(crate) async fn populate(
     let context = context(layout, checklist, env)?;
     let founder = Founder::of_context(&context, STEP_TIME_MAX)?;
     let status = await_health(&founder, checklist).await?;
+    founder.finish_upgrade().await?;
     put_program(layout, &founder, &status, checklist).await?;
     let step = checklist.begin("sites");
     let sites = sites_file::read(&layout.sites_file())?.sites;

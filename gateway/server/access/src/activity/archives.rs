@@ -16,6 +16,7 @@ pub(super) fn keep(kept: &mut Vec<ArchiveStatus>, mut report: ArchiveReport, now
     report.notes.truncate(notes_max);
     let texts = [
         &mut report.place,
+        &mut report.release,
         &mut report.fault,
         &mut report.pruning_fault,
     ]

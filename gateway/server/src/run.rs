@@ -17,6 +17,7 @@ use quorate_gateway_access::{
     readiness::{NotReady, Readiness},
     trust,
 };
+use quorate_gateway_admin::AdminService;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_public as public;
 use quorate_gateway_public::config::PublicConfig;
@@ -215,6 +216,10 @@ async fn run_until(
     let _ = ready.send(listening);
     let shutdown = shutdown.map(move |()| readiness.stop()).shared();
     let shared = shared.map(Arc::new);
+    if let Some(shared) = shared.clone() {
+        let mending = AdminService::new(shared).mend_repairs(config.name.clone());
+        tasks.push(env.spawn("mending", mending));
+    }
     let behind = |listener, trusted, section| {
         Listener::new(listener, Proxies::new(trusted, section), env.clone())
     };

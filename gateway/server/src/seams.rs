@@ -30,6 +30,7 @@ use quorate_proto::{
 };
 
 pub use quorate_gateway_router::dispatch::RecordKeys;
+pub use quorate_gateway_router::nodes::GrpcDial;
 pub use quorate_gateway_router::nodes::dial::{
     Dial, Incoming, LinkError, NodeCallError, NodeConnection, SystemError,
 };

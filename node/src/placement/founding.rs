@@ -123,8 +123,8 @@ async fn report_delay(founders: &[NodeId], system: &System) {
         let nodes: Vec<u64> = founders.iter().map(|node| node.get()).collect();
         tracing::warn!(
             ?nodes,
-            "waiting for the cluster: if it has run before, check that data_dir is its disk; a new one is founded by \
-             `quorate open`, while all of these nodes run"
+            "waiting for the cluster: if it has run before, check that data_dir is its disk. While all of these nodes run, \
+             `quorate recover` replaces a lost cluster, and `quorate open` founds the very first"
         );
     }
 }

@@ -202,6 +202,20 @@ impl Recovery {
         ends.map(|(shard, until_ms)| (*shard, *until_ms))
     }
 
+    /// Whether it lacks the last entry of a replica, which has this index and this time, Unix milliseconds.
+    ///
+    /// Neither shows that alone: an election adds an entry without a command, and a shard without a leader has no watermarks.
+    #[must_use]
+    pub fn ends_before(&self, shard: ShardId, index: u64, at_ms: i64) -> bool {
+        let mut copies = self.base.manifest.shards.iter();
+        let copy = copies.find(|copy| copy.shard == shard);
+        let log = self.log.as_ref();
+        let last_index = log.and_then(|log| log.last_indexes.get(&shard).copied());
+        let end_ms = log.and_then(|log| log.ends_ms.get(&shard).copied());
+        Some(index) > last_index.or(copy.map(|copy| copy.log_index))
+            && Some(at_ms) > end_ms.or(copy.map(|copy| copy.clock_ms))
+    }
+
     /// A backup that was passed over although it is newer, because it lacks entries that the log has.
     #[must_use]
     pub fn newer_backup(&self) -> Option<&str> {

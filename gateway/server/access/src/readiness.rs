@@ -26,7 +26,8 @@ use crate::{auth::Auth, limits};
 pub enum NotReady {
     /// It has no cluster view.
     #[error(
-        "it has not found the cluster yet: check `seeds` and its log; `quorate open` founds a new one"
+        "it has not found the cluster yet: check `seeds` and its log. If there is none, `quorate recover` replaces a lost cluster, \
+         and `quorate open` founds the very first"
     )]
     NoView,
     /// It lacks this pepper.

@@ -123,6 +123,19 @@ pub(crate) const LOST_SHARD_WAIT: Duration = Duration::from_millis(250);
 /// Time for the system shard to keep such a write, before its own shard is tried again: several elections.
 pub(crate) const DEFER_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Shortest pause between two searches for kept sales, and so about the time in which a returned node's sales give second rations.
+/// A search that finds none costs each node one read.
+pub(crate) const MENDING_PAUSE_MIN: Duration = Duration::from_secs(5);
+
+/// The pause is this many times as long as the search took, so that sales which cannot be recorded yet cost their leaders little.
+pub(crate) const MENDING_PAUSE_FACTOR: u32 = 20;
+
+/// Longest such pause: a search also takes long if a node hangs.
+pub(crate) const MENDING_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// Time for one search with its writes. The next search goes on with what is left.
+pub(crate) const MENDING_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// Time for a shard to write a checkpoint: several elections. A verification then goes on without it.
 pub(crate) const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -1,4 +1,4 @@
-//! Passes an operator's repair on to the nodes (`docs/internals/adr/0031`).
+//! Passes an operator's repair on to the nodes, and mends it when the lost nodes return (`docs/internals/adr/0031`).
 
 use std::time::Duration;
 
@@ -10,14 +10,62 @@ use quorate_proto::{
         MendRepairRequest, MendRepairResponse, PlanRepairRequest, PlanRepairResponse,
         RefillShardRequest, RepairShardsRequest, RepairShardsResponse,
     },
+    audit::OperatorAction,
     command::GatewayCommand,
+    deferred::DeferredWrite,
     encoding,
     ids::ShardId,
     repair::Refill,
 };
 use tonic::Status;
 
-use super::Admitted;
+use crate::{AdminService, Admitted, deferred, limits};
+
+impl AdminService {
+    /// Records the sales that nodes have kept, without waiting for an operator. `gateway` is this gateway's name. Never returns.
+    ///
+    /// All gateways do this without coordination. A sale counts once, because each of its commands has a fixed request id.
+    pub async fn mend_repairs(self, gateway: String) {
+        let (shared, request) = (&*self.shared, MendRepairRequest::default());
+        let (env, subject) = (shared.env(), describe_mending(&request));
+        let entry = OperatorAction::new(&format!("gateway {gateway}"), "mend-repair", &subject);
+        let (mut pause, mut is_unaudited) = (limits::MENDING_PAUSE_MIN, false);
+        loop {
+            env.sleep(pause).await;
+            let began = env.monotonic();
+            let deadline = began + limits::MENDING_TIMEOUT;
+            // It fails only while this gateway has no cluster view.
+            let mended = shared.shards.mend_repair(&request, deadline).await;
+            let MendRepairResponse {
+                recorded,
+                settled,
+                voided,
+                awaiting_confirmation,
+                ..
+            } = mended.unwrap_or_default();
+            let took = env.monotonic().saturating_sub(began);
+            pause = (took * limits::MENDING_PAUSE_FACTOR)
+                .clamp(limits::MENDING_PAUSE_MIN, limits::MENDING_PAUSE_MAX);
+            if recorded + settled + voided + awaiting_confirmation > 0 {
+                tracing::info!(
+                    recorded,
+                    settled,
+                    voided,
+                    awaiting_confirmation,
+                    "mended a repair"
+                );
+                is_unaudited = true;
+            }
+            // Unlike an operator's call, this is audited afterwards: most searches change nothing, and entries are never deleted.
+            if is_unaudited {
+                let write = DeferredWrite::Action(entry.clone());
+                let deadline = env.monotonic() + limits::ADMIN_TIMEOUT_DEFAULT;
+                let written = deferred::write::<()>(shared, write, deadline).await;
+                is_unaudited = written.is_err();
+            }
+        }
+    }
+}
 
 pub(super) async fn plan(
     shared: &Shared,

@@ -188,7 +188,7 @@ fn paper_lists<'a>(till: &'a Cli, other: &'a Cli, day: Date) -> Vec<Case<'a>> {
                 id(),
                 id()
             ),
-            UPLOAD,
+            "terminal upload --skip-bad-rows",
             2,
             uploaded(&[(3, "ACCEPTED"), (4, "ACCEPTED")], &[2]),
         ),
@@ -228,7 +228,7 @@ fn paper_lists<'a>(till: &'a Cli, other: &'a Cli, day: Date) -> Vec<Case<'a>> {
                 id(),
                 id()
             ),
-            UPLOAD,
+            "terminal upload --skip-bad-rows",
             2,
             uploaded(&[(2, "ACCEPTED")], &[3]),
         ),

@@ -172,7 +172,7 @@ fn list_with_wrong_lines(cluster: &Cluster) -> anyhow::Result<()> {
         ),
     )?;
     for outcome in ["SLIP_OUTCOME_ACCEPTED", "SLIP_OUTCOME_DUPLICATE"] {
-        let report = cli.run(2, &["terminal", "upload", &path])?;
+        let report = cli.run(2, &["terminal", "upload", &path, "--skip-bad-rows"])?;
         let text = report.to_string();
         ensure!(
             !text.contains("900230") && !text.contains(&good),

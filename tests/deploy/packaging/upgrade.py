@@ -117,8 +117,8 @@ class Installation:
         as_user(self.desk, "kill $(cat load.pid)")
         return json.loads(load.communicate(timeout=120)[0])
 
-    def is_held(self):
-        return json.loads(self.operate("quorate -o json admin upgrade status"))["held"]
+    def cluster_version(self):
+        return json.loads(self.operate("quorate -o json admin upgrade status"))["cluster_version"]
 
 
 def build_packages(commit, binaries, scratch):
@@ -135,8 +135,8 @@ def check(cluster):
     old, new = cluster.versions["old"], cluster.versions["new"]
     cluster.sell()
     cluster.operate(PAGE["prepare"])
-    assert cluster.is_held()
-    passed(f"the old packages ({old}) sell and archive; the cluster version is held")
+    first_version = cluster.cluster_version()
+    passed(f"the old packages ({old}) sell and archive, at cluster version {first_version}")
 
     load = cluster.start_load()
     cluster.roll("new", PROCESSES)
@@ -144,6 +144,7 @@ def check(cluster):
     cluster.roll("old", reversed(PROCESSES))
     passed("all have returned to the old packages")
     cluster.roll("new", PROCESSES)
+    assert cluster.cluster_version() == first_version
     cluster.operate(PAGE["finish"])
     report = cluster.stop_load(load)
     granted, p99_ms = report["sales"]["granted"], report["sales"]["latency_us"]["p99"] // 1000

@@ -39,6 +39,11 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "has --bootstrap",
         "an earlier release's entry",
     ),
+    (
+        "CHANGELOG.md",
+        "has no command `release`",
+        "says that it is gone",
+    ),
     ("CHANGELOG.md", "has --count-gains", "says that it is gone"),
     ("CHANGELOG.md", "--registrars-only", "says that it is gone"),
     ("CHANGELOG.md", "has --strict", "says that it is gone"),

@@ -239,6 +239,12 @@ pub const IMPORT_BATCHES_MAX: usize = 50_000;
 /// Bytes of the name of an imported file. With its hash and counts, it fits into a subject of the audit log.
 pub const IMPORT_NAME_BYTES_MAX: usize = 100;
 
+/// Bytes of the dialect of an imported file: enough for the headers of 150 columns.
+pub const IMPORT_DIALECT_BYTES_MAX: usize = 4096;
+
+/// Imports of a list that have their dialect, so that an answer stays below 512 KiB.
+pub const IMPORT_DIALECTS_LISTED_MAX: usize = 100;
+
 /// Days in which an import that has stopped can be continued under its number.
 pub const IMPORT_OPEN_DAYS: i64 = 7;
 

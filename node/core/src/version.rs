@@ -113,9 +113,10 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
             Job::Count => V::SIXTH,
             Job::EndLacking(stamp) | Job::Undo(stamp) => scheme_since(stamp.scheme),
         },
-        CommandBody::AdvanceImport(import) => match import.step {
-            Step::Wrote { scheme, .. } => scheme_since(scheme),
-            Step::Begin(_) | Step::EndLacking | Step::Undo | Step::Scanned { .. } => V::SIXTH,
+        CommandBody::AdvanceImport(import) => match &import.step {
+            Step::Begin(file) => needs(V::NINTH, file.dialect.is_some()).max(V::SIXTH),
+            Step::Wrote { scheme, .. } => scheme_since(*scheme),
+            Step::EndLacking | Step::Undo | Step::Scanned { .. } => V::SIXTH,
         },
         CommandBody::SetRegisterRow(set) => row_since(&set.entitlement),
         CommandBody::ImportRegisterRows(import) => {

@@ -133,6 +133,9 @@ pub struct File {
     /// See [`BatchDigest::of_all`](super::BatchDigest::of_all).
     #[cbor(n(5), with = "minicbor::bytes")]
     pub content: [u8; 32],
+    /// How it is written and which columns were read, in the caller's own form. From cluster version 9 on.
+    #[n(6)]
+    pub dialect: Option<String>,
 }
 
 /// The stages of an import.

@@ -14,6 +14,7 @@ use crate::exit::Failure;
 pub struct Hazard {
     effect: String,
     remedy: Option<String>,
+    /// Empty: nothing accepts it.
     option: String,
     is_accepted: bool,
 }
@@ -28,6 +29,11 @@ impl Hazard {
             option: option.into(),
             is_accepted: is_given,
         }
+    }
+
+    /// A harm that this command offers no way to accept. Give it a [remedy](Self::remedy).
+    pub fn without_option(effect: impl Into<String>) -> Self {
+        Self::new(effect, "", false)
     }
 
     /// Says how to avoid the harm, which is shown before the option that accepts it.
@@ -61,7 +67,9 @@ impl Hazard {
 
 /// Fails unless every hazard is accepted, by its option or by the person at the terminal. Without a terminal, nobody is asked.
 pub fn confirm(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure> {
-    if !io::stdin().is_terminal() || !io::stderr().is_terminal() {
+    let hazards: Vec<_> = hazards.into_iter().collect();
+    let is_final = hazards.iter().any(|hazard| hazard.option.is_empty());
+    if is_final || !io::stdin().is_terminal() || !io::stderr().is_terminal() {
         return refuse(hazards);
     }
     let mut open = hazards.into_iter().filter(|hazard| !hazard.is_accepted);
@@ -76,6 +84,14 @@ pub fn confirm(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure>
 ///
 /// The failure names all hazards that are not accepted, so that one further run is enough.
 pub fn refuse(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure> {
+    check(hazards).map_err(|stop| Failure {
+        what: format!("nothing was changed: {}", stop.what),
+        ..stop
+    })
+}
+
+/// [`refuse`] for a caller that says itself what was changed, such as the report of a dry run.
+pub fn check(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure> {
     let (mut effects, mut steps, mut options) = (Vec::new(), Vec::new(), Vec::new());
     for hazard in hazards.into_iter().filter(|hazard| !hazard.is_accepted) {
         effects.push(hazard.effect);
@@ -87,9 +103,10 @@ pub fn refuse(hazards: impl IntoIterator<Item = Hazard>) -> Result<(), Failure> 
     if effects.is_empty() {
         return Ok(());
     }
-    steps.push(format!("to go on despite that, add {}", options.join(" ")));
-    let what = format!("nothing was changed: {}", effects.join("; "));
-    Err(Failure::usage(what).next(steps.join("; ")))
+    if options.iter().all(|option| !option.is_empty()) {
+        steps.push(format!("to go on despite that, add {}", options.join(" ")));
+    }
+    Err(Failure::usage(effects.join("; ")).next(steps.join("; ")))
 }
 
 /// [`confirm`] for the console, whose page has a checkbox for each hazard that is not accepted: its option, and its effect.

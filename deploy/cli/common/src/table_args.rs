@@ -59,14 +59,6 @@ pub struct TableArgs {
     #[arg(long, value_name = "HEADER", help_heading = HEADING)]
     ignore_column: Vec<String>,
 
-    /// A line break ends a whole CSV file, so one without it seems to be cut off [default: as in the saved dialect]
-    #[arg(long, help_heading = HEADING)]
-    ends_with_line_break: bool,
-
-    /// Stop at every column that is neither read nor ignored
-    #[arg(long, help_heading = HEADING)]
-    refuse_unknown_columns: bool,
-
     /// Go on despite this sign of damage, which the stop names, such as hidden-rows; can be repeated
     #[arg(long, value_name = "SIGN", help_heading = HEADING)]
     accept: Vec<Damage>,
@@ -99,7 +91,7 @@ impl TableArgs {
         Ok(source.options(self.options()?))
     }
 
-    /// One hazard for each sign of damage. This is the only way from a sign to the user.
+    /// One hazard for each sign of damage. This and [`refuse_damage`] are the only ways from a sign to the user.
     pub fn hazards(&self, suspicions: &Suspicions) -> Vec<Hazard> {
         let hazard = |(damage, effect): (&Damage, &String)| {
             Hazard::new(
@@ -142,28 +134,19 @@ impl TableArgs {
 
     fn options(&self) -> Result<TableOptions, Failure> {
         let saved = self.dialect.as_deref().map(saved).transpose()?;
-        let mut options = saved.unwrap_or_default();
-        // What the command line says about a header replaces what the file says about it.
-        let is_mapped = |header: &String| self.column.iter().any(|(_, it)| it == header);
-        let is_named = |header: &String| is_mapped(header) || self.ignore_column.contains(header);
-        options.ignore_columns.retain(|header| !is_named(header));
-        options.columns.retain(|_, header| !is_named(header));
-        options
-            .ignore_columns
-            .extend_from_slice(&self.ignore_column);
-        options.columns.extend(self.column.iter().cloned());
-        Ok(TableOptions {
-            encoding: self.encoding.or(options.encoding),
-            separator: self.separator.or(options.separator),
-            decimal_mark: self.decimal_mark.or(options.decimal_mark),
-            date_order: self.date_order.or(options.date_order),
-            calendar: self.calendar.or(options.calendar),
-            date_cells: self.date_cells.or(options.date_cells),
-            month_cells: self.month_cells.or(options.month_cells),
-            ends_with_line_break: self.ends_with_line_break || options.ends_with_line_break,
-            refuse_unknown_columns: self.refuse_unknown_columns || options.refuse_unknown_columns,
-            ..options
-        })
+        let given = TableOptions {
+            encoding: self.encoding,
+            separator: self.separator,
+            decimal_mark: self.decimal_mark,
+            date_order: self.date_order,
+            calendar: self.calendar,
+            date_cells: self.date_cells,
+            month_cells: self.month_cells,
+            ignore_columns: self.ignore_column.clone(),
+            columns: self.column.iter().cloned().collect(),
+            ..TableOptions::default()
+        };
+        Ok(given.or(saved.unwrap_or_default()))
     }
 }
 
@@ -172,13 +155,10 @@ impl TableArgs {
 /// # Errors
 /// The table has a sign of damage.
 pub fn refuse_damage(path: &Path, suspicions: &Suspicions) -> Result<(), Failure> {
-    if suspicions.is_empty() {
-        return Ok(());
-    }
-    let effects: Vec<_> = suspicions.values().map(String::as_str).collect();
-    let what = format!("{}: {}", path.display(), effects.join("; "));
-    Err(Failure::usage(what)
-        .next("correct the table, or leave it out and import it on its own later"))
+    hazard::refuse(suspicions.values().map(|effect| {
+        Hazard::without_option(format!("{}: {effect}", path.display()))
+            .remedy("correct the table, or leave it out and import it on its own later")
+    }))
 }
 
 fn saved(path: &Path) -> Result<TableOptions, Failure> {

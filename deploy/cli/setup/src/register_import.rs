@@ -17,12 +17,12 @@ use quorate_proto::{
         ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
         ImportedRow, ListImportsRequest, ListImportsResponse, RefusedRow, RegisterImport,
     },
-    limits::IMPORT_NAME_BYTES_MAX,
+    limits::{IMPORT_DIALECT_BYTES_MAX, IMPORT_NAME_BYTES_MAX},
     program::Program,
     register::BatchDigest,
     status::ErrorReason,
 };
-use quorate_tables::{Findings, register::Room};
+use quorate_tables::{Findings, TableOptions, register::Room};
 use tokio::sync::{mpsc::Receiver, oneshot};
 
 use crate::register_file::{Reading, RegisterFile};
@@ -158,6 +158,7 @@ impl Importer<'_> {
             is_complete,
             batch_digests: plan.digests.iter().map(|it| it.to_vec().into()).collect(),
             approves,
+            dialect: self.dialect(plan),
         };
         let begun = self.context.change(request, AdminClient::begin_import);
         Ok(begun.await?.import.unwrap_or_default())
@@ -298,6 +299,22 @@ impl Importer<'_> {
                 output.print_progress(&format!("{rows} rows {what}; next is line {line}"));
             }
         }
+    }
+
+    /// What the cluster remembers for the next file of this origin.
+    fn dialect(&self, plan: &Pass) -> String {
+        let fitting = |options: &_| {
+            let text = toml::to_string::<TableOptions>(options).ok();
+            text.filter(|it| it.len() <= IMPORT_DIALECT_BYTES_MAX)
+        };
+        let options = self.file.source.remembered(&plan.findings.dialect);
+        // Without its header, later files must name their unread columns again.
+        let without_header = TableOptions {
+            header: None,
+            ..options.clone()
+        };
+        let text = fitting(&options).or_else(|| fitting(&without_header));
+        text.unwrap_or_default()
     }
 
     fn program(&self) -> String {

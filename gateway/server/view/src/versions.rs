@@ -55,6 +55,8 @@ pub enum Feature {
     Portals,
     /// A row of the register has room for the holder's own site and next permit.
     RowAdditions,
+    /// An import's record has the dialect of its file.
+    ImportDialects,
 }
 
 impl Feature {
@@ -68,7 +70,7 @@ impl Feature {
                 ClusterVersion::FOURTH
             }
             Self::Holders => ClusterVersion::FIFTH,
-            Self::ArchiveDeclined => ClusterVersion::NINTH,
+            Self::ImportDialects | Self::ArchiveDeclined => ClusterVersion::NINTH,
             Self::ArchiveExpected
             | Self::Balances
             | Self::EnrollmentCodes

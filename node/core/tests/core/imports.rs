@@ -1,6 +1,7 @@
 //! Numbered imports, ordered corrections and holds. The simulation of years mixes them with everything else.
 
 pub(crate) mod history;
+pub(crate) mod listing;
 mod sequences;
 
 use jiff::civil::date;
@@ -48,6 +49,7 @@ fn file(dated_ms: i64, content: u8, is_complete: bool) -> File {
         is_complete,
         batches: 1,
         content: [content; 32],
+        dialect: None,
     }
 }
 

@@ -16,7 +16,7 @@ use quorate_proto::{
     audit::POSITION,
     command::GatewayCommand,
     ids::ProgramId,
-    limits::{IMPORT_BATCHES_MAX, IMPORT_NAME_BYTES_MAX, PAGE_ROWS_MAX},
+    limits::{IMPORT_BATCHES_MAX, IMPORT_DIALECT_BYTES_MAX, IMPORT_NAME_BYTES_MAX, PAGE_ROWS_MAX},
     program::Program,
     query::Query,
     register::{
@@ -40,7 +40,9 @@ pub(crate) async fn begin(
 ) -> Result<RegisterImport, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
     let program = super::numbered_program(&map, &request.program)?;
-    let file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
+    let mut file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
+    file.dialect
+        .take_if(|_| !Feature::ImportDialects.is_on(&map));
     let file = keyed(shared, file, program.id(), request.approves, &call.admitted).await?;
     let complete = if file.is_complete { " complete" } else { "" };
     let approving =
@@ -98,6 +100,7 @@ pub(crate) async fn list(
         imports: imports.collect(),
         guards: Some(guards_to_message(guards)),
         accepts_additions: Feature::RowAdditions.is_on(&map),
+        remembers_dialects: Feature::ImportDialects.is_on(&map),
     })
 }
 
@@ -224,6 +227,7 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         file_sha256: HEXLOWER.encode(&file.sha256),
         dated: super::day(program, file.dated_ms).to_string(),
         is_complete: file.is_complete,
+        dialect: file.dialect.clone().unwrap_or_default(),
         operator: actor::name(&import.operator).to_owned(),
         approver: import
             .approver
@@ -301,6 +305,10 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
         let why = format!("an import has 1 to {IMPORT_BATCHES_MAX} digests of 32 bytes");
         return Err(errors::invalid("batch_digests", why));
     }
+    if request.dialect.len() > IMPORT_DIALECT_BYTES_MAX {
+        let why = format!("must have at most {IMPORT_DIALECT_BYTES_MAX} bytes");
+        return Err(errors::invalid("dialect", why));
+    }
     // A time in a file's name can look like an ID, which is no reason to refuse it.
     let name = parse::without_ids(&request.file_name);
     Ok(File {
@@ -310,6 +318,7 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
         is_complete: request.is_complete,
         batches: digests.len() as u32,
         content: BatchDigest::of_all(digests),
+        dialect: Some(parse::without_ids(&request.dialect)).filter(|it| !it.is_empty()),
     })
 }
 

@@ -9,6 +9,7 @@ use quorate_proto::{
     actor,
     audit::{OperatorAction, POSITION},
     ids::ProgramId,
+    limits::IMPORT_DIALECTS_LISTED_MAX,
     outcome::{CommandError, CommandErrorKind, Outcome},
     register::import::{
         self, AdvanceImport, Cursor, File, Guards, Import, Imports, ListImports, RowCounts,
@@ -112,9 +113,13 @@ pub(crate) fn list(
 ) -> Result<Imports, Undecided> {
     check_owner(facts, POSITION)?;
     let of = |program| newest(state, &program, query.through, query.rows_max as usize);
+    let mut imports = query.program.map(of).transpose()?.unwrap_or_default();
+    for import in imports.iter_mut().skip(IMPORT_DIALECTS_LISTED_MAX) {
+        import.file.dialect = None;
+    }
     Ok(Imports {
         guards: guards(state)?,
-        imports: query.program.map(of).transpose()?.unwrap_or_default(),
+        imports,
         now_ms,
     })
 }

@@ -53,6 +53,7 @@ impl World {
             is_complete,
             batches: 1,
             content: self.random.random(),
+            dialect: None,
         };
         let import = self.advance(program, 0, Step::Begin(described))?;
         let (number, stamp) = (import.number, import.stamp());

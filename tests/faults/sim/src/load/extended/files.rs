@@ -212,6 +212,7 @@ fn file(id: RequestId, dated_ms: i64) -> File {
         is_complete: false,
         batches: 1,
         content,
+        dialect: None,
     }
 }
 

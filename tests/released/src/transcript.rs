@@ -115,7 +115,7 @@ impl Exchange {
             let again = Self::ask(scene, &self.shows, &self.by, &command).await?;
             let mut answers = [self.answer.clone(), again.answer];
             if self.by == PUBLIC {
-                answers.iter_mut().for_each(forget_seconds_of_changes);
+                answers.iter_mut().for_each(forget_single_sales);
             }
             let mut found = differences(&answers[0], &answers[1]);
             found.retain(|difference| !is_correction(&self.command, difference));
@@ -133,16 +133,18 @@ fn is_correction(command: &str, difference: &str) -> bool {
         .any(|(corrected, start)| command == *corrected && difference.starts_with(start))
 }
 
-/// Early releases told the public the time of a change to the millisecond, and with it that of a sale.
-fn forget_seconds_of_changes(answer: &mut Value) {
+/// Releases up to 1.2.0 told the public the exact stock, and the minute of each sale. The terminals' answers have those figures.
+fn forget_single_sales(answer: &mut Value) {
     match answer {
         Value::Object(fields) => {
-            if let Some(Value::String(time)) = fields.get_mut("updated_at") {
-                time.truncate("2020-03-09T10:00".len());
-            }
-            fields.values_mut().for_each(forget_seconds_of_changes);
+            let is_rounded = |name: &str| {
+                let name = name.trim_start_matches("decimal_");
+                ["available", "held", "updated_at", "last_sale_at"].contains(&name)
+            };
+            fields.retain(|name, _| !is_rounded(name));
+            fields.values_mut().for_each(forget_single_sales);
         }
-        Value::Array(items) => items.iter_mut().for_each(forget_seconds_of_changes),
+        Value::Array(items) => items.iter_mut().for_each(forget_single_sales),
         _ => {}
     }
 }

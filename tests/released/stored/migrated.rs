@@ -11,7 +11,7 @@ use quorate_released::{
 };
 use serde_json::Value;
 
-use super::fixture;
+use super::{finish_upgrade, fixture};
 use crate::PROGRAM;
 
 #[tokio::test]
@@ -124,6 +124,7 @@ async fn check(groups: &[&[u16]]) -> anyhow::Result<()> {
     }
     let checked = async {
         scene.start().await?;
+        finish_upgrade(&scene).await?;
         transcript.check(&scene).await?;
         programs_are_those_of_the_old_files(&scene).await?;
         waiting_slips_are_recorded_once(&scene).await?;
@@ -150,23 +151,28 @@ async fn programs_are_those_of_the_old_files(scene: &Scene) -> anyhow::Result<()
 }
 
 async fn waiting_slips_are_recorded_once(scene: &Scene) -> anyhow::Result<()> {
-    for (terminal, sale) in [
-        ("pharmacy", "5001091000002"),
-        ("voucher-desk", "home0002 --program relief"),
-    ] {
+    for terminal in ["pharmacy", "voucher-desk"] {
         let slips = succeeds(scene, terminal, "terminal slips").await?;
         ensure!(
             slips["waiting"] == 1,
             "settled slips do not wait again: {slips}"
         );
-        succeeds(scene, terminal, &format!("check {sale}")).await?;
         succeeds(scene, terminal, "terminal hand-in").await?;
         let slips = succeeds(scene, terminal, "terminal slips").await?;
         ensure!(slips["waiting"] == 0, "{slips}");
-        let denied = scene.ask(terminal, &format!("check {sale}")).await?;
-        let purchases = denied["output"]["purchases"].as_array().map(Vec::len);
-        ensure!(denied["code"] == 3 && purchases == Some(1), "{denied}");
     }
+    let denied = scene.ask("pharmacy", "check 5001091000002").await?;
+    let purchases = denied["output"]["purchases"].as_array().map(Vec::len);
+    ensure!(denied["code"] == 3 && purchases == Some(1), "{denied}");
+    // One was sold online, and one had the slip.
+    for voucher in ["HOME0001", "home0002"] {
+        let command = format!("admin history {voucher} --program relief --id-scheme VOUCHER");
+        let history = succeeds(scene, OPERATOR, &command).await?;
+        let purchases = history["purchases"].as_array().map(Vec::len);
+        ensure!(purchases == Some(1), "{history}");
+    }
+    let invented = scene.ask("voucher-desk", "check HOME0003 --program relief");
+    ensure_refused(&invented.await?, "voucher_keys")?;
     Ok(())
 }
 
@@ -174,15 +180,16 @@ async fn waiting_slips_are_recorded_once(scene: &Scene) -> anyhow::Result<()> {
 async fn lay_out() -> anyhow::Result<(Transcript, Scene)> {
     let directory = fixture("a");
     let mut transcript = Transcript::load(&directory.join("stopped.jsonl"))?;
+    // That release's vouchers get no ration any more.
+    transcript
+        .exchanges
+        .retain(|it| it.shows != "a used voucher");
     for exchange in &mut transcript.exchanges {
         stabilise(&mut exchange.answer, transcript.setup.opens_at);
     }
     let scene = Scene::lay_out(Path::new(PROGRAM), &directory, transcript.setup.clone()).await?;
     let old_keys = [
-        (
-            "voucher_keys = ",
-            "accept_unsigned_vouchers = true\n# voucher_keys = ",
-        ),
+        ("voucher_keys = ", "# voucher_keys = "),
         (
             "token_keys = \"../secrets/token-keys",
             "token_key = \"../secrets/token-key",

@@ -76,6 +76,7 @@ pub fn program(id: &str, time_zone: &str, products: &[&str]) -> Program {
                 admin::CalendarWeek {},
             )),
             closed: true,
+            sale_quantity_max: 2,
             ..admin::RuleVersion::default()
         }],
         id_schemes: vec!["KR-RRN".to_owned()],

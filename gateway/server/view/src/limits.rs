@@ -5,12 +5,12 @@ use std::time::Duration;
 /// Areas with whose names a typing error is compared: all districts and quarters of Korea that have a site.
 pub(crate) const SEARCH_COMMON_NAMES_MAX: usize = 8000;
 
-/// The time of a sale, and of any change that a sale can cause, is rounded down to this, so that the time on a receipt or in a
-/// history cannot be matched to a site.
-pub const PUBLIC_TIME_STEP_MS: i64 = 60_000;
+/// The time of a sale, and of any change that a sale can cause, is rounded down to this, so that observers can neither count a site's
+/// sales nor match the time on a receipt to a site.
+pub const PUBLIC_TIME_STEP_MS: i64 = 3_600_000;
 
-/// With levels only, the time of a change of stock is rounded down to this, so that observers cannot count single sales.
-pub(crate) const PUBLIC_LEVELS_TIME_STEP_MS: i64 = 10 * 60_000;
+/// Public stock is rounded down to batches that hold at least so many of the largest sales, so that no change shows the size of one.
+pub(crate) const PUBLIC_BATCH_SALES_MIN: u64 = 5;
 
 /// If there are more changes at once than this, clients have to read the whole list again.
 pub const DELTA_BATCH_MAX: usize = 4096;

@@ -106,10 +106,8 @@ pub struct Unrendered(SiteCode);
 pub enum Audience {
     /// It has no public API.
     Terminals,
-    /// The public sees levels of stock and their numbers.
+    /// The public sees the stock of its sites.
     Public,
-    /// The public sees only levels.
-    PublicLevels,
 }
 
 impl Snapshot {
@@ -124,7 +122,6 @@ impl Snapshot {
         let showing = Showing {
             shown,
             scales: Scales::default(),
-            levels_only: audience == Audience::PublicLevels,
         };
         Snapshot {
             env,
@@ -289,11 +286,7 @@ impl Snapshot {
         let has_same_rows = known.shown.product == shown.product
             && known.shown.zone == shown.zone
             && known.scales == scales;
-        *self.showing.write() = Arc::new(Showing {
-            shown,
-            scales,
-            levels_only: known.levels_only,
-        });
+        *self.showing.write() = Arc::new(Showing { shown, scales });
         if has_same_rows {
             return None;
         }

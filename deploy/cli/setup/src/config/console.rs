@@ -21,9 +21,7 @@ use quorate_console::{
     provider::{Provider, Registration},
     sessions::Lifetimes,
 };
-use quorate_link::{
-    Env, IntegrationRole, OperatorRole, certs::Certificate, proxies::TrustedProxies,
-};
+use quorate_link::{Env, IntegrationRole, OperatorRole, certs::Certificate};
 use serde::{Deserialize, Serialize};
 use zeroize::Zeroizing;
 
@@ -39,7 +37,7 @@ pub struct ConsoleFile {
     /// What browsers open, such as `https://console.example.org`. Give it a host name of its own: browsers send its cookies to every
     /// port. For a trial on one machine, `http://localhost:7460` needs no TLS.
     pub(crate) url: String,
-    /// Where it listens. Without `[https]`, that is a loopback address, or `[proxies]` names the proxies that add TLS.
+    /// Where it listens. Without `[https]`, that is a loopback address.
     pub(crate) listen: SocketAddr,
     /// The context that names the gateways, and a connected system with the role `console`.
     pub context: PathBuf,
@@ -49,7 +47,7 @@ pub struct ConsoleFile {
     /// A session ends this long after it began. Until then, a change of the person's groups has no effect. Default: 36000.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     session_seconds: Option<NonZeroU32>,
-    /// The certificate for browsers. Default: plain HTTP, for a proxy.
+    /// The certificate for browsers. Default: plain HTTP, for a proxy on the same machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) https: Option<HttpsFiles>,
     /// The proxies in front of it.
@@ -160,8 +158,8 @@ impl ConsoleFile {
         let is_trial = origin.starts_with("http:");
         let fault = if is_trial && has_tls {
             "with [https], `url` begins with https://"
-        } else if !has_tls && !is_local && (is_trial || proxies == TrustedProxies::default()) {
-            "national IDs would cross the network without TLS: add [https], name the proxies that add it, or listen on loopback"
+        } else if !has_tls && !is_local {
+            "national IDs would cross the network without TLS: add [https], and let any proxy connect with TLS, or listen on loopback"
         } else if self.people().roles.is_empty() {
             "[roles] names no group, so nobody could sign in"
         } else {

@@ -106,11 +106,11 @@ pub enum RoleName {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct TillsFile {
-    /// Where they are served, over plain HTTP. National IDs travel there, so it must be a loopback address, unless a
-    /// proxy in front adds TLS.
+    /// Where they are served: over plain HTTP at a loopback address, and otherwise over TLS with the gateway's certificate.
     pub listen: SocketAddr,
-    /// Whether a proxy in front adds TLS.
-    #[serde(default)]
+    /// Marks a file of release 1.2.0 or earlier whose proxy connects without TLS. Unless `listen` is a loopback address, the gateway
+    /// does not start with it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub behind_tls_proxy: bool,
 }
 
@@ -135,11 +135,10 @@ pub struct HoldersFile {
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct CardPageFile {
-    /// Where it is served, over plain HTTP. Cards travel there, so it must be a loopback address, unless a proxy in front adds
-    /// TLS.
+    /// Where it is served: over plain HTTP at a loopback address, and otherwise over TLS with the gateway's certificate.
     pub listen: SocketAddr,
-    /// Whether a proxy in front adds TLS.
-    #[serde(default)]
+    /// As in `[tills]`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub behind_tls_proxy: bool,
 }
 
@@ -155,9 +154,6 @@ pub struct PublicFile {
     /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_max: Option<usize>,
-    /// Whether the public sees only levels of stock, and no numbers.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub levels_only: bool,
     /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks: Option<PathBuf>,
@@ -191,13 +187,10 @@ pub struct SecretFiles {
     /// Open the national IDs on slips, in the same way.
     #[serde(alias = "sealing_key")]
     pub sealing_keys: PathBuf,
-    /// Make the numbers of vouchers, in the same way. Required, except with `accept_unsigned_vouchers`.
+    /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, no voucher gets a ration, but
+    /// slips with the vouchers of release 0.1.0 are recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voucher_keys: Option<PathBuf>,
-    /// Instead of `voucher_keys`, while vouchers of release 0.1.0 are in use. Any 6 to 32 letters and digits are then a valid voucher,
-    /// so anybody can invent one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub accept_unsigned_vouchers: bool,
     /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_keys: Option<PathBuf>,
@@ -252,20 +245,11 @@ impl Loaded<GatewayFile> {
             (None, None) => return Err(self.missing("secrets.token_keys")),
             (Some(tokens), None) | (None, Some(tokens)) => tokens,
         };
-        let voucher_keys = match (&secrets.voucher_keys, secrets.accept_unsigned_vouchers) {
-            (Some(vouchers), false) => read(vouchers)?,
-            (None, true) => Vec::new(),
-            (Some(_), true) => {
-                return Err(self.invalid(
-                    "[secrets] has both voucher_keys and accept_unsigned_vouchers: remove one",
-                ));
-            }
-            (None, false) => {
-                return Err(self.invalid(
-                    "secrets.voucher_keys is missing, so any invented number would be a valid voucher: add it, or set \
-                     secrets.accept_unsigned_vouchers while vouchers of release 0.1.0 are in use",
-                ));
-            }
+        let voucher_keys = match (&secrets.voucher_keys, &secrets.token_key) {
+            (Some(vouchers), _) => read(vouchers)?,
+            // Only a cluster that began with release 0.1.0 can have slips with its vouchers.
+            (None, Some(_)) => Vec::new(),
+            (None, None) => return Err(self.missing("secrets.voucher_keys")),
         };
         let mut sealing_keys = read(&secrets.sealing_keys)?;
         for path in &secrets.older_sealing_keys {
@@ -294,21 +278,19 @@ impl Loaded<GatewayFile> {
     fn terminals(&self) -> Result<TerminalsConfig, ConfigError> {
         let file = &self.value;
         let holders = file.holders.clone().unwrap_or_default();
+        let tills = file.tills.as_ref();
+        let tills = tills.map(|it| self.page("tills", it.listen, it.behind_tls_proxy));
+        let page = holders.page.as_ref();
+        let page = page.map(|it| self.page("holders.page", it.listen, it.behind_tls_proxy));
         Ok(TerminalsConfig {
             listen: file.listen.ok_or_else(|| self.missing("listen"))?,
-            tills: file.tills.as_ref().map(|tills| TillsConfig {
-                listen: tills.listen,
-                behind_tls_proxy: tills.behind_tls_proxy,
-            }),
+            tills: tills.transpose()?,
             holders: HoldersConfig {
                 reads_per_second: (holders.reads_per_second)
                     .unwrap_or(HOLDER_READS_PER_SECOND_DEFAULT),
                 registrations_per_second: (holders.registrations_per_second)
                     .unwrap_or(REGISTRATIONS_PER_SECOND_DEFAULT),
-                page: holders.page.map(|page| TillsConfig {
-                    listen: page.listen,
-                    behind_tls_proxy: page.behind_tls_proxy,
-                }),
+                page: page.transpose()?,
             },
             keys: self.keys()?.into(),
             session_lifetime: Duration::from_secs(file.session_lifetime_seconds),
@@ -321,6 +303,23 @@ impl Loaded<GatewayFile> {
             purchases_in_full: file.purchases_in_full,
             former_cluster_ids: file.former_cluster_ids.clone(),
         })
+    }
+
+    /// Refuses a listener that its proxy could no longer reach: every till behind it would go offline.
+    fn page(
+        &self,
+        section: &str,
+        listen: SocketAddr,
+        has_plain_proxy: bool,
+    ) -> Result<TillsConfig, ConfigError> {
+        let config = TillsConfig { listen };
+        if has_plain_proxy && config.needs_tls() {
+            return Err(self.invalid(format!(
+                "{section}.listen now speaks TLS, because IDs travel there: let its proxy connect with TLS, as \
+                 docs/operating/proxies.md describes, and then remove {section}.behind_tls_proxy"
+            )));
+        }
+        Ok(config)
     }
 
     fn public(&self, file: &PublicFile) -> Result<PublicConfig, ConfigError> {
@@ -336,7 +335,6 @@ impl Loaded<GatewayFile> {
             let dialect = file.landmarks_dialect.clone().unwrap_or_default();
             config.landmarks = self.landmarks(&self.resolve(path), dialect)?;
         }
-        config.levels_only = file.levels_only;
         config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
         Ok(config)
     }

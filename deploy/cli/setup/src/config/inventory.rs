@@ -172,7 +172,7 @@ pub(crate) struct TillsEntry {
     /// `http://localhost:7470` needs no proxy.
     pub(crate) url: String,
     /// The addresses or networks from which the proxies connect. Gateways believe their `X-Forwarded-For`. Unless all are of loopback,
-    /// gateways listen on the network, in plain HTTP. Default: a proxy on each gateway's own machine.
+    /// gateways listen on the network, with TLS. Default: a proxy on each gateway's own machine.
     #[serde(default)]
     pub(crate) proxies: Vec<String>,
 }
@@ -182,7 +182,7 @@ pub(crate) struct TillsEntry {
 pub(crate) struct ConsoleEntry {
     /// What browsers open, such as `https://console.example.org`.
     pub(crate) url: String,
-    /// The addresses or networks from which the proxies connect. Unless all are of loopback, the console listens on the network.
+    /// The addresses or networks from which the proxies connect. Unless all are of loopback, the console needs `https`.
     /// Default: with `https`, none; otherwise a proxy on the console's own machine.
     #[serde(default)]
     pub(crate) proxies: Vec<String>,

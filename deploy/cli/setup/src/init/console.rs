@@ -127,15 +127,9 @@ pub(super) fn warning(entry: &ConsoleEntry) -> Option<String> {
     if entry.https.is_some() || !url.starts_with("https:") {
         return None;
     }
-    Some(if has_remote_proxy(&entry.proxies) {
-        format!(
-            "national IDs travel from the proxy of {url} to the console without TLS: let only the proxy reach its port, over a private network; see docs/operating/sign-in.md"
-        )
-    } else {
-        format!(
-            "browsers reach {url} only once a proxy on the console's machine adds TLS; see docs/operating/sign-in.md"
-        )
-    })
+    Some(format!(
+        "browsers reach {url} only once a proxy on the console's machine adds TLS; see docs/operating/sign-in.md"
+    ))
 }
 
 /// Its files in a bundle. Its context has the gateways of `template`, unless the inventory names others.

@@ -120,10 +120,7 @@ fn tills_leave_loopback_only_for_a_proxy_on_another_machine() {
             .collect();
         assert_eq!(tills.len(), 2);
         assert_eq!(tills[1].listen.to_string(), listen);
-        assert_eq!(
-            tills[1].behind_tls_proxy,
-            !tills[1].listen.ip().is_loopback()
-        );
+        assert!(!tills[1].behind_tls_proxy);
         assert!(plan.warnings.iter().any(|it| it.contains("proxies.md")));
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn check(tills: &TillsEntry) -> Result<TillUrl, String> {
 pub(super) fn configure(tills: &TillsEntry, listen: SocketAddr, gateway: &mut Value) {
     let local = IpAddr::from(Ipv4Addr::LOCALHOST);
     gateway["tills"] = if has_remote_proxy(&tills.proxies) {
-        json!({ "listen": listen, "behind_tls_proxy": true })
+        json!({ "listen": listen })
     } else {
         let named = tills.proxies.first().and_then(|it| it.parse().ok());
         let local = named.filter(IpAddr::is_ipv6).unwrap_or(local);
@@ -48,7 +48,7 @@ pub(super) fn warning(tills: &TillsEntry) -> Option<String> {
     let url = &tills.url;
     if has_remote_proxy(&tills.proxies) {
         return Some(format!(
-            "national IDs travel from the proxy of {url} to the gateways without TLS: let only the proxy reach their port for tills, over a private network; see docs/operating/proxies.md"
+            "browsers reach {url} only once its proxy connects to the gateways with TLS; see docs/operating/proxies.md"
         ));
     }
     url.starts_with("https:").then(|| {

@@ -56,9 +56,6 @@ fn declare_trial(layout: &Layout) -> Result<(), Failure> {
         let mut file = config::load::<GatewayFile>(&path)?.value;
         let old = local_files::text(&file);
         file.role.get_or_insert(RoleName::All);
-        if let Some(secrets) = &mut file.secrets {
-            secrets.accept_unsigned_vouchers = secrets.voucher_keys.is_none();
-        }
         let new = local_files::text(&file);
         if new != old {
             prepare::write(&path, &new)?;

@@ -38,13 +38,11 @@ pub(super) struct Showing {
     /// To a request that names no product.
     pub(super) shown: Shown,
     pub(super) scales: Scales,
-    /// See [`Audience::PublicLevels`](super::Audience::PublicLevels).
-    pub(super) levels_only: bool,
 }
 
 impl Showing {
     fn stock(&self, records: &[(ProductId, StockRecord)]) -> Vec<(ProductId, Stock)> {
-        Stock::of_each(records, &self.scales, self.levels_only)
+        Stock::of_each(records, &self.scales)
     }
 }
 

@@ -1,4 +1,7 @@
-//! The stock of one product at one site, as the public may know it: in units and levels, with rounded times.
+//! The stock of one product at one site, as the public may know it: in batches and levels, with rounded times.
+//!
+//! Invariant: it depends only on the site's current records. Gateways that remembered earlier ones would round differently, and an
+//! observer could compare them.
 
 use std::sync::Arc;
 
@@ -73,23 +76,24 @@ impl Shelf {
 pub struct Stock {
     /// `None`: the site has reported nothing.
     pub(super) level: Option<Level>,
-    /// Whole units on hand that are not held, rounded down; `None`: the site has reported nothing, or only levels are public.
+    /// Units on hand that are not held, rounded down to a batch or to the bound of a level; `None`: the site has reported nothing.
     pub available: Option<u64>,
-    /// Whole units reserved by number tickets, rounded down; `None` as for `available`.
+    /// Units reserved by number tickets, rounded down to a batch, because a sale to the holder of a ticket lowers it;
+    /// `None` as for `available`.
     pub held: Option<u32>,
-    /// `available` exactly; `None` as for that, or if the product's scale is not exact.
+    /// `available` as text; `None` as for that, or if the product's scale is not exact.
     pub decimal_available: Option<String>,
-    /// `held` exactly; `None` as for `decimal_available`.
+    /// `held` as text; `None` as for `decimal_available`.
     pub decimal_held: Option<String>,
     /// `None`: pieces.
     pub unit: Option<Arc<str>>,
     /// Whether the site has stopped selling the product.
     pub sales_stopped: bool,
-    /// Rounded down, because the change may be a sale; never before `last_received_ms`.
+    /// Of any product of the site, and rounded down, because the change may be a sale; never before `last_received_ms`.
     pub updated_at_ms: i64,
     /// The time of its last delivery, Unix milliseconds.
     pub last_received_ms: Option<i64>,
-    /// Rounded down.
+    /// Of any product of the site, and rounded down.
     pub last_sold_ms: Option<i64>,
 }
 
@@ -103,39 +107,46 @@ impl Stock {
     pub(super) fn of_each(
         records: &[(ProductId, StockRecord)],
         scales: &Scales,
-        levels_only: bool,
     ) -> Vec<(ProductId, Stock)> {
+        // Times of its own would tell which product a customer has bought.
+        let latest = |time: fn(&StockRecord) -> Option<i64>| {
+            let at_ms = records.iter().filter_map(|(_, it)| time(it)).max()?;
+            Some(at_ms.saturating_sub(at_ms.rem_euclid(limits::PUBLIC_TIME_STEP_MS)))
+        };
+        let (updated_ms, sold_ms) = (
+            latest(|it| Some(it.updated_at_ms)),
+            latest(|it| it.last_sold_ms),
+        );
         let stock = |(id, record): &(ProductId, StockRecord)| {
             let scale = scales.get(*id)?;
-            Some((*id, Stock::of(record, scale, levels_only)))
+            let reported = record.is_reported().then_some(record);
+            let available = reported.map(|record| rounded_down(record.available(), scale));
+            let held = reported.and_then(|it| u32::try_from(scale.batched(it.held.into())).ok());
+            let stock = Stock {
+                level: reported.map(|record| Level::of(record, scale)),
+                available,
+                held,
+                decimal_available: available
+                    .filter(|_| scale.is_exact)
+                    .map(|it| it.to_string()),
+                decimal_held: held.filter(|_| scale.is_exact).map(|it| it.to_string()),
+                unit: scale.unit.clone(),
+                sales_stopped: record.sales_stopped,
+                updated_at_ms: updated_ms.max(record.last_received_ms)?,
+                last_received_ms: record.last_received_ms,
+                last_sold_ms: sold_ms,
+            };
+            Some((*id, stock))
         };
         records.iter().filter_map(stock).collect()
     }
+}
 
-    fn of(record: &StockRecord, scale: &Scale, levels_only: bool) -> Stock {
-        let reported = record.is_reported().then_some(record);
-        let counted = reported.filter(|_| !levels_only);
-        let exact = counted.filter(|_| scale.is_exact);
-        let step_ms = if levels_only {
-            limits::PUBLIC_LEVELS_TIME_STEP_MS
-        } else {
-            limits::PUBLIC_TIME_STEP_MS
-        };
-        let rounded = |at_ms: i64| at_ms.saturating_sub(at_ms.rem_euclid(step_ms));
-        Stock {
-            level: reported.map(|record| Level::of(record, scale)),
-            available: counted.map(|record| scale.whole(record.available())),
-            held: counted.map(|record| scale.decimals.whole_down(record.held)),
-            decimal_available: exact.map(|record| scale.decimals.text(record.available())),
-            decimal_held: exact.map(|record| scale.decimals.text(record.held)),
-            unit: scale.unit.clone(),
-            sales_stopped: record.sales_stopped,
-            updated_at_ms: rounded(record.updated_at_ms)
-                .max(record.last_received_ms.unwrap_or(i64::MIN)),
-            last_received_ms: record.last_received_ms,
-            last_sold_ms: record.last_sold_ms.filter(|_| !levels_only).map(rounded),
-        }
-    }
+/// Whole batches, but no less than the level tells anyway. So only a site that is sold out has 0.
+fn rounded_down(steps: u64, scale: &Scale) -> u64 {
+    let bounds = [scale.levels.few, scale.levels.some, scale.levels.plenty].map(u64::from);
+    let reached = bounds.into_iter().filter(|it| *it <= scale.whole(steps));
+    reached.fold(scale.batched(steps), u64::max)
 }
 
 #[cfg(test)]
@@ -147,6 +158,17 @@ mod tests {
             received,
             held,
             ..StockRecord::default()
+        }
+    }
+
+    #[test]
+    fn a_batch_holds_five_of_the_largest_sales_of_any_rule() {
+        use quorate_proto::program::{Program, sample};
+        for (largest, shown) in [(1, 1235), (3, 1220), (10, 1200), (200, 1000), (300, 100)] {
+            let rules = vec![sample::rule("a", 1, largest), sample::rule("b", 2, 1)];
+            let program = Program::new(sample::draft(rules)).expect("the program is valid");
+            let scale = Scale::of(&program, program.first_product());
+            assert_eq!(rounded_down(1239, &scale), shown, "{largest}");
         }
     }
 

@@ -75,6 +75,11 @@ fn a_bad_console_is_explained() {
             "\"http://localhost:7460\"\nproxies = [\"192.0.2.1\"]",
             "without TLS",
         ),
+        (
+            url,
+            "\"https://console.example.org\"\nproxies = [\"192.0.2.1\"]",
+            "without TLS",
+        ),
         ("https://login", "http://login", "`issuer`"),
         ("\"client-secret\"", "\"missing\"", "missing"),
         (

@@ -22,7 +22,7 @@ use quorate_proto::{
     program::Program,
     register::{
         Entitlement,
-        import::Step,
+        import::{Stamp, Step},
         scan::Job,
         statement::{SchemeTag, Statement},
     },
@@ -107,14 +107,17 @@ fn command_since(command: &CommandBody) -> ClusterVersion {
         CommandBody::CorrectRow(row) => statement_since(&row.statement),
         CommandBody::ImportRows(import) => {
             let rows = import.rows.iter().map(|it| statement_since(&it.statement));
-            latest(rows).max(scheme_since(import.stamp.scheme))
+            latest(rows).max(stamp_since(import.stamp))
         }
         CommandBody::ScanRegister(scan) => match scan.job {
             Job::Count => V::SIXTH,
-            Job::EndLacking(stamp) | Job::Undo(stamp) => scheme_since(stamp.scheme),
+            Job::EndLacking(stamp) | Job::Undo(stamp) => stamp_since(stamp),
         },
         CommandBody::AdvanceImport(import) => match &import.step {
-            Step::Begin(file) => needs(V::NINTH, file.dialect.is_some()).max(V::SIXTH),
+            Step::Begin(file) => {
+                let is_ninth = file.dialect.is_some() || file.ends_unlisted.is_some();
+                needs(V::NINTH, is_ninth).max(V::SIXTH)
+            }
             Step::Wrote { scheme, .. } => scheme_since(*scheme),
             Step::EndLacking | Step::Undo | Step::Scanned { .. } => V::SIXTH,
         },
@@ -150,6 +153,10 @@ const fn row_since(row: &Entitlement) -> ClusterVersion {
 
 fn statement_since(statement: &Statement) -> ClusterVersion {
     row_since(&statement.values).max(scheme_since(statement.scheme))
+}
+
+fn stamp_since(stamp: Stamp) -> ClusterVersion {
+    needs(ClusterVersion::NINTH, stamp.ends_unlisted.is_some()).max(scheme_since(stamp.scheme))
 }
 
 /// The version of a command of numbered imports or ordered corrections.

@@ -137,6 +137,7 @@ impl From<ImportRowsRequest> for ImportHolderRowsRequest {
             batch_digests: request.batch_digests,
             batch: request.batch,
             rows: request.rows.into_iter().map(Into::into).collect(),
+            ends_unlisted: request.ends_unlisted,
         }
     }
 }

@@ -24,6 +24,9 @@ pub struct Stamp {
     /// See [`Import::scheme`].
     #[n(2)]
     pub scheme: Option<SchemeTag>,
+    /// See [`File::ends_unlisted`].
+    #[n(3)]
+    pub ends_unlisted: Option<bool>,
 }
 
 /// Writes rows of an import. As a query it says what that would do.
@@ -136,6 +139,9 @@ pub struct File {
     /// How it is written and which columns were read, in the caller's own form. From cluster version 9 on.
     #[n(6)]
     pub dialect: Option<String>,
+    /// Set if a complete file also ends holders whom no file has listed. Never `Some(false)`. From cluster version 9 on.
+    #[n(7)]
+    pub ends_unlisted: Option<bool>,
 }
 
 /// The stages of an import.
@@ -327,11 +333,12 @@ pub struct Imports {
 impl Stamp {
     /// That of an import which has yet to begin.
     #[must_use]
-    pub const fn planned(dated_ms: i64) -> Self {
+    pub const fn planned(dated_ms: i64, ends_unlisted: Option<bool>) -> Self {
         Self {
             dated_ms,
             begun_ms: limits::TIME_MS_MAX,
             scheme: None,
+            ends_unlisted,
         }
     }
 }
@@ -344,6 +351,7 @@ impl Import {
             dated_ms: self.file.dated_ms,
             begun_ms: self.begun_ms,
             scheme: self.scheme,
+            ends_unlisted: self.file.ends_unlisted,
         }
     }
 
@@ -406,8 +414,14 @@ impl File {
     /// Whether both do the same to a register, whatever their names and formats.
     #[must_use]
     pub fn means_the_same(&self, other: &Self) -> bool {
-        let meaning = |it: &Self| (it.content, it.batches, it.dated_ms, it.is_complete);
-        meaning(self) == meaning(other)
+        (self.content, self.batches) == (other.content, other.batches) && self.has_terms_of(other)
+    }
+
+    /// Whether both have the same date, and end the same holders if they have the same rows.
+    #[must_use]
+    pub fn has_terms_of(&self, other: &Self) -> bool {
+        let terms = |it: &Self| (it.dated_ms, it.is_complete, it.ends_unlisted);
+        terms(self) == terms(other)
     }
 }
 

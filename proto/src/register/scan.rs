@@ -31,7 +31,8 @@ pub enum Job {
     /// Counts all rows.
     #[n(0)]
     Count,
-    /// Ends the rations of the holders that this import has not named, unless their rows are newer or of another ID scheme.
+    /// Ends the rations of the holders that this import has not named, unless their rows are newer or of another ID scheme, or
+    /// no file has listed them.
     #[n(1)]
     EndLacking(#[n(0)] Stamp),
     /// Gives the rows that this import has written their earlier values and dates, unless they were written again.

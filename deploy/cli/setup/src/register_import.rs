@@ -159,6 +159,7 @@ impl Importer<'_> {
             batch_digests: plan.digests.iter().map(|it| it.to_vec().into()).collect(),
             approves,
             dialect: self.dialect(plan),
+            ends_unlisted: false,
         };
         let begun = self.context.change(request, AdminClient::begin_import);
         Ok(begun.await?.import.unwrap_or_default())

@@ -41,6 +41,11 @@ pub(super) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, St
     Ok(program)
 }
 
+/// The field of the log for that of a request. Earlier cluster versions have no such field, and always end unlisted holders.
+fn ends_unlisted(is_asked: bool, map: &ShardMap) -> Option<bool> {
+    (is_asked && Feature::UnlistedHolders.is_on(map)).then_some(true)
+}
+
 /// The same, for a call that needs numbered imports.
 pub(super) fn numbered_program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
     parse::require_version(map, Feature::NumberedImports.since(), "program")?;

@@ -57,6 +57,8 @@ pub enum Feature {
     RowAdditions,
     /// An import's record has the dialect of its file.
     ImportDialects,
+    /// A complete file spares holders whom no file has listed, unless it is told to end them.
+    UnlistedHolders,
 }
 
 impl Feature {
@@ -70,7 +72,9 @@ impl Feature {
                 ClusterVersion::FOURTH
             }
             Self::Holders => ClusterVersion::FIFTH,
-            Self::ImportDialects | Self::ArchiveDeclined => ClusterVersion::NINTH,
+            Self::ImportDialects | Self::UnlistedHolders | Self::ArchiveDeclined => {
+                ClusterVersion::NINTH
+            }
             Self::ArchiveExpected
             | Self::Balances
             | Self::EnrollmentCodes

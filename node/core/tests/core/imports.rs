@@ -50,6 +50,7 @@ fn file(dated_ms: i64, content: u8, is_complete: bool) -> File {
         batches: 1,
         content: [content; 32],
         dialect: None,
+        ends_unlisted: None,
     }
 }
 
@@ -484,6 +485,7 @@ impl Story {
             dated_ms: MONDAY_MS + DAY_MS,
             begun_ms: NINE_MS + 1,
             scheme: None,
+            ends_unlisted: None,
         };
         let begin = || Step::Begin(file(stamp.dated_ms, 1, true));
         let lines = rows(stamp, &[(2, 1, "large"), (3, 2, "small"), (4, 3, "small")]);

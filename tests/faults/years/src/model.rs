@@ -16,7 +16,7 @@ mod zone;
 use std::collections::BTreeMap;
 
 pub(crate) use grant::Grant;
-pub(crate) use holder::{Denied, Flag, Holder, Line, RowChange, Sale, Slip};
+pub(crate) use holder::{Denied, Flag, Holder, Line, Listing, RowChange, Sale, Slip};
 pub(crate) use row::{Entitlement, Given, Permit};
 pub(crate) use scheme::{Class, Kind, Limit, OTHER, OwnSite, Per, Product, Rule, Scheme};
 pub(crate) use verdict::{ANY_SITE, Denial, Request, Verdict};

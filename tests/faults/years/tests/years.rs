@@ -72,7 +72,12 @@ fn the_ledger_agrees_with_the_model_for_years() {
 #[cfg(not(debug_assertions))]
 fn a_hundred_further_years_pass() {
     let counts = pass(8..108, 1);
-    assert!(counts.events.contains_key("blocks applied again"));
+    for event in [
+        "blocks applied again",
+        "unlisted holders beside a complete file",
+    ] {
+        assert!(counts.events.contains_key(event), "no {event}");
+    }
     assert_eq!(counts.comparisons.excessive(), [""; 0]);
 }
 

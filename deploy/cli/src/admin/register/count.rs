@@ -90,8 +90,8 @@ pub(super) async fn count(
         progress::counter("counting, percent", 100, context.output).with_finish(progress::CLEAR);
     let mut request = CountRegisterRequest {
         program: program.to_owned(),
-        from: 0,
         only,
+        ..CountRegisterRequest::default()
     };
     let (mut counts, mut previous, mut found, mut copied) = (Counts::default(), 0, 0, 0);
     loop {

@@ -43,8 +43,13 @@ pub(crate) async fn begin(
     let mut file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
     file.dialect
         .take_if(|_| !Feature::ImportDialects.is_on(&map));
+    file.ends_unlisted = super::ends_unlisted(request.is_complete && request.ends_unlisted, &map);
     let file = keyed(shared, file, program.id(), request.approves, &call.admitted).await?;
-    let complete = if file.is_complete { " complete" } else { "" };
+    let complete = match (file.is_complete, file.ends_unlisted) {
+        (false, _) => "",
+        (true, None) => " complete",
+        (true, Some(_)) => " complete, also for unlisted holders,",
+    };
     let approving =
         (request.approves > 0).then(|| format!(", approving import {}", request.approves));
     let subject = format!(
@@ -227,6 +232,7 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         file_sha256: HEXLOWER.encode(&file.sha256),
         dated: super::day(program, file.dated_ms).to_string(),
         is_complete: file.is_complete,
+        ends_unlisted: file.ends_unlisted.is_some(),
         dialect: file.dialect.clone().unwrap_or_default(),
         operator: actor::name(&import.operator).to_owned(),
         approver: import
@@ -281,7 +287,7 @@ async fn keyed(
     let continued = last.filter(|last| {
         // A finished import is not continued, and its digest may be plain, so it must not be stored again.
         (approves > 0 || !matches!(last.state, State::Done | State::Undone))
-            && (last.file.dated_ms, last.file.is_complete) == (plain.dated_ms, plain.is_complete)
+            && last.file.has_terms_of(&plain)
             && keys.is_same_digest(&last.file.content, &plain.content)
     });
     Ok(File {
@@ -316,6 +322,7 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
         sha256: sha256(&request.file_sha256)?,
         dated_ms: super::start_ms(parse_date(&request.dated), program, now_ms)?,
         is_complete: request.is_complete,
+        ends_unlisted: None,
         batches: digests.len() as u32,
         content: BatchDigest::of_all(digests),
         dialect: Some(parse::without_ids(&request.dialect)).filter(|it| !it.is_empty()),

@@ -32,7 +32,7 @@ use tonic::Status;
 use super::{
     Responses,
     batch::{self, Checked, Sent},
-    imports,
+    imports, own_sites,
     sender::{Job, Sender, Written},
 };
 use crate::limits;
@@ -74,7 +74,11 @@ pub(crate) async fn import(
         let dated_ms = super::start_ms(parse_date(&first.dated), program, latest_ms)?;
         let subject = format!("program {}, a file of {}", program.id(), first.dated);
         let admitted = call.record(&shared, &subject).await?;
-        (Purpose::Plan(Stamp::planned(dated_ms)), admitted)
+        let ends_unlisted = super::ends_unlisted(first.ends_unlisted, &map);
+        (
+            Purpose::Plan(Stamp::planned(dated_ms, ends_unlisted)),
+            admitted,
+        )
     } else {
         let import = imports::find(&shared, program.id(), first.number, &call.admitted).await?;
         let content = BatchDigest::of_all(&first.batch_digests);
@@ -147,17 +151,22 @@ impl Stream {
         });
         let Checked {
             map,
-            rows,
+            mut rows,
             mut refused,
         } = checked.await?;
         let now_ms = self.opened_ms;
-        let (job, is_counted) = match &self.purpose {
-            Purpose::Plan(stamp) => (Job::Plan(*stamp), false),
+        let (job, dated_ms, is_counted) = match &self.purpose {
+            Purpose::Plan(stamp) => (Job::Plan(*stamp), stamp.dated_ms, false),
             Purpose::Write(import, digests) => {
                 let open = import.check_open(map.view().history(), now_ms);
                 open.map_err(|why| errors::invalid("number", why))?;
                 check_batch(import, digests, index, &digest.finish())?;
-                (Job::Write(import.stamp()), index < import.batches_done)
+                let stamp = import.stamp();
+                (
+                    Job::Write(stamp),
+                    stamp.dated_ms,
+                    index < import.batches_done,
+                )
             }
         };
         // The answer shows stored rows. A short batch after the first is only the end of a large file.
@@ -183,9 +192,17 @@ impl Stream {
         let scheme = schemes
             .reduce(|all, next| all.filter(|_| all == next))
             .flatten();
+        let definition = super::program(&map, program.as_str())?;
+        let today = super::day(definition, now_ms);
+        let planner = Sender {
+            job: Job::Plan(Stamp::planned(dated_ms)),
+            ..sender
+        };
+        let closed = own_sites::refuse_closed(planner, (&map, definition), today, &mut rows);
+        refused.extend(closed.await?);
         let mut written = sender.send(&map, rows).await?;
         written.sort_by_key(|it| it.line);
-        let mut effects = Effects::on(super::day(super::program(&map, program.as_str())?, now_ms));
+        let mut effects = Effects::on(today);
         for Written { line, effect } in written {
             match effect {
                 // The caller repeats a whole file, and learns that nothing has changed.

@@ -50,7 +50,8 @@ pub(crate) async fn count(
         Some(Only::EndableBy(dated)) => {
             let latest_ms = imports::latest_ms(shared, admitted).await?;
             let dated_ms = super::start_ms(parse_date(dated), program, latest_ms)?;
-            Job::EndLacking(Stamp::planned(dated_ms))
+            let ends_unlisted = super::ends_unlisted(request.ends_unlisted, &map);
+            Job::EndLacking(Stamp::planned(dated_ms, ends_unlisted))
         }
         Some(Only::LackingIn(number)) => Job::EndLacking(find(*number).await?.stamp()),
         Some(Only::UndoneWith(number)) => {

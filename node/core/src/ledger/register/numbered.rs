@@ -91,8 +91,9 @@ impl Register<'_> {
             .scheme
             .zip(record.scheme)
             .is_some_and(|(listed, own)| listed != own);
-        let is_spared =
-            self.facts.spares_unlisted_holders() && !listing::is_listed(record, &self.zone);
+        let is_spared = self.facts.spares_unlisted_holders()
+            && stamp.ends_unlisted.is_none()
+            && !listing::is_listed(record, &self.zone);
         !is_foreign
             && !is_spared
             && self.gives_more(&row_of(record).entitlement)

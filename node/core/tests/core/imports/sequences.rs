@@ -70,7 +70,10 @@ impl Shard {
         let begun = self.advanced(
             "first",
             0,
-            Step::Begin(file(self.now_ms, 1, listing.is_complete)),
+            Step::Begin(File {
+                ends_unlisted: Some(true),
+                ..file(self.now_ms, 1, listing.is_complete)
+            }),
         );
         let written = self
             .batch(listing.commands(begun.number, begun.stamp()))

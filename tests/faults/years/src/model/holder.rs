@@ -26,8 +26,10 @@ pub(crate) struct Holder {
     pub(crate) rows_sent: Vec<RowChange>,
     /// The date of the row: the latest of all that have stated it.
     pub(crate) row_dated_ms: i64,
-    /// Whether a statement has taken away days that the row still gave. The cluster must then remember the holder for good.
+    /// Whether a statement has taken away days that the row still gave. Even an earlier version must then remember the holder.
     pub(crate) was_cut: bool,
+    /// Whether a file has listed the holder.
+    pub(crate) listing: Listing,
     /// Whether the row has changed under an earlier cluster version, which keeps no history.
     pub(crate) has_early_row: bool,
     /// When cards were blocked. The serial of the valid card is their number.
@@ -42,6 +44,18 @@ pub(crate) struct Holder {
     pub(crate) has_known_scheme: bool,
     /// When a command last named the holder.
     pub(crate) last_named_ms: i64,
+}
+
+/// Who has stated a holder's row.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Listing {
+    /// At most a portal or an operator.
+    #[default]
+    Unlisted,
+    /// A file.
+    Listed,
+    /// Somebody under an earlier cluster version, which does not record who, and can forget a lapsed row.
+    Earlier,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -123,6 +137,7 @@ pub(crate) struct RowHistory {
     rows_sent: Vec<RowChange>,
     row_dated_ms: i64,
     was_cut: bool,
+    listing: Listing,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,6 +195,7 @@ impl Holder {
             rows_sent: self.rows_sent.clone(),
             row_dated_ms: self.row_dated_ms,
             was_cut: self.was_cut,
+            listing: self.listing,
         });
     }
 
@@ -224,7 +240,7 @@ impl Holder {
         self.imports[first..].fill(before.clone());
         (self.rows, self.rows_sent) = (before.rows, before.rows_sent);
         (self.row_dated_ms, self.has_known_scheme) = (before.row_dated_ms, false);
-        self.was_cut = before.was_cut;
+        (self.was_cut, self.listing) = (before.was_cut, before.listing);
         true
     }
 

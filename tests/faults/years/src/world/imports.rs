@@ -26,7 +26,7 @@ use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, Entitlement, Given, RowChange},
+    model::{DAY_MS, Entitlement, Given, Listing, RowChange},
     translate::{self, program_id},
 };
 
@@ -46,6 +46,11 @@ impl World {
     pub(super) fn import_numbered(&mut self, program: usize, file: File) -> Checked<Numbered> {
         // The model loses writes holder by holder, and a scan names no holder.
         let is_complete = self.loss.is_none() && self.chance(0.25);
+        // The model does not guess who has stated an earlier row.
+        let mut holders = self.model.programs[program].holders.iter();
+        let spares = self.draws_eighth && holders.all(|it| it.listing != Listing::Earlier);
+        let ends_unlisted =
+            (self.is_eighth() && is_complete && !(spares && self.chance(0.8))).then_some(true);
         let described = import::File {
             name: String::new(),
             sha256: [0; 32],
@@ -54,6 +59,7 @@ impl World {
             batches: 1,
             content: self.random.random(),
             dialect: None,
+            ends_unlisted,
         };
         let import = self.advance(program, 0, Step::Begin(described))?;
         let (number, stamp) = (import.number, import.stamp());
@@ -101,7 +107,11 @@ impl World {
         row: Entitlement,
         stamp: Stamp,
     ) -> Checked<register::RowChange> {
-        let query = Query::PlanRows(self.one_row(who, row, Stamp::planned(stamp.dated_ms)));
+        let query = Query::PlanRows(self.one_row(
+            who,
+            row,
+            Stamp::planned(stamp.dated_ms, stamp.ends_unlisted),
+        ));
         let planned = RowEffects::try_from(self.cluster.read_about(who, &query)?);
         let planned = planned.map_err(Failure::unexpected)?.rows[0];
         let effect = self.write_row(who, row, stamp)?;
@@ -195,6 +205,11 @@ impl World {
         for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
             if index == FOREIGNER && stamp.scheme.is_some() {
                 self.happen("complete files of one scheme");
+                continue;
+            }
+            let is_listed = self.holder((program, index)).listing != Listing::Unlisted;
+            if import.is_some() && !is_listed && stamp.ends_unlisted.is_none() {
+                self.happen("unlisted holders beside a complete file");
                 continue;
             }
             let holder = &mut self.model.programs[program].holders[index];

@@ -133,8 +133,7 @@ impl World {
                 _ => PortalResult::NotRegistered,
             });
         }
-        // A holder whose permit has run out is forgotten in time. One who was struck off is not.
-        if self.may_be_erased(who) && !holder.was_cut {
+        if self.may_be_forgotten(who) && !holder.was_cut {
             return Err(Excuse::LapsedRow);
         }
         let class = row.on(self.today()).class;

@@ -15,7 +15,7 @@ use crate::{
     cluster::Who,
     excuse::Excuse,
     failure::{Check, Checked, Failure},
-    model::{DAY_MS, Entitlement, Given, Kind, OTHER, Permit, RowChange},
+    model::{DAY_MS, Entitlement, Given, Kind, Listing, OTHER, Permit, RowChange},
     translate::{self, program_id},
 };
 
@@ -229,11 +229,11 @@ impl World {
             Source::OrderedCorrection(_) => sent.dated_ms <= holder.row_dated_ms,
             _ => sent.dated_ms < holder.row_dated_ms,
         };
-        // A row that has lapsed is erased with its date, unless the cluster has seen that it takes something away.
+        // An earlier version erases a lapsed row with its date, unless the cluster has seen that it takes something away.
         let is_known_cut = holder.rows_sent.contains(&sent)
             && entitlement.last_day() > stored.last_day()
             && !holder.has_early_row;
-        let may_be_erased = self.may_be_erased(who) && !is_known_cut;
+        let may_be_erased = self.may_be_forgotten(who) && !is_known_cut;
         let is_taken = matches!(
             change,
             register::RowChange::Added | register::RowChange::Replaced
@@ -265,6 +265,7 @@ impl World {
         let cuts = !is_early
             && stored.last_day() >= self.today()
             && entitlement.last_day() < stored.last_day();
+        let is_eighth = self.is_eighth();
         let holder = self.holder_mut(who);
         // A file without a number that repeats the row and its date adds nothing, so an undo still takes that row back.
         let is_echo =
@@ -280,6 +281,12 @@ impl World {
                 _ if is_echo => {}
                 _ => holder.imports.clear(),
             }
+        }
+        let is_file = matches!(source, Source::File(_) | Source::Numbered(_));
+        if !is_eighth {
+            holder.listing = Listing::Earlier;
+        } else if is_file && (is_taken || !is_outdated) {
+            holder.listing = Listing::Listed;
         }
         if is_taken && is_outdated {
             holder.row_dated_ms = sent.dated_ms;
@@ -298,6 +305,11 @@ impl World {
         let erasable_ms = self.model.programs[who.0].erasable_before_ms;
         self.holder(who)
             .has_lapsed((erasable_ms, self.model.zone.day(erasable_ms) + 1))
+    }
+
+    /// Whether an earlier cluster version may have erased the row with its date.
+    pub(super) fn may_be_forgotten(&self, who: Who) -> bool {
+        self.may_be_erased(who) && self.holder(who).listing == Listing::Earlier
     }
 
     fn new_file(&mut self, program: usize) -> File {

@@ -213,6 +213,7 @@ fn file(id: RequestId, dated_ms: i64) -> File {
         batches: 1,
         content,
         dialect: None,
+        ends_unlisted: None,
     }
 }
 

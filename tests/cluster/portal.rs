@@ -1,15 +1,17 @@
-//! Registration at a portal: what its role allows, and its cards through a failover.
+//! Registration at a portal: what its role allows, and its cards through a failover and a restore.
 
 use std::{cell::Cell, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{
+    archive::Archive,
     cluster::{self, Cluster, ClusterOptions},
     portal::{Portal, plate, registration},
+    scheme::give_card_keys,
 };
 use quorate_proto::{
     status::{ErrorReason, reason_of},
-    v1::{CitizenId, RegisterHolderRequest, RegistrationResult},
+    v1::{CitizenId, RegisterHolderRequest, RegistrationResponse, RegistrationResult},
 };
 use serde_json::Value;
 
@@ -154,6 +156,43 @@ async fn a_closed_site_gets_no_new_holder(cluster: &Cluster, portal: &Portal) ->
     ensure!(refused.message().contains("closed"), "{refused}");
     ensure!(register(5).await? == RegistrationResult::Unchanged);
     Ok(())
+}
+
+#[tokio::test]
+async fn after_a_restore_a_repeated_replacement_keeps_its_card_and_a_new_one_blocks_all()
+-> Result<()> {
+    let mut cluster = Cluster::start(ClusterOptions::new(PROGRAM)).await?;
+    let portal = Portal::open(&mut cluster).await?;
+    let text = |answer: RegistrationResponse| answer.card.map(|card| card.text).context("no card");
+    let lost = text(portal.register(1, "car").await?)?;
+    portal.register(2, "car").await?;
+    let archive = Archive::new(&cluster)?;
+    archive.create(&cluster)?;
+    let repeated = text(portal.replace(1, 0).await?)?;
+    let forgotten = text(portal.replace(2, 0).await?)?;
+
+    let mut successor = cluster.successor(1).await?;
+    give_card_keys(&mut successor).await?;
+    archive.restore(&successor, None, 0)?;
+    let portal = Portal::connect(&successor).await?;
+    let check = |code, card: &str| {
+        successor
+            .cli()
+            .run(code, &["check", card, "--program=pass"])
+    };
+    ensure!(text(portal.replace(1, 0).await?)? == repeated);
+    check(0, &repeated)?;
+    check(3, &lost)?;
+
+    // Nobody repeats the other replacement, and its card is lost too.
+    let shown = portal.card(2).await?.card.context("no card")?;
+    cluster.env.sleep(Duration::from_millis(1100)).await;
+    ensure!(portal.card(2).await?.card.as_ref() == Some(&shown));
+    let next = text(portal.replace(2, shown.serial).await?)?;
+    ensure!(text(portal.replace(2, shown.serial).await?)? == next);
+    check(0, &next)?;
+    check(3, &shown.text)?;
+    check(3, &forgotten).map(drop)
 }
 
 #[tokio::test]

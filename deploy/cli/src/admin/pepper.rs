@@ -21,7 +21,7 @@ pub(crate) enum PepperCommand {
     },
     /// Give up the previous pepper and delete its records, once its sales are due for erasure and every register was copied
     Retire {
-        /// Accept the loss of up to this many rows of registers that were not copied
+        /// Accept the loss of up to this many rows of registers that were not copied. A portal can then register ended holders again
         #[arg(long, value_name = "N", default_value_t = 0)]
         abandon_rows: u64,
 

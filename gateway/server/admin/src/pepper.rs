@@ -125,8 +125,8 @@ fn check_losses(registers: &[RegisterTotals], request: &RetirePepperRequest) -> 
     }
     Err(format!(
         "{rows} rows of the register of {} were not copied to the current pepper and would be lost, {blocks} of them with blocked \
-         cards: import the register again and look up the holders of blocked cards, or abandon that many once the time \
-         that `quorate admin pepper status` shows has come",
+         cards, and a portal could register those who were ended: import the register again and look up the others, or abandon \
+         that many once the time that `quorate admin pepper status` shows has come",
         programs.join(" and ")
     ))
 }

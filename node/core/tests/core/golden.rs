@@ -309,6 +309,13 @@ fn values_of_the_eighth_version_are_unchanged() {
 }
 
 #[test]
+fn values_of_the_ninth_version_are_unchanged() {
+    let mut vectors = crate::portal::encoded_ninth();
+    vectors.extend(crate::imports::listing::encoded());
+    check("values-ninth.hex", &vectors);
+}
+
+#[test]
 fn sent_values_are_unchanged() {
     check("sent.hex", &samples::sent_values());
 }

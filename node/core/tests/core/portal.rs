@@ -6,6 +6,7 @@ use quorate_core::{
     version::Logged as _,
 };
 use quorate_proto::{
+    backup::ClusterSettings,
     cluster::{ClusterView, SettingChange, SystemCommand},
     command::{Batch, CommandBody},
     desk::{DeskAction, DeskDay},
@@ -14,7 +15,7 @@ use quorate_proto::{
     outcome::Outcome,
     portal::{Portal, PortalCall, PortalJob, PortalOutcome, PortalResult},
     query::{Page, PageRequest, Query},
-    register::statement::SchemeTag,
+    register::{SetRegisterRow, statement::SchemeTag},
 };
 
 use crate::{
@@ -35,7 +36,7 @@ fn call(who: u64, job: PortalJob) -> CommandBody {
     })
 }
 
-fn register(who: u64, until: Option<&str>) -> CommandBody {
+pub(crate) fn register(who: u64, until: Option<&str>) -> CommandBody {
     let values = Box::new(entitlement("small", 1, until));
     call(who, PortalJob::Register(values, SchemeTag::of("KR-RRN")))
 }
@@ -81,6 +82,27 @@ fn permission() -> Portal {
 
 pub(crate) fn system_command() -> SystemCommand {
     SystemCommand::ChangeSetting(SettingChange::SetPortal(permission()))
+}
+
+pub(crate) fn encoded_ninth() -> Vec<(&'static str, Vec<u8>)> {
+    let view = ClusterView {
+        cluster_version: ClusterVersion::NINTH,
+        portals: vec![permission()],
+        loss_dated_ms: Some(NINE_MS),
+        ..samples::view()
+    };
+    let (repairs, at_ms) = (1, NINE_MS);
+    vec![
+        ("view-with-loss", encode(&view)),
+        (
+            "settings-with-portal",
+            encode(&ClusterSettings::from(&view)),
+        ),
+        (
+            "system-date-loss",
+            encode(&SystemCommand::DateLoss { repairs, at_ms }),
+        ),
+    ]
 }
 
 pub(crate) fn encoded() -> Vec<(&'static str, Vec<u8>)> {
@@ -140,7 +162,7 @@ fn a_late_attempt_does_not_block_the_new_card() {
     );
     shard.apply(extended::block(1, 2));
     assert_eq!(shard.serves(register(1, None)), (PortalResult::Done, 2));
-    // After a restore, each attempt takes its serial from the time.
+    // Gateways of 1.2.0 took each attempt's serial from the time after a restore.
     assert_eq!(shard.serves(replace(1, 2, 500)), (PortalResult::Done, 500));
     assert_eq!(
         shard.serves(replace(1, 2, 501)),
@@ -157,12 +179,18 @@ fn a_permit_that_has_run_out_is_not_renewed_even_after_its_erasure() {
         PortalResult::Done
     );
     assert_eq!(shard.serves(register(1, None)).0, PortalResult::OtherValues);
+    shard.apply(CommandBody::SetRegisterRow(SetRegisterRow {
+        citizen: citizen(2),
+        program: mask(),
+        entitlement: entitlement("small", 1, Some(&tomorrow)),
+        dated_ms: Some(MONDAY_MS),
+    }));
     for days in [2, 500] {
         shard.pass_days(days);
-        assert_eq!(
-            shard.serves(register(1, None)).0,
-            PortalResult::HelpDeskNeeded
-        );
+        for who in [1, 2] {
+            let (result, _) = shard.serves(register(who, None));
+            assert_eq!(result, PortalResult::HelpDeskNeeded, "{who}");
+        }
     }
 }
 

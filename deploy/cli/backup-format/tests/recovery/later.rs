@@ -5,9 +5,11 @@ use std::{collections::BTreeSet, fs};
 use quorate_core::{codec, keys::StateKind, ledger::CitizenRecord};
 use quorate_proto::{
     audit::{self, OperatorAction},
+    backup::ClusterSettings,
     command::{CommandBody, PutDevice, RevokeDevice},
     fleet::SiteCodes,
     ids::{CitizenKey, DeviceId, SiteCode, SiteKey},
+    portal::Portal,
     register::BlockCards,
     site::{RevocationOrder, SiteRecord},
 };
@@ -112,6 +114,46 @@ impl Scene {
         let action = OperatorAction::new("desk", action, "site P-1");
         self.commit_at(audit::POSITION, CommandBody::RecordAction(action));
     }
+}
+
+#[test]
+fn an_earlier_instant_has_the_permissions_of_portals_that_were_not_withdrawn_later() {
+    let portal = |name: &str, classes: &[&str], members_max| Portal {
+        name: name.to_owned(),
+        program: program().id(),
+        classes: classes.iter().map(|it| it.parse().unwrap()).collect(),
+        members_max,
+    };
+    let mut scene = Scene::new();
+    let mut allow = |portals: &[Portal]| {
+        let settings = ClusterSettings {
+            programs: vec![program()],
+            portals: portals.to_vec(),
+            ..ClusterSettings::default()
+        };
+        scene.collector.set_cluster(&[FIRST].into(), settings);
+        scene.work(2);
+        scene.now_ms
+    };
+    let kept = portal("kept", &["car"], 1);
+    let earlier_ms = allow(&[
+        kept.clone(),
+        portal("changed", &["car", "van"], 4),
+        portal("stolen", &["car"], 1),
+    ]);
+    let last = [
+        kept.clone(),
+        portal("changed", &["van", "bus"], 2),
+        portal("new", &["car"], 1),
+    ];
+    allow(&last);
+
+    let restored = |to_ms| scene.recover(to_ms).unwrap().settings().portals.clone();
+    assert_eq!(restored(None), last);
+    assert_eq!(
+        restored(Some(earlier_ms - 1000)),
+        [kept, portal("changed", &["van"], 2)]
+    );
 }
 
 #[test]

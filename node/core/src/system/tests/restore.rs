@@ -47,6 +47,17 @@ fn an_interrupted_restore_goes_on_and_ends_once() {
 }
 
 #[test]
+fn a_loss_keeps_its_first_date_that_is_not_before_a_repair() {
+    let mut cluster = Cluster::formed(1, &[1, 2, 3]);
+    cluster.apply(begin(BACKUP)).unwrap();
+    for (repairs, at_ms, dated_ms) in [(1, 5, None), (0, 6, Some(6)), (0, 7, Some(6))] {
+        let date = SystemCommand::DateLoss { repairs, at_ms };
+        cluster.apply(date).unwrap();
+        assert_eq!(cluster.view().unwrap().loss_dated_ms, dated_ms);
+    }
+}
+
+#[test]
 fn a_cluster_with_programs_or_another_backup_is_not_restored() {
     let other = BackupId::new([8; 16]);
     let mut restored = Cluster::formed(1, &[1, 2, 3]);

@@ -67,6 +67,7 @@ impl Nights {
 
 /// A record whose history has changes and repeats, by imports and by corrections.
 pub(crate) fn encoded() -> (&'static str, Vec<u8>) {
+    use_version(ClusterVersion::EIGHTH);
     let mut shard = Nights::of("+--").shard;
     for (class, later_ms) in [("other", 0), ("small", 1)] {
         shard.apply(correct(1, whole(class, 1), shard.now_ms + later_ms));

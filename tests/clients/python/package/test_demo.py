@@ -196,7 +196,7 @@ def test_what_a_settlement_gives_back_is_sold_lawfully_in_an_outage(demo, tmp_pa
         assert [till.check(it).standings[0].remaining for it in sales] == [0] * 3
 
 
-def test_a_shop_with_only_json_records_an_outage_and_an_overrun(demo, tmp_path):
+def test_a_shop_with_only_json_sells_what_the_ledger_grants(demo, tmp_path):
     page = (ROOT / "docs/terminals/https-and-json.md").read_text()
     settings = json.loads(re.search(r"```json shop.json\n(.*?)```", page, re.DOTALL)[1])
     settings |= {"site_code": demo.context.site, "device_id": demo.context.device, "ca": str(demo.directory / settings["ca"])}
@@ -204,34 +204,24 @@ def test_a_shop_with_only_json_records_an_outage_and_an_overrun(demo, tmp_path):
     for forbidden in ("grpc", "google", "quorate"):
         (tmp_path / f"{forbidden}.py").write_text("raise ImportError")
 
-    def shop(*arguments, port=PORT_BASE):
+    def shop(*lines, port=PORT_BASE):
         (tmp_path / "shop.json").write_text(json.dumps(settings | {"port": port}))
-        command = [sys.executable, ROOT / "gateway/python/examples/json_shop.py", *arguments]
-        done = subprocess.run(command, cwd=tmp_path, env={"PYTHONPATH": tmp_path}, capture_output=True, text=True, check=False)
-        return done.stdout + done.stderr
+        command = [sys.executable, ROOT / "gateway/python/examples/json_shop.py"]
+        options = {"cwd": tmp_path, "env": {"PYTHONPATH": tmp_path}, "text": True}
+        return subprocess.check_output(command, input="\n".join(lines), **options).splitlines()
 
-    # Nothing listens on the second port.
-    citizen, plate, down = "7002011970011", "ZZD0001", PORT_BASE + 10
-    assert shop("hand-in") == "waiting: 0\n"
-    assert shop("sell", citizen, "1").startswith("sold online")
-    assert shop("sell", citizen, "0.5", port=down) == "failed: INVALID_QUANTITY\n"
-    assert shop("sell", citizen, "1", port=down).startswith("sold on paper")
-    assert citizen.encode() not in (tmp_path / "shop.sqlite").read_bytes()
-    assert shop("hand-in", port=down).endswith("failed: NO_ANSWER\n")
-    settings |= {"program": "fuel", "id_scheme": "PLATE"}
-    assert shop("hand-in").endswith("SLIP_OUTCOME_ACCEPTED\nwaiting: 0\n")
+    citizen, mistyped, sale = "7002011970011", "7002011970012", uuid4()
+    assert shop(f"{citizen} 1 {sale}", f"{citizen} 1 {sale}") == [f"sold {sale}"] * 2
+    # Nothing listens on this port.
+    assert shop(f"{citizen} 1", port=PORT_BASE + 10) == ["refused NO_ANSWER"]
+    answers = shop(f"{citizen} 0.5", f"{mistyped} 1", f"{mistyped} 1 !")
+    assert [it.split()[0] for it in answers] == ["refused", "refused", "sold"] and "check digit" in answers[1]
+    settings |= {"program": "fuel", "id_scheme": "CARD"}
+    card = demo.admin("card", "issue", "ZZD0002", "--program", "fuel")["text"]
+    assert shop(f"{card} 2.5", f"{card} 14")[1] == "refused DENIAL_REASON_OVER_LIMIT"
     with quorate.Terminal.open(timeout=60) as terminal:
-        sale_id = terminal.sell(plate, 40, program="fuel", or_less=True).request_id
-        assert shop("overrun", plate, "15.02", str(sale_id)).startswith("sold on paper")
-        assert shop("hand-in") == f"{sale_id} SLIP_OUTCOME_OVER_QUOTA_RECORDED\nwaiting: 0\n"
-        assert shop("sell", plate, "0.5") == "refused DENIAL_REASON_OVER_LIMIT\n"
-        assert [it.lines[0].quantity for it in terminal.history(plate, program="fuel").purchases] == ["15.02"]
-        assert units(terminal, citizen) == 2
-
-        settings |= {"id_scheme": "CARD"}
-        card = demo.admin("card", "issue", "ZZD0002", "--program", "fuel")["text"]
-        assert shop("sell", card, "2.5", port=down).startswith("sold on paper")
-        assert shop("hand-in").endswith("SLIP_OUTCOME_ACCEPTED\nwaiting: 0\n")
         assert [it.lines[0].quantity for it in terminal.history("ZZD0002", program="fuel").purchases] == ["2.5"]
-        assert shop("sell", card, "1", port=down).startswith("sold on paper")
-        assert re.fullmatch(r"sold online \S+\n\S+ SLIP_OUTCOME_ACCEPTED\n", shop("sell", card, "1"))
+        assert units(terminal, citizen) == 1
+        terminal.void(sale, citizen)
+    settings |= {"program": "mask", "id_scheme": "KR-RRN"}
+    assert shop(f"{citizen} 1 {sale}") == ["refused this sale was undone or settled"]

@@ -2,7 +2,7 @@
 
 import { onSale, shelf, sumOfUnits, todayMs } from "./books.js";
 import { decide, isPeriodInDoubt } from "./offline-rule.js";
-import { denialBy, limitOf, ruleNow } from "./rule.js";
+import { denialBy, limitOf, mistypedIds, ruleNow } from "./rule.js";
 import { salesIn, since } from "./shares.js";
 
 /** @import { State } from "./types.js" */
@@ -25,11 +25,15 @@ const UNITS_WITHOUT_RULE_MAX = 99;
  */
 
 /**
- * Whether the customer at the counter can be offered anything. A suspended site sells nothing on a slip.
+ * Whether the customer at the counter can be offered anything. A suspended site sells nothing on a slip, and a slip has no ID that the
+ * ledger would refuse: only Korean numbers can be right without a matching check digit.
  * @param {State} state
  */
-export const mayOffer = ({ customer, books }) =>
-  !books.isRevoked && (customer?.answer.kind === "yes" || (customer?.answer.kind === "unanswered" && !books.isSuspended));
+export function mayOffer(state) {
+  const { customer, books } = state;
+  const mayWriteSlip = () => !books.isSuspended && mistypedIds(state).every((id) => id.scheme === "KR-RRN");
+  return !books.isRevoked && (customer?.answer.kind === "yes" || (customer?.answer.kind === "unanswered" && mayWriteSlip()));
+}
 
 /**
  * Null: nothing can be sold.
@@ -68,7 +72,7 @@ export function offerOf(state) {
     toldAtMs: shares.find((it) => it.toldAtMs)?.toldAtMs,
     denial,
     needsDate,
-    isDoubtful: needsDate || remaining === 0 || denial !== 0 || !customer.reading.checkDigitFits,
+    isDoubtful: needsDate || remaining === 0 || denial !== 0 || mistypedIds(state).length > 0,
   };
 }
 

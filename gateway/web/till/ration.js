@@ -4,7 +4,7 @@ import { linesOf, onSale, productOf, shelf } from "./books.js";
 import { mayOffer } from "./offer.js";
 import { decide, isPeriodInDoubt } from "./offline-rule.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
-import { ruleNow } from "./rule.js";
+import { mistypedIds, ruleNow } from "./rule.js";
 import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, stepsLeft } from "./shares.js";
 
 /** @import { Share } from "./shares.js" */
@@ -71,7 +71,7 @@ export function basketOf(state) {
     denial,
     fault: fault ?? (hasVerdict && decision.isBeyondAnswer ? "beyondRation" : decision.isTooLarge ? "tooLarge" : null),
     needsDate,
-    isDoubtful: needsDate || denial !== 0 || !customer.reading.checkDigitFits,
+    isDoubtful: needsDate || denial !== 0 || mistypedIds(state).length > 0,
   };
 }
 

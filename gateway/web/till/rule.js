@@ -53,16 +53,31 @@ function hasDay({ dayDigits }, { birthYear, idDigit }) {
 }
 
 /**
+ * The proxy, if their ID was typed.
+ * @param {State} state
+ */
+function buyerOf({ choices, books, nowMs }) {
+  const schemes = schemesIn(onSale(books).program);
+  const id = choices.ground ? whole(choices.buyer, schemes) : null;
+  return id && { id, reading: read(id, nowMs, schemes) };
+}
+
+/**
+ * The IDs of the customer and of their proxy whose check digits do not match.
+ * @param {State} state
+ */
+export const mistypedIds = (state) =>
+  [state.customer, buyerOf(state)].flatMap((person) => (person?.reading?.checkDigitFits === false ? [person.id] : []));
+
+/**
  * @param {Period} rule
  * @param {State} state
  * @param {Reading} reading
  */
-export function denialBy(rule, { choices, books, nowMs }, reading) {
+export function denialBy(rule, state, reading) {
   if (rule.closed) return rule.closed;
-  const { ground } = choices;
+  const { ground } = state.choices;
   if (ground && !rule.proxies.some((it) => it.ground === ground && covers(it, reading.birthYear))) return PROXY_NOT_ALLOWED;
-  const schemes = schemesIn(onSale(books).program);
-  const buyerId = ground && rule.proxyEitherDay && whole(choices.buyer, schemes);
-  const buyer = buyerId && read(buyerId, nowMs, schemes);
+  const buyer = rule.proxyEitherDay && buyerOf(state)?.reading;
   return hasDay(rule, reading) || (buyer && hasDay(rule, buyer)) ? 0 : NOT_YOUR_DAY;
 }

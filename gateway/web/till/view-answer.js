@@ -14,7 +14,7 @@ import { holderOf, sharesOf } from "./shares.js";
 import { dispatch, till } from "./store.js";
 import { undoAsked } from "./tasks.js";
 import { Exception, Pad, Products } from "./view-basket.js";
-import { basketOffered, standings } from "./view-ration.js";
+import { basketOffered, readAgain, standings } from "./view-ration.js";
 import { isRecent, settlement } from "./view-settle.js";
 import { CloseShiftButton, Closing, PrintButton, Receipt } from "./view-sheet.js";
 import { Statement } from "./view-statement.js";
@@ -184,7 +184,7 @@ function visitScreen(state, customer) {
   const main = leave(words.next);
   if (answer.kind === "failed") return { colour: "bad", headline: words.notSold, details: [explain(answer.reason)], main };
   if (answer.kind === "unanswered")
-    return { colour: "bad", headline: words.cannotSell, details: [explain("SITE_SUSPENDED")], main };
+    return { colour: "bad", headline: words.cannotSell, details: [readAgain(state) ?? explain("SITE_SUSPENDED")], main };
   if (answer.kind === "asking" && !state.books.isSuspended) {
     const goOn = html`<button class="main go-on confirms" key="go-on" onClick=${() => dispatch(sell, { overrules: true })}>
       ${words.goOn}<kbd>${OVERRULE_KEY}</kbd></button>`;
@@ -197,7 +197,7 @@ function visitScreen(state, customer) {
   const { nextEligibleTime: next, detail } = answer.verdict;
   // A mistyped ID is usually that of somebody who is not registered.
   const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;
-  const advice = reading.checkDigitFits ? mayBeMistyped && words.ration.checkId : words.readAgain;
+  const advice = readAgain(state) ?? (mayBeMistyped && words.ration.checkId);
   const details = [next && words.nextTime(day(msOf(next))), advice, detail === NOT_OWN_SITE && words.ration.whichSite];
   const limits = hasBasket(state) && standings(state, sharesOf(state, customer));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
@@ -225,13 +225,13 @@ function withoutCustomer(state) {
  * @param {Offer} offer
  * @returns {Screen}
  */
-function offered(state, { answer, reading, unsure }, offer) {
+function offered(state, { answer, unsure }, offer) {
   const isPaper = answer.kind === "unanswered";
   const key = offer.isDoubtful ? OVERRULE_KEY : CONFIRM_KEY;
   const doubts = [
     offer.denial && words.reasons[offer.denial],
     offer.needsDate && words.checkDate(day(state.nowMs)),
-    !reading.checkDigitFits && !unsure && words.readAgain,
+    !unsure && readAgain(state),
     offer.bought && (offer.wasToday ? words.boughtToday : words.boughtBefore)(offer.bought),
     offer.remaining === 0 && !offer.bought && (offer.toldAtMs ? words.reasons[1] : words.mayBuy(0)),
   ].filter(Boolean);

@@ -6,7 +6,7 @@ import { amount, day, denialText, html, measured, named, productName, quantities
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
 import { textOf } from "./quantity.js";
 import { rowsOf, shareLimits } from "./ration.js";
-import { ruleNow } from "./rule.js";
+import { mistypedIds, ruleNow } from "./rule.js";
 import { AMOUNT_DECIMALS } from "./shares.js";
 import { dispatch } from "./store.js";
 import { fitted } from "./view-basket.js";
@@ -29,12 +29,21 @@ const NOT_OWN_SITE = 3;
 const SHOWN_DECIMALS = 3;
 
 /**
+ * Asks the clerk to read an ID again, if its check digit does not match.
+ * @param {State} state
+ */
+export function readAgain(state) {
+  const [id] = mistypedIds(state);
+  return id && (id === state.customer?.id ? words.readAgain : `${words.buyerId}: ${words.readAgain}`);
+}
+
+/**
  * @param {State} state
  * @param {Customer} customer
  * @param {Basket} basket
  * @returns {Screen}
  */
-export function basketOffered(state, { answer, reading, unsure, memory }, basket) {
+export function basketOffered(state, { answer, unsure, memory }, basket) {
   const { remaining, most, denial, fault, bought } = basket;
   const isPaper = answer.kind === "unanswered";
   const rows = rowsOf(state);
@@ -55,7 +64,7 @@ export function basketOffered(state, { answer, reading, unsure, memory }, basket
   const [headline, ...details] = [
     isBeyond ? words.ration.beyondRation : denial && denialText({ reason: denial, detail }),
     basket.needsDate && words.checkDate(day(state.nowMs)),
-    !reading.checkDigitFits && !unsure && words.readAgain,
+    !unsure && readAgain(state),
     basket.isLifted && words.ration.lifted,
     (!denial || (isBeyond && isOneRation)) && !basket.isLifted && available,
     exception && `${words.ration.exception}: ${named("grounds", exception) ?? exception}`,

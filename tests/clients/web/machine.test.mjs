@@ -288,7 +288,15 @@ test("a wrong check digit is sold to only if the clerk overrules the till", () =
     const till = new Till().serve("8801051970022", answer);
     assert.equal(till.press("F12").confirmed.length, 0);
     assert.equal(till.press("Shift+F12").confirmed.length, 1);
+    const byProxy = (buyer) => new Till().on(counter.chosen, { ground: "age", buyer }).serve(child, answer).offer;
+    assert.deepEqual([byProxy("8801051970022").isDoubtful, byProxy(adult).isDoubtful], [true, false]);
   }
+});
+
+test("a mistyped Taiwanese number gets no slip", () => {
+  const programs = [{ ...mask, idSchemes: ["TW-NID"] }];
+  const slips = (number) => new Till({ site: { programs } }).serve(number, UNANSWERED).press("Shift+F12").confirmed.length;
+  assert.deepEqual([slips("Y199999998"), slips("Y199999990")], [1, 0]);
 });
 
 test("without a connection, the till knows whose day it is and who may buy for another", () => {

@@ -46,8 +46,8 @@ class UnconfirmedIdError(InvalidIdError):
     Let the clerk compare the number with the card. If it is right, sell again with `id_confirmed=True`.
     """
 
-    def __init__(self) -> None:
-        super().__init__("the check digit does not match: compare the number with the card, and confirm it", "check-digit")
+    def __init__(self, whose: str = "the ID") -> None:
+        super().__init__(f"the check digit of {whose} does not match: compare it with the card, and confirm it", "check-digit")
 
 
 class UnavailableError(QuorateError):

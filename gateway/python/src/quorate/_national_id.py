@@ -92,14 +92,14 @@ class NationalId:
         kept = re.sub(f"[{_DASHES}{_INVISIBLE}]", "", typed.translate(_NARROW))
         return "".join(character.upper() if character.isascii() else character for character in kept)
 
-    def _require_check_digit(self, *, is_confirmed: bool) -> None:
+    def _require_check_digit(self, *, is_confirmed: bool, whose: str = "the ID") -> None:
         """Raises `InvalidIdError` if the number may be mistyped. Only a Korean one can be confirmed: new ones lack the digit."""
         if self.check_digit_fits:
             return
         if self.scheme != KR_RRN:
             raise InvalidIdError("the check digit is wrong: read the number again", "check-digit")
         if not is_confirmed:
-            raise UnconfirmedIdError
+            raise UnconfirmedIdError(whose)
 
     def require_born(self, now: datetime) -> None:
         """Raises `InvalidIdError` if the number names a date of birth after `now`."""

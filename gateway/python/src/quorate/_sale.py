@@ -129,10 +129,10 @@ class Order:
         return cls(ids.read(citizen, program), lines, program, proxy.ground if proxy else None, buyer, or_less, exception)
 
     def require_right_ids(self, *, is_confirmed: bool = True) -> None:
-        """A mistyped ID would get a ration of its own. A check needs no confirmation, nor does a proxy, who uses no ration."""
+        """A mistyped ID would get a ration of its own, and a mistyped proxy another day. A check needs no confirmation."""
         self.citizen._require_check_digit(is_confirmed=is_confirmed)
         if self.buyer is not None:
-            self.buyer._require_check_digit(is_confirmed=True)
+            self.buyer._require_check_digit(is_confirmed=is_confirmed, whose="the buyer's ID")
 
     def fill(self, request: ration.CheckRequest | ration.RecordRequest) -> None:
         request.citizen.CopyFrom(self.citizen.message())

@@ -95,8 +95,11 @@ def test_a_korean_number_with_another_check_digit_needs_a_confirmation(till, gat
     for sell in (till.sell, till.terminal.sell):
         with pytest.raises(quorate.UnconfirmedIdError):
             sell(MISTYPED)
+        with pytest.raises(quorate.UnconfirmedIdError):
+            sell(CITIZEN, proxy=quorate.Proxy("age", MISTYPED))
     assert not gateway.requests("Record")
     assert till.terminal.sell(MISTYPED, id_confirmed=True)
+    assert till.terminal.sell(CITIZEN, proxy=quorate.Proxy("age", MISTYPED), id_confirmed=True)
     with outage():
         with pytest.raises(quorate.UnconfirmedIdError):
             till.sell(MISTYPED, override_stored_rule=True)

@@ -1,6 +1,5 @@
 """`context.toml`: the cluster and the identity of a terminal. `quorate demo` and `enroll` write one."""
 
-import logging
 import os
 import re
 import tomllib
@@ -21,8 +20,6 @@ NAME_PATTERN = "[a-z0-9-]{1,32}"
 _ADDRESS = r"(?:[\w.-]+|\[[\w:.%]+\]):([0-9]{1,5})"
 _DEMO_CONTEXT = "quorate-demo/context.toml"
 _TERMINAL_KEYS = {"site", "device", "key", "sealing_key", "journal"}
-
-_log = logging.getLogger("quorate")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -64,9 +61,9 @@ class Context:
         terminal = top.get("terminal")
         if not isinstance(terminal, dict):
             raise ContextError(f"{file}: there is no [terminal] in this context")
-        # A later release may add keys, so these are no errors.
-        for unknown in sorted(terminal.keys() - _TERMINAL_KEYS):
-            _log.warning("%s: `terminal.%s` is not known, and has no effect", file, unknown)
+        # With a misspelt `journal`, the slips would be written where nobody keeps them.
+        if unknown := terminal.keys() - _TERMINAL_KEYS:
+            raise ContextError(f"{file}: `terminal.{min(unknown)}` is not known")
         values: dict[str, Any] = top | {f"terminal.{name}": value for name, value in terminal.items()}
 
         def text(name: str, default: str | None = None) -> str:

@@ -20,6 +20,7 @@ def test_a_context_may_be_saved_on_windows(context, encoding, monkeypatch):
         ("[terminal]", "", r"no \[terminal\]"),
         ('site = "1"', "site = 1", "`terminal.site` must be a text"),
         ('device = "till-1"', "", "`terminal.device` is missing"),
+        ("[terminal]", '[terminal]\njurnal = "kept"', "`terminal.jurnal` is not known"),
         ("mask", "Mask", "`program` must be 1 to 32 lower-case"),
         ('"mask"', "mask", "line 3"),
         ("127.0.0.1", "https://127.0.0.1", "`gateways` must be a list"),

@@ -106,8 +106,12 @@ class Demo:
             return list(csv.DictReader(file))
 
     def read_register(self, path: Path, options: list[str]) -> object:
-        answer = self.run("admin", "register", "import", path, "--dated=2026-03-04", *options)
+        # After a real import, the next form would inherit this one's dialect.
+        answer = self.import_register(path, "--dry-run", *options)
         return answer["valid"], answer["unchanged"]
+
+    def import_register(self, path: Path, *options: str) -> Any:
+        return self.run("admin", "register", "import", path, "--dated=2026-03-04", "--ignore-column=remark", *options)
 
     def read_sites(self, path: Path, options: list[str]) -> object:
         answer = self.run("admin", "sites", "import", path, *options)
@@ -174,6 +178,9 @@ def answers(refusal: str, locale: Locale, form: Form) -> list[str]:
     """The options that a refusal names, with their true values."""
     known = [f"--decimal-mark {locale.mark}", f"--date-order {locale.order}", f"--calendar {locale.calendar}"]
     options = [option.replace(" ", "=") for option in known if option in refusal]
+    if "whether to read" in refusal:
+        # The last column has the remarks.
+        options.append("--ignore-column=" + re.findall(r'--ignore-column "([^"]*)"', refusal)[-1])
     if "--encoding" in refusal and form.is_plain:
         options.append(f"--encoding={locale.encoding}")
     return options + [f"--column={name}={locale.header(name)}" for name in COLUMNS.split() if f'--column "{name}=' in refusal]
@@ -206,6 +213,8 @@ def try_locale(demo: Demo, locale: Locale, forms: list[Form]) -> Counter[str]:
         with clean[name].open("w", encoding="utf-8", newline="") as file:
             csv.writer(file).writerows(table)
         # The first import changes the cluster, and the second shows what an equal file gives.
+        if name.endswith("register"):
+            demo.import_register(clean[name])
         demo.reader(name)(clean[name], [])
         expected[name] = demo.reader(name)(clean[name], [])
         assert expected[name], f"the clean table {name} has no effect"

@@ -45,6 +45,16 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "says that it is gone",
     ),
     ("CHANGELOG.md", "has --count-gains", "says that it is gone"),
+    (
+        "CHANGELOG.md",
+        "--refuse-unknown-columns",
+        "says that it is gone",
+    ),
+    (
+        "CHANGELOG.md",
+        "--ends-with-line-break",
+        "says that it is gone",
+    ),
     ("CHANGELOG.md", "--registrars-only", "says that it is gone"),
     ("CHANGELOG.md", "has --strict", "says that it is gone"),
     ("CHANGELOG.md", "has --details", "says that it is gone"),

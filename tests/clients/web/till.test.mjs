@@ -358,7 +358,7 @@ test("a till opens a closed database again, and names a slip whose sale was undo
   await roundNow(page);
   await confirm(page);
   await page.locator(".answer.paper .sell").click();
-  const [{ request_id: sale }] = quorate("history", customer(107)).purchases;
+  const [{ request_id: sale }] = quorate("admin", "history", customer(107)).purchases;
   quorate("admin", "correct", customer(107), "--sale", sale, "--reason=asked", "--case=1");
   await restore(page);
   await page.locator(".note", { hasText: new RegExp(`undone elsewhere.*${sale.slice(0, 8)}`, "i") }).waitFor();
@@ -629,7 +629,7 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
   await show(page, customer(9));
   await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
-  const { purchases } = quorate("history", customer(8));
+  const { purchases } = quorate("admin", "history", customer(8));
   assert.equal(purchases.length, 1);
   assert.ok(Math.abs(Date.parse(purchases[0].sold_at) - Date.now()) < 5 * 60 * 1000, purchases[0].sold_at);
   await page.context().close();
@@ -673,7 +673,7 @@ test("a clock that falls back while the browser is closed gives no second ration
   await page.locator(".answer.good", { hasText: "오늘 여기서 이미 2개 샀습니다" }).waitFor();
   await page.unroute("**/GetStock");
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
-  const { purchases } = quorate("history", customer(31));
+  const { purchases } = quorate("admin", "history", customer(31));
   assert.ok(Math.abs(Date.parse(purchases[0].sold_at) - Date.now()) < 5 * 60 * 1000, purchases[0].sold_at);
   await page.context().close();
 });
@@ -710,7 +710,7 @@ test("the clerk corrects a slip that was written with a wrong clock", async () =
   await field.fill(inSeoul);
   await page.locator("aside form button").click();
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
-  const { purchases } = quorate("history", customer(33));
+  const { purchases } = quorate("admin", "history", customer(33));
   assert.deepEqual(purchases.map((purchase) => Date.parse(purchase.sold_at)), [soldAt.getTime()]);
   await page.context().close();
 });
@@ -810,7 +810,7 @@ test("under another history, a settled slip is handed in again, and of an undone
     return (await fact("history")) !== "before-the-restore" && (await resending()).length === 0;
   };
   await until(() => page.evaluate(isConfirmed), "the slips were not sent again");
-  const [keptSale, undoneSale] = [kept, undone].map((number) => quorate("history", number).purchases);
+  const [keptSale, undoneSale] = [kept, undone].map((number) => quorate("admin", "history", number).purchases);
   assert.deepEqual([keptSale.length, undoneSale.length, Boolean(undoneSale[0].voided_at)], [1, 1, true]);
   const named = (body) => [keptSale, undoneSale].map(([sale]) => body.includes(sale.request_id));
   assert.deepEqual([named(sent[0]), named(sent.at(-1))].flat(), [true, false, false, true]);

@@ -121,7 +121,8 @@ class Demo:
         return self.run("terminal", "upload", path, "--dry-run", *options)["lines"]
 
     def read_cards(self, path: Path, options: list[str]) -> object:
-        return [row["id"] for row in self.written("admin", "card", "issue", "--from", path, *options)]
+        issue = ["admin", "card", "issue", "--unregistered", "--from", path]
+        return [row["id"] for row in self.written(*issue, *options)]
 
     def read_orders(self, path: Path, options: list[str]) -> object:
         self.withdraw_all()

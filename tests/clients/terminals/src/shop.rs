@@ -131,7 +131,8 @@ impl<'a> Shop<'a> {
                 stage.administer(&["register", "release"], self.customer(customer)?)
             }
             Event::Block { customer } => {
-                stage.administer(&["card", "block"], self.customer(customer)?)
+                let block = ["card", "block", "--unregistered"];
+                stage.administer(&block, self.customer(customer)?)
             }
             Event::Suspend | Event::Resume => self.suspend(stage, step.event == Event::Suspend),
             Event::HandIn => self.demand(stage, at, Command::HandIn).map(drop),

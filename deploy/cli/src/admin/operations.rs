@@ -130,7 +130,7 @@ pub(crate) enum ShardCommand {
     },
     /// Start shards again that have lost their majority for good; shows first what may be lost
     Repair(repair::RepairArgs),
-    /// Record the later sales of replicas that a repair gave up, once their nodes have returned
+    /// Record at once the sales that returned nodes have kept after a repair, or say why that fails; gateways also record them by themselves
     Mend(repair::mend::MendArgs),
 }
 

@@ -138,7 +138,7 @@ impl SetCluster {
                 cluster_id: CLUSTER_ID.to_owned(),
                 shards: 3,
                 initial_nodes: all.to_vec(),
-                purpose: Purpose::Production,
+                purpose: Purpose::Trial,
                 clock: None,
                 node_silence_max: None,
                 step_pause: Duration::ZERO,

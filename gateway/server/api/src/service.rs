@@ -202,6 +202,11 @@ impl Shared {
         Ok(person)
     }
 
+    /// A gateway's file that was copied from a trial must not show real people's purchases.
+    fn shows_purchases_in_full(&self) -> bool {
+        self.purchases_in_full && !self.shards.directory.is_production()
+    }
+
     /// The newest shard map; waits for the first one.
     pub async fn shard_map(&self, deadline: Duration) -> Result<Arc<ShardMap>, Status> {
         self.shard_map_with(deadline, |_| true).await
@@ -249,7 +254,7 @@ impl Shared {
                 .filter(|_| program.is_some_and(Program::takes_lines))
                 .map(|map| (map, id)),
             own_site,
-            in_full: self.purchases_in_full,
+            in_full: self.shows_purchases_in_full(),
             first_product: program.map(|program| program.first_product()),
             zone: program.map_or(TimeZone::UTC, |program| program.zone().clone()),
         }

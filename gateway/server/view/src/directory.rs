@@ -15,7 +15,10 @@ use quorate_proto::{
 };
 use tokio::sync::watch;
 
-use crate::route::{self, Refused};
+use crate::{
+    route::{self, Refused},
+    versions::Feature,
+};
 
 /// Which shard a command or query is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -227,6 +230,13 @@ impl Directory {
         self.state.borrow().is_trial
     }
 
+    /// Whether the cluster is known not to be a trial. Nodes of release 1.2.0 do not say that they belong to one.
+    pub fn is_production(&self) -> bool {
+        let state = self.state.borrow();
+        let map = state.view.as_ref();
+        !state.is_trial && map.is_none_or(|map| Feature::KnownPurpose.is_on(map))
+    }
+
     /// Whether the newest view says that the cluster is being filled from a backup, or waits for that.
     pub fn is_being_restored(&self) -> bool {
         let state = self.state.borrow();
@@ -415,6 +425,28 @@ mod tests {
 
     use super::*;
     use crate::fixtures::view;
+
+    #[test]
+    fn a_cluster_is_in_production_if_its_nodes_could_say_that_it_is_a_trial_and_do_not() {
+        let known = Feature::KnownPurpose.since();
+        for (cluster_version, is_trial, is_production) in [
+            (known, false, true),
+            (known, true, false),
+            (Feature::Merges.since(), false, false),
+        ] {
+            let view = ClusterView {
+                cluster_version,
+                ..view(1, "demo", 1).view().clone()
+            };
+            let directory = Directory::new("demo");
+            directory.apply(ClusterUpdate {
+                view: Some(ShardMap::new(&view).unwrap()),
+                is_trial,
+                ..ClusterUpdate::default()
+            });
+            assert_eq!(directory.is_production(), is_production);
+        }
+    }
 
     fn leader(shard: u32, term: u64, node: u64) -> (ShardId, Leader) {
         let leader = Leader {

@@ -23,6 +23,8 @@ pub enum Feature {
     Holders,
     /// The cluster remembers that it has an archiver.
     ArchiveExpected,
+    /// Every node says whether the cluster is a trial.
+    KnownPurpose,
     /// The cluster remembers a decision to have no archive.
     ArchiveDeclined,
     /// A shard answers queries for a holder's balance.
@@ -72,9 +74,10 @@ impl Feature {
                 ClusterVersion::FOURTH
             }
             Self::Holders => ClusterVersion::FIFTH,
-            Self::ImportDialects | Self::UnlistedHolders | Self::ArchiveDeclined => {
-                ClusterVersion::NINTH
-            }
+            Self::KnownPurpose
+            | Self::ImportDialects
+            | Self::UnlistedHolders
+            | Self::ArchiveDeclined => ClusterVersion::NINTH,
             Self::ArchiveExpected
             | Self::Balances
             | Self::EnrollmentCodes

@@ -59,8 +59,8 @@ pub struct GatewayFile {
     /// them. Default: [`PAPER_SALES_PER_DAY_DEFAULT`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paper_sales_per_day: Option<u32>,
-    /// Whether terminals see request ids, times and regions of other sites' sales. For trials only: a clerk could find
-    /// out where a person shops.
+    /// Whether terminals see request ids, times and regions of other sites' sales. Only a trial honours it, because a clerk could
+    /// find out where a person shops.
     #[serde(default)]
     pub purchases_in_full: bool,
     /// JSON files that add a language to the public page and the till, or change texts of a shipped one. `quorate language` prints

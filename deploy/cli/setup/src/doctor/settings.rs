@@ -60,7 +60,7 @@ pub(super) fn of_gateway(config: &GatewayConfig) -> Vec<Finding> {
             ),
             (
                 terminals.is_some_and(|it| it.purchases_in_full),
-                "`purchases_in_full` shows clerks where people shop",
+                "in a trial, `purchases_in_full` shows clerks where people shop",
             ),
         ],
     )

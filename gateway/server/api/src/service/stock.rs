@@ -205,7 +205,8 @@ impl Stock for Services {
             let page: Answered<Page<ListedSale>> = shared.read(site_code, query, deadline).await?;
             let Page { rows, next } = page.answer;
             let map = shared.shard_map(deadline).await?;
-            let shown = |sale| answers::site_sale(sale, &map, shared.purchases_in_full);
+            let in_full = shared.shows_purchases_in_full();
+            let shown = |sale| answers::site_sale(sale, &map, in_full);
             let response = ListSiteSalesResponse {
                 sales: rows.into_iter().map(shown).collect(),
             };

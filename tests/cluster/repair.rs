@@ -256,7 +256,8 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
 #[test]
 fn sales_that_a_repair_has_lost_are_recorded_when_their_nodes_return() {
     const MEND: [&str; 3] = ["admin", "shard", "mend"];
-    with_cluster(five_nodes(), async |cluster| {
+    // Each gateway mends by itself, and the sale must count once.
+    with_cluster(five_nodes().gateways(2), async |cluster| {
         let (cli, gone) = (cluster.cli(), [1, 3]);
         let lost = shards_on(&cluster.await_whole().await?, &gone, 2);
         let buyer = citizen_of_each_shard(cluster, 0).await?[&1];
@@ -291,26 +292,29 @@ fn sales_that_a_repair_has_lost_are_recorded_when_their_nodes_return() {
             let mut problems = status.problems.iter();
             problems.any(|it| it.kind() == ProblemKind::SalesKept)
         };
-        let dry_run = [&MEND[..], &["--dry-run"]].concat();
-        let is_kept = async |status: &GetStatusResponse| {
-            let planned = cli.run(0, &dry_run).unwrap_or_default();
-            let is_read = planned["unfinished"] == Value::Array(Vec::new());
-            keeps(status) && is_read && planned["recorded"] == 1
+        let is_mended = async |status: &GetStatusResponse| {
+            let log = cli.run(0, &["admin", "audit", "list"]).unwrap_or_default();
+            let is_by_gateway = |entry: &Value| {
+                let operator = entry["operator"].as_str().unwrap_or_default();
+                entry["action"] == "mend-repair" && operator.starts_with("gateway ")
+            };
+            // The command comes last, so that it cannot be what has recorded the sale.
+            log.as_array()
+                .is_some_and(|log| log.iter().any(is_by_gateway))
+                && !keeps(status)
+                && cli.run(0, &MEND).is_ok_and(|it| it["recorded"] == 0)
         };
-        cluster.await_status("the sale is kept", is_kept).await?;
+        cluster
+            .await_status("a gateway has recorded the sale", is_mended)
+            .await?;
         cluster.await_whole().await?;
         ensure!(
             cli.error(2, &[&MEND[..], &["--discard"]].concat())?
                 .contains("--yes")
         );
-        ensure!(cli.run(0, &MEND)?["recorded"] == 1);
-        ensure!(cli.run(0, &MEND)?["recorded"] == 0);
-        ensure!(!keeps(&cluster.status().await?));
         ensure!(sell(cluster, buyer)? == remaining - 2);
         drained(cluster).await?;
         cluster.verify().await?;
-        let log = cli.run(0, &["admin", "audit", "list"])?.to_string();
-        ensure!(log.contains("record the kept sales"), "{log}");
         Ok(())
     });
 }

@@ -69,9 +69,9 @@ impl Keeper {
             }
         }
         if kept > 0 {
-            tracing::error!(
+            tracing::info!(
                 %shard, sales = kept,
-                "a replica that a repair gave up has sales that the ledger lacks; record them with `quorate admin shard mend`"
+                "a replica that a repair gave up has sales that the ledger lacks; they are kept until a gateway has recorded them"
             );
         }
         Ok(())

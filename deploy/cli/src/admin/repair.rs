@@ -34,7 +34,7 @@ use self::refill::ArchivedShards;
 
 const WARNING: &str = "\
 What came after these entries is lost, also sales that were acknowledged. A node that starts with its own disk loses nothing:
-try that first. If the lost nodes return after a repair, `quorate admin shard mend` records their later sales, and nothing else.
+try that first. If you have a later backup, name it with --from. If the lost nodes return, only their later sales are added.
 If only one node runs and it has been restarted, start a second one, if necessary with an empty disk: the repair waits for it.";
 
 #[derive(Args, Debug)]

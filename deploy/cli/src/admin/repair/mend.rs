@@ -1,10 +1,13 @@
-//! `quorate admin shard mend`: records the sales that only the replicas had which a repair gave up.
+//! `quorate admin shard mend`: shows what is left of the sales that nodes have kept after a repair, or discards them.
+//!
+//! The gateways record such sales by themselves. This command has them try at once, and says why any sale cannot be recorded.
 
 use clap::Args;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{
         output::{Painter, Style, facts, table, thousands},
         time,
@@ -22,15 +25,16 @@ pub(crate) struct MendArgs {
     #[arg(long)]
     discard: bool,
 
-    /// Confirm --discard
+    /// With --discard: give up those sales for good
     #[arg(long, requires = "discard", conflicts_with = "dry_run")]
     yes: bool,
 }
 
 pub(crate) async fn run(args: MendArgs, context: &CliContext) -> Result<Exit, Failure> {
-    if args.discard && !args.dry_run && !args.yes {
-        let next = "add --dry-run to see the sales, or --yes to delete them for good";
-        return Err(Failure::usage("nothing was changed").next(next));
+    if args.discard && !args.dry_run {
+        let effect = "the kept sales would be deleted for good, so their holders can buy again";
+        let hazard = Hazard::new(effect, "--yes", args.yes);
+        hazard::confirm([hazard.remedy("add --dry-run to see them")])?;
     }
     let request = MendRepairRequest {
         dry_run: args.dry_run,
@@ -66,7 +70,7 @@ fn render(
     let headline = if args.dry_run {
         "nothing was changed; without --dry-run, the result would be:".to_owned()
     } else if !is_complete(mended) {
-        painter.paint(Style::Bad, "NOT COMPLETE: run the command again later")
+        painter.paint(Style::Bad, "NOT COMPLETE")
     } else if args.discard {
         painter.paint(Style::Good, "DISCARDED: no node keeps sales any more")
     } else {

@@ -17,7 +17,7 @@ impl Found {
                 listed(keeping)
             );
             self.add(ProblemKind::SalesKept, "QuorateSalesKept", detail)
-                .remedy("record them with `quorate admin shard mend`");
+                .remedy("the gateways record them within a minute; if some stay, `quorate admin shard mend` says why");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Records the sales that nodes have kept of the replicas which a repair gave up (`docs/internals/adr/0031`).
 //!
 //! The gateway keeps nothing. A node lists what the ledger still lacks, with the commands that add it, and deletes a sale once the
-//! ledger has it. So a run that is interrupted anywhere is simply made again.
+//! ledger has it. So a run that is interrupted anywhere is simply made again, and several may run at once.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -30,7 +30,7 @@ use crate::{
 /// Identifies a sale. Several nodes may have kept it.
 type Name = ([u8; 16], ProgramId, RequestId);
 
-/// One call of an operator.
+/// One pass over all nodes.
 struct Run<'r> {
     shards: &'r Dispatcher,
     request: &'r MendRepairRequest,

@@ -75,6 +75,8 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     .await?;
     a_deleted_file_is_replaced_by_a_new_base(&site).await?;
     a_rehearsal_leaves_nothing(&mut site)?;
+    an_incomplete_copy_of_the_archive_stops_the_recovery(&site).await?;
+    nodes_with_later_sales_stop_the_recovery(&mut site).await?;
 
     site.lose_disks()?;
     for machine in ["a", "b", "c"] {
@@ -176,6 +178,38 @@ async fn a_recovery_is_rehearsed_and_brings_back_the_service_but_no_trust() -> R
     site.run(0, &format!("{again} kept-r1")).map(drop)
 }
 
+async fn an_incomplete_copy_of_the_archive_stops_the_recovery(site: &Site) -> Result<()> {
+    let mut copy = Command::new("cp");
+    let copy = copy
+        .arg("-a")
+        .args(["archive", "part"].map(|name| site.path(name)));
+    ensure!(copy.status()?.success());
+    fs::remove_dir_all(site.path("part/log-starts"))?;
+    let restore = "restore part --key kept/secrets/backup.key --dry-run";
+    site.until(2, restore, "add --accept-lost-sales").await?;
+    site.run(0, &format!("{restore} --accept-lost-sales"))?;
+    for names in files_in(&site.path("part/key-names"))? {
+        fs::write(names, "damaged")?;
+    }
+    let rehearse = "recover --rehearse --dir kept --from part --accept-lost-sales";
+    site.until(2, rehearse, "cannot be compared").await
+}
+
+/// The archiver has been killed, and the gateway is the last process.
+async fn nodes_with_later_sales_stop_the_recovery(site: &mut Site) -> Result<()> {
+    site.kill_last()?;
+    site.run(0, "recover --dry-run --dir kept")?;
+    site.start_some(&[("a", "gateway")])?;
+    site.until(0, "admin status", "SELLING_YES").await?;
+    site.run(0, &format!("sell {} {TILL}", site.card("AAA0003")?))?;
+    site.kill_last()?;
+    let recover = "recover --yes --gateways-stopped --no-deploy --wait 1s --dir kept";
+    site.until(2, recover, "later writes than the archive")
+        .await?;
+    site.run(0, "recover --dry-run --accept-lost-sales --dir kept")
+        .map(drop)
+}
+
 async fn a_gateway_that_returns_stops_the_recovery(site: &mut Site, recover: &str) -> Result<()> {
     site.run(0, "install kept/machines/a --to old")?;
     site.start_some(&[("old", "gateway")])?;
@@ -218,9 +252,8 @@ async fn a_deleted_file_is_replaced_by_a_new_base(site: &Site) -> Result<()> {
 }
 
 fn a_rehearsal_leaves_nothing(site: &mut Site) -> Result<()> {
-    let mut archiver = site.processes.pop().context("the archiver is the last")?;
-    archiver.kill()?;
-    archiver.wait()?;
+    // The archiver was started last.
+    site.kill_last()?;
     // As a killed rehearsal leaves it.
     fs::create_dir_all(site.path("work/quorate-rehearsal-old/cluster"))?;
     let files = |site: &Site| {
@@ -243,7 +276,9 @@ fn a_rehearsal_leaves_nothing(site: &mut Site) -> Result<()> {
     );
     let copy = fs::read(site.path("b/rehearsal.tar"))?;
     ensure!(!String::from_utf8_lossy(&copy).contains("PRIVATE KEY"));
-    ensure!(site.run(0, &rehearse.replace("kept", "b/rehearsal.tar"))?["sales"] == 1);
+    // The archiver has been dead for as long as the first rehearsal took.
+    let from_copy = rehearse.replace("kept", "b/rehearsal.tar") + " --max-loss 5m";
+    ensure!(site.run(0, &from_copy)?["sales"] == 1);
     ensure!(files(site)? == before && fs::read_dir(site.path("work"))?.count() == 0);
     Ok(())
 }
@@ -263,6 +298,13 @@ fn files_in(directory: &Path) -> Result<BTreeSet<PathBuf>> {
 impl Site {
     pub(super) fn path(&self, name: &str) -> PathBuf {
         self.place.path().join(name)
+    }
+
+    fn kill_last(&mut self) -> Result<()> {
+        let mut last = self.processes.pop().context("no process runs")?;
+        last.kill()?;
+        last.wait()?;
+        Ok(())
     }
 
     /// Returns the address of the tills, which only a bundle names.

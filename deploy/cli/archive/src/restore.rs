@@ -3,6 +3,7 @@
 //! The whole backup and its log are verified before anything is sent. Every step can be repeated, so a restore that was interrupted is
 //! simply started again. Nobody can buy before it is complete, and the gateways say so.
 
+mod hazards;
 pub mod report;
 mod splits;
 
@@ -15,7 +16,7 @@ use quorate_client::{AdminClient, AdminError, Operator, Restore};
 use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
-    hazard::{self, Hazard},
+    hazard,
     ui::{output::Output, progress, time},
 };
 use quorate_core::{
@@ -36,6 +37,7 @@ use quorate_proto::{
     ring::RingRange,
 };
 
+pub use self::hazards::AcceptArgs;
 use self::report::Restored;
 use crate::{
     key_names,
@@ -71,7 +73,7 @@ pub struct RestoreArgs {
     cluster: Option<String>,
 
     /// Read and check what would be restored, and say up to when it is complete; needs no cluster
-    #[arg(long)]
+    #[arg(long, conflicts_with = "accept_missing_keys")]
     dry_run: bool,
 
     /// Take this backup, without a log
@@ -82,13 +84,8 @@ pub struct RestoreArgs {
     #[arg(long, value_name = "TIME", value_parser = time::parse_instant, conflicts_with = "backup")]
     at: Option<Timestamp>,
 
-    /// Go on although the new cluster lacks keys that the old one had, and give up the cards, vouchers or slips that need them
-    #[arg(long, conflicts_with = "dry_run")]
-    accept_missing_keys: bool,
-
-    /// Go on although the new cluster may trust devices, cards or operators that the old one had revoked or blocked
-    #[arg(long)]
-    accept_lost_revocations: bool,
+    #[command(flatten)]
+    accept: AcceptArgs,
 }
 
 /// Restores a backup into the empty cluster of the context, and prints the result.
@@ -109,11 +106,8 @@ pub async fn run(
         let archive = args.archive.open(&env)?;
         let recovery = choose(&archive, &target).await?;
         place::verify(&archive, recovery.base(), output).await?;
+        hazard::refuse(args.accept.of_archive(&recovery))?;
         report::print_dry_run(&recovery, output)?;
-        hazard::refuse(report::lost_revocations(
-            &recovery,
-            args.accept_lost_revocations,
-        ))?;
         return Ok(Exit::Ok);
     }
     let path = args.config.as_deref().or(common.typed_context());
@@ -132,26 +126,22 @@ pub async fn run(
     check_cluster(&status, recovery.base())?;
     report::print_choice(&recovery, output);
     let old_id = &recovery.base().manifest.cluster_id;
+    let (accept, mut hazards) = (&args.accept, args.accept.of_archive(&recovery));
     let differences = key_names::compare(&archive, old_id, &context).await;
-    let differences = differences.unwrap_or_else(|why| key_names::Differences {
-        warnings: vec![format!("the keys were not compared: {why}")],
-        ..Default::default()
+    let differences = differences.unwrap_or_else(|why| {
+        hazards.extend(accept.unknown_keys(&why));
+        key_names::Differences::default()
     });
-    let missing_keys = differences.missing_keys.iter().map(|effect| {
-        Hazard::new(effect, "--accept-missing-keys", args.accept_missing_keys)
-            .remedy("give the new cluster the old one's files of keys")
-    });
-    let revoked = differences.accepts_revoked.then(|| {
+    hazards.extend(differences.missing_keys.iter().map(|effect| {
+        let hazard = accept.missing_keys(effect);
+        hazard.remedy("give the new cluster the old one's files of keys")
+    }));
+    hazards.extend(differences.accepts_revoked.then(|| {
         let effect = "the new cluster accepts operators whom the old one had revoked";
-        Hazard::new(
-            effect,
-            "--accept-lost-revocations",
-            args.accept_lost_revocations,
-        )
-        .remedy("revoke them again with `quorate pki revoke`")
-    });
-    let unread = report::lost_revocations(&recovery, args.accept_lost_revocations);
-    hazard::confirm(missing_keys.chain(revoked).chain(unread))?;
+        let hazard = accept.lost_revocations(effect);
+        hazard.remedy("revoke them again with `quorate pki revoke`")
+    }));
+    hazard::confirm(hazards)?;
     place::verify(&archive, recovery.base(), output).await?;
     let mut restored = send(&archive, &recovery, status.cluster_id, &context).await?;
     restored.warnings.extend(differences.warnings);

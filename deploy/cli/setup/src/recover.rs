@@ -7,6 +7,7 @@
 
 mod keys;
 mod old_cluster;
+mod old_nodes;
 mod plan;
 mod rehearsal;
 mod source;
@@ -28,7 +29,7 @@ use quorate_common::{
     },
 };
 use quorate_link::Env;
-use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Selling};
+use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Problem, ProblemKind, Selling};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -72,9 +73,8 @@ pub struct RecoverArgs {
     #[arg(long, value_name = "ID")]
     cluster: Option<String>,
 
-    /// Go on although the directory lacks keys that the cluster had, and give up the cards, vouchers or slips that need them
-    #[arg(long)]
-    accept_missing_keys: bool,
+    #[command(flatten)]
+    accept: restore::AcceptArgs,
 
     /// How long each step waits for the nodes and the gateways
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = time::parse_span)]
@@ -114,10 +114,6 @@ struct MachineArgs {
     /// balancer could hide a gateway
     #[arg(long, conflicts_with = "rehearse")]
     gateways_stopped: bool,
-
-    /// Go on although later files of the archive cannot be read, so that revoked devices and blocked cards may work again
-    #[arg(long, conflicts_with = "rehearse")]
-    accept_lost_revocations: bool,
 
     /// Install nothing: wait for machines that you install and start yourself, from the new directory's bundles
     #[arg(long, conflicts_with = "rehearse")]
@@ -207,16 +203,22 @@ impl Recoverer<'_> {
         let archive = source::open(self.args, &old, &self.env)?;
         let source = Source::choose(self, archive, &old).await?;
         let mut plan = Plan::new(self, &source, &old, into).await?;
-        let finding = Finding::of(self, &old, None).await?;
+        let (finding, nodes) = Finding::of(self, &old, None).await?;
         plan.notes.extend(finding.note());
+        let mut hazards = std::mem::take(&mut plan.hazards);
+        hazards.extend(self.args.accept.of_archive(&source.recovery));
+        // To go back in time is to give up the later sales.
+        if self.args.to.is_none() {
+            hazards.extend(old_nodes::later_sales(self, &old, &nodes, &source.recovery).await?);
+        }
         if self.args.dry_run {
             self.output
                 .print(&plan.json(&source), |_| plan.text(&source))?;
-            hazard::refuse(self.lost_revocations(&source))?;
+            hazard::refuse(hazards)?;
             return Ok(None);
         }
         self.output.print_progress(&plan.text(&source));
-        self.check(&source, &finding).await?;
+        self.check(&source, &finding, hazards).await?;
         plan.files.add(BEGUN_FILE, self.begun(&source, None).text());
         plan.files.create(into)?;
         Ok(Some(source))
@@ -249,41 +251,37 @@ impl Recoverer<'_> {
                 .next("use that recovery's directory, and delete this one; nothing was changed"));
         }
         let source = Source::read(self, archive, begun.from_cluster_id, resuming).await?;
+        let hazards = self.args.accept.of_archive(&source.recovery);
         let plan = restore::report::plan(&source.recovery);
         let plan = format!("the recovery in {} goes on\n{plan}", into.display());
         if self.args.dry_run {
             let described = restore::report::described(&source.recovery);
             self.output.print(&described, |_| plan)?;
-            hazard::refuse(self.lost_revocations(&source))?;
+            hazard::refuse(hazards)?;
             return Ok(None);
         }
         self.output.print_progress(&plan);
         // The old cluster may have returned since the recovery began.
         let successor = ClusterDir::open(into)?.unlocked();
-        let finding = Finding::of(self, &old, Some(&successor)).await?;
-        self.check(&source, &finding).await?;
+        let (finding, _) = Finding::of(self, &old, Some(&successor)).await?;
+        self.check(&source, &finding, hazards).await?;
         Ok(Some(source))
     }
 
     /// What must hold before the plan is carried out: the operator agrees, the old cluster is stopped, and the backup is whole.
-    async fn check(&self, source: &Source, finding: &Finding) -> Result<(), Failure> {
+    async fn check(
+        &self,
+        source: &Source,
+        finding: &Finding,
+        hazards: Vec<Hazard>,
+    ) -> Result<(), Failure> {
         self.require_yes()?;
-        hazard::confirm(
-            finding
-                .hazard()?
-                .into_iter()
-                .chain(self.lost_revocations(source)),
-        )?;
+        hazard::confirm(finding.hazard()?.into_iter().chain(hazards))?;
         let (verified, stopped) = tokio::join!(
             source.verify(self.output),
             source.check_unchanged(&self.env)
         );
         stopped.and(verified)
-    }
-
-    fn lost_revocations(&self, source: &Source) -> Option<Hazard> {
-        let is_accepted = self.args.machines.accept_lost_revocations;
-        restore::report::lost_revocations(&source.recovery, is_accepted)
     }
 
     async fn carry_out(&self, source: &Source, into: &Path) -> Result<Exit, Failure> {
@@ -307,17 +305,20 @@ impl Recoverer<'_> {
             ));
         }
         let selling = self.await_selling(&context).await;
-        restored.warnings.extend(selling.as_ref().err().cloned());
+        restored
+            .warnings
+            .extend(selling.clone().unwrap_or_else(Some));
         let mut result = restored.json();
         result["dir"] = json!(into.display().to_string());
-        result["selling"] = json!(selling.is_ok());
+        result["selling"] = json!(selling == Ok(None));
         if restored.exit() == Exit::Ok {
             files::replace(&dir.path(RESULT_FILE), format!("{result:#}\n").as_bytes())?;
         }
         output.print(&result, |painter| {
             let headline = match (restored.exit(), &selling) {
-                (Exit::Ok, Ok(())) => painter.paint(Style::Good, &format!("RECOVERED: cluster {id} sells")),
-                (Exit::Ok, Err(_)) => painter.paint(Style::Warning, &format!("RECOVERED, but cluster {id} does not sell")),
+                (Exit::Ok, Ok(None)) => painter.paint(Style::Good, &format!("RECOVERED: cluster {id} sells")),
+                (Exit::Ok, Ok(Some(_))) => painter.paint(Style::Good, &format!("RECOVERED: cluster {id} is closed, as the old one was")),
+                (Exit::Ok, Err(_)) => painter.paint(Style::Bad, &format!("RECOVERED, but cluster {id} does not sell: see `quorate admin status`")),
                 _ => painter.paint(Style::Bad, "RESTORED, but not verified: see `quorate admin verify`"),
             };
             format!(
@@ -328,7 +329,10 @@ impl Recoverer<'_> {
                 dir = into.display(),
             )
         })?;
-        Ok(restored.exit())
+        Ok(match restored.exit() {
+            Exit::Ok if selling.is_err() => Exit::Unavailable,
+            exit => exit,
+        })
     }
 
     fn begun(&self, source: &Source, founding: Option<String>) -> Begun {
@@ -368,21 +372,18 @@ impl Recoverer<'_> {
         open::step("restoring and verifying", restored, self.output).await
     }
 
-    /// Fails with why people cannot buy. That may be right, as when the restored program has ended.
-    async fn await_selling(&self, context: &CliContext) -> Result<(), String> {
-        let problem = |status: &GetStatusResponse| {
-            let worst = status
-                .problems
-                .first()
-                .filter(|_| status.selling() != Selling::Yes);
-            worst.map(|it| it.detail.clone())
-        };
+    /// Fails with the fault for which people cannot buy. Otherwise returns what the old cluster had closed too, if anything.
+    async fn await_selling(&self, context: &CliContext) -> Result<Option<String>, String> {
+        let detail = |problem: &Problem| problem.detail.clone();
+        let fault =
+            |status: &GetStatusResponse| status.problems.iter().find(|it| is_fault(it)).map(detail);
         let sells = async {
-            Founder::of_context(context, self.common.timeout)?
-                .await_status(problem)
+            Founder::of_context(context, self.args.wait)?
+                .await_status(fault)
                 .await
         };
-        sells.await.map(drop).map_err(|failure| failure.what)
+        let status = sells.await.map_err(|failure| failure.what)?;
+        Ok(status.problems.iter().find(|it| is_closure(it)).map(detail))
     }
 
     /// The status of the cluster of a context, if it answers soon.
@@ -403,5 +404,45 @@ impl Recoverer<'_> {
         }
         Err(Failure::usage("nothing was changed")
             .next("if the old cluster is lost for good, run the command again with --yes"))
+    }
+}
+
+/// Whether a problem of the new cluster keeps people from buying, although its data would let them.
+fn is_fault(problem: &Problem) -> bool {
+    // Terminals have called during the recovery, and none has called since.
+    let is_past =
+        (problem.kind(), problem.selling()) == (ProblemKind::CallsFailing, Selling::Unknown);
+    problem.selling() != Selling::Yes && !is_past && !is_closure(problem)
+}
+
+/// Whether it follows from the restored programs and sites, such as before a launch.
+fn is_closure(problem: &Problem) -> bool {
+    use ProblemKind::{DefaultProgramClosed, NoProgramInForce, NoSiteOpen};
+    matches!(
+        problem.kind(),
+        DefaultProgramClosed | NoProgramInForce | NoSiteOpen
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recovery_fails_only_if_a_present_fault_stops_sales() {
+        for (kind, selling, expected) in [
+            (ProblemKind::CallsFailing, Selling::No, true),
+            (ProblemKind::GatewayCutOff, Selling::Unknown, true),
+            (ProblemKind::CallsFailing, Selling::Unknown, false),
+            (ProblemKind::NoProgramInForce, Selling::No, false),
+            (ProblemKind::ArchiverSilent, Selling::Yes, false),
+        ] {
+            let problem = Problem {
+                kind: kind.into(),
+                selling: selling.into(),
+                ..Problem::default()
+            };
+            assert_eq!(is_fault(&problem), expected, "{problem:?}");
+        }
     }
 }

@@ -4,7 +4,6 @@ use jiff::Timestamp;
 use quorate_backup_format::{Later, LostAction, Recovery};
 use quorate_common::{
     exit::{Exit, Failure},
-    hazard::Hazard,
     ui::output::{Output, Painter, Style, counted, counted_as, facts, table, thousands},
 };
 use quorate_core::distrust::Reapplied;
@@ -32,10 +31,7 @@ pub struct Restored<'r> {
 
 /// Says what is about to be restored, before the long part begins.
 pub(super) fn print_choice(recovery: &Recovery, output: Output) {
-    output.print_progress(&format!("restoring\n{}", facts(chosen(recovery))));
-    for warning in warnings(recovery) {
-        tracing::warn!("{warning}");
-    }
+    output.print_progress(&format!("restoring\n{}", plan(recovery)));
 }
 
 pub(super) fn print_dry_run(recovery: &Recovery, output: Output) -> Result<(), Failure> {
@@ -43,20 +39,6 @@ pub(super) fn print_dry_run(recovery: &Recovery, output: Output) -> Result<(), F
         let headline = painter.paint(Style::Good, "CAN BE RESTORED: nothing was sent");
         format!("{headline}\n{}", plan(recovery))
     })
-}
-
-/// The hazard of a restore that cannot read all later files; `None`: it can.
-pub fn lost_revocations(recovery: &Recovery, is_accepted: bool) -> Option<Hazard> {
-    let hazard = Hazard::new(
-        unread_files(recovery)?,
-        "--accept-lost-revocations",
-        is_accepted,
-    );
-    Some(
-        hazard.remedy(
-            "use a whole copy of the archive, or repeat the revocations and blocks afterwards",
-        ),
-    )
 }
 
 /// What would be restored, and what would be lost.
@@ -236,30 +218,33 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
             named.collect::<Vec<_>>().join(", ")
         ));
     }
-    if recovery.lacks_log() {
-        let why = "an archiver has written here, but no log follows this backup: unless it ended right then, files of `log` or `log-starts` are missing";
-        warnings.push(why.to_owned());
-    }
-    if let Some(name) = recovery.newer_backup() {
-        warnings.push(format!(
-            "backup {name} is newer than the log in some shards, and older in others; `quorate restore --backup` takes it instead"
-        ));
-    }
     if let Some(name) = recovery.empty_backup() {
         warnings.push(format!(
             "backup {name} is newer, but empty: its cluster had no program"
         ));
     }
-    if let Some(name) = recovery.other_founding() {
-        warnings.push(format!(
-            "another cluster with the same id has written here too, whose last base is {name}; see `quorate admin archive list`"
-        ));
-    }
+    // These are hazards. Once they are accepted, the result still records them.
+    warnings.extend(sales_left_out(recovery));
     warnings.extend(unread_files(recovery));
     warnings
 }
 
-fn unread_files(recovery: &Recovery) -> Option<String> {
+/// A sentence for each sign that a whole copy of the archive, or another choice from it, has more sales.
+pub(super) fn sales_left_out(recovery: &Recovery) -> Vec<String> {
+    let without_log = "an archiver has written here, but no log follows this backup: unless it ended right then, files of `log` or `log-starts` are missing, with all later sales";
+    let signs = [
+        recovery.lacks_log().then(|| without_log.to_owned()),
+        recovery.newer_backup().map(|name| {
+            format!("backup {name} is newer than the log in some shards, and older in others; `quorate restore --backup` takes it instead")
+        }),
+        recovery.other_founding().map(|name| {
+            format!("another cluster with the same id has written here too, whose last base is {name}; see `quorate admin archive list`")
+        }),
+    ];
+    signs.into_iter().flatten().collect()
+}
+
+pub(super) fn unread_files(recovery: &Recovery) -> Option<String> {
     let faults = recovery.later().faults();
     (!faults.is_empty()).then(|| {
         format!(

@@ -2,7 +2,7 @@
 
 use quorate_archive::key_names;
 use quorate_backup_format::{KeyName, KeyNames};
-use quorate_common::{exit::Failure, keys};
+use quorate_common::{exit::Failure, hazard::Hazard, keys};
 use quorate_proto::pepper::Peppers;
 
 use super::{Recoverer, source::Source};
@@ -11,12 +11,13 @@ use crate::cluster_dir::{
     secrets::{self, Key, Secret, Secrets},
 };
 
-/// The result of a comparison that lets the recovery go on.
+/// The result of a comparison.
 pub(super) struct Compared {
     /// `None`: the archive does not say which keys the cluster had.
     pub(super) archived: Option<KeyNames>,
     /// What the operator has accepted or should know, each a sentence.
     pub(super) warnings: Vec<String>,
+    pub(super) hazards: Vec<Hazard>,
 }
 
 impl Compared {
@@ -31,7 +32,7 @@ impl Compared {
     }
 }
 
-/// Refuses a directory that lacks a pepper, and one that lacks another key unless the operator accepts that.
+/// Refuses a directory that lacks a pepper. Any other missing key is a hazard.
 pub(super) async fn compare(
     recoverer: &Recoverer<'_>,
     source: &Source,
@@ -43,31 +44,33 @@ pub(super) async fn compare(
         ..KeyNames::default()
     };
     check_peppers(source.recovery.settings().peppers, &present)?;
-    let unknown = |why: String| Compared {
+    let accept = &recoverer.args.accept;
+    let unknown = |why: &str, hazards| Compared {
+        hazards,
         archived: None,
         warnings: vec![format!("the keys were not compared: {why}")],
     };
     let archived = match key_names::last_in_line(&source.archive, source.cluster_id()).await {
         Ok(Some(archived)) => archived,
-        Ok(None) => return Ok(unknown("the archive is of an earlier release".to_owned())),
-        Err(error) => return Ok(unknown(error.to_string())),
+        Ok(None) => return Ok(unknown("the archive is of an earlier release", Vec::new())),
+        Err(error) => {
+            let why = error.to_string();
+            return Ok(unknown(&why, accept.unknown_keys(&why)));
+        }
     };
     // A key that the directory has retired is not missing, although the archive may not know that yet.
     for (file, names) in Secrets::read_retired(old)?.names() {
         present.files.entry(file).or_default().extend(names);
     }
     let missing = key_names::missing(&archived, &present);
-    if !missing.is_empty() && !recoverer.args.accept_missing_keys {
-        let what = format!(
-            "the directory is older than the cluster's keys. {}",
-            missing.join(". ")
-        );
-        return Err(Failure::usage(what).next(
-            "use a newer copy of it, or take those files from a gateway's /etc/quorate. If the keys are lost, add --accept-missing-keys",
-        ));
-    }
+    let hazards = missing.iter().map(|effect| {
+        let remedy =
+            "use a newer copy of the directory, or take those files from a gateway's /etc/quorate";
+        accept.missing_keys(effect).remedy(remedy)
+    });
     Ok(Compared {
         archived: Some(archived),
+        hazards: hazards.collect(),
         warnings: missing,
     })
 }

@@ -25,11 +25,13 @@ pub(super) enum Finding {
 
 impl Finding {
     /// `successor`: the directory of a recovery that has begun. Its gateways may answer at the old addresses.
+    ///
+    /// Also returns the addresses at which nodes answer, unless the cluster runs: its nodes are then always ahead of the archive.
     pub(super) async fn of(
         recoverer: &Recoverer<'_>,
         old: &ClusterDir,
         successor: Option<&ClusterDir>,
-    ) -> Result<Self, Failure> {
+    ) -> Result<(Self, Vec<String>), Failure> {
         let context = context_file::load(&old.path(CONTEXT_FILE))?;
         let dialled = context.value.gateways;
         let (gateways, nodes) = own_addresses(old, &dialled)?;
@@ -41,7 +43,14 @@ impl Finding {
             .iter()
             .find(|(_, it)| Some(it) != ours.as_ref());
         let is_direct = dialled.len() > 1 && dialled.iter().all(|it| gateways.contains(it));
-        Ok(match (gateway, nodes_found.first()) {
+        let mut answering = nodes.clone();
+        answering.retain(|node| {
+            gateway.is_none()
+                && nodes_found
+                    .iter()
+                    .any(|(address, _)| *address == node.as_str())
+        });
+        let finding = match (gateway, nodes_found.first()) {
             (Some((address, _)), _) => Self::Runs(format!("a gateway answers at {address}")),
             // The question was answered when the recovery began, and the nodes may be the successor's by now.
             _ if successor.is_some() || recoverer.args.machines.gateways_stopped => Self::Silent,
@@ -51,7 +60,8 @@ impl Finding {
                 "nothing answers at {}, but a load balancer would hide gateways that are not ready",
                 dialled.join(", ")
             )),
-        })
+        };
+        Ok((finding, answering))
     }
 
     /// For the plan.

@@ -7,6 +7,7 @@ use quorate_common::{
     context_file,
     exit::Failure,
     files::{self, Tree},
+    hazard::Hazard,
     ui::output::{counted, facts, table},
 };
 use quorate_link::limits::CLUSTER_ID_BYTES_MAX;
@@ -38,6 +39,8 @@ pub(super) struct Plan {
     operators: Vec<String>,
     machines: Vec<Machine>,
     pub(super) notes: Vec<String>,
+    /// Those of the keys.
+    pub(super) hazards: Vec<Hazard>,
 }
 
 #[derive(serde::Serialize)]
@@ -97,6 +100,7 @@ impl Plan {
             operators: heritage.operators(env.unix_ms())?,
             machines: machines_in(&files)?,
             notes: [compared.warnings, heritage.notes, notes].concat(),
+            hazards: compared.hazards,
             files,
         })
     }

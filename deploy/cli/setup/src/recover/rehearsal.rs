@@ -16,7 +16,7 @@ use quorate_archive::restore::report::{self, Restored};
 use quorate_common::{
     context_file,
     exit::{Exit, Failure},
-    process,
+    hazard, process,
     ui::{
         output::Style,
         time::{self, Span},
@@ -52,8 +52,8 @@ pub(super) struct RehearsalArgs {
     #[arg(long, value_name = "DIR", requires = "rehearse")]
     work_dir: Option<PathBuf>,
 
-    /// End with exit code 6 if the archive ends longer ago than this; not with --to
-    #[arg(long, value_name = "TIME", default_value = "5m", value_parser = time::parse_span, requires = "rehearse")]
+    /// End with exit code 6 if the archive ends longer ago than this; not with --to. An archiver writes at least once a minute
+    #[arg(long, value_name = "TIME", default_value = "90s", value_parser = time::parse_span, requires = "rehearse")]
     max_loss: Span,
 }
 
@@ -100,6 +100,7 @@ async fn rehearse(recoverer: &Recoverer<'_>, stage: &mut Stage) -> Result<Exit, 
     };
     let took = env.monotonic().saturating_sub(began);
     restored.warnings.extend(prepared.warnings.clone());
+    restored.warnings.extend(selling.clone().ok().flatten());
     let terminal = try_terminal(recoverer, &dir).await;
     restored
         .warnings
@@ -151,6 +152,8 @@ async fn prepare(recoverer: &Recoverer<'_>, root: &Path) -> Result<Prepared, Fai
     let source = Source::choose(recoverer, archive, &old).await?;
     let compared = keys::compare(recoverer, &source, &old).await?;
     let (keys, mut warnings) = (compared.summary(), compared.warnings);
+    // A rehearsal must not pass where the real recovery would stop.
+    hazard::refuse([compared.hazards, args.accept.of_archive(&source.recovery)].concat())?;
     // A nightly rehearsal can do without the most valuable key.
     if old.path(KEY_FILE).exists() {
         Heritage::of(&old, "rehearsal-of-keys", compared.archived.as_ref(), env)?;

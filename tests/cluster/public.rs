@@ -56,7 +56,7 @@ async fn await_shown(
     }
 }
 
-/// Waits until both APIs show this level and stock.
+/// Waits until both APIs show this level and stock. A batch of this program has 1,000 units, so only the bounds of levels appear.
 async fn await_level(cluster: &Cluster, level: &str, available: u64) -> anyhow::Result<()> {
     await_shown(cluster, level, |old, new| {
         old["remain_stat"] == level && new["level"] == level && new["available"] == available
@@ -72,7 +72,7 @@ async fn everything_a_site_does_is_shown(cluster: &mut Cluster) -> anyhow::Resul
     .await?;
 
     cli.run(0, &["stock", "receive", "101"])?;
-    await_level(cluster, "plenty", 101).await?;
+    await_level(cluster, "plenty", 100).await?;
     let (old, _) = shown(cluster).await?;
     for time in ["stock_at", "created_at"] {
         ensure!(old[time].is_string(), "no {time}: {old}");
@@ -80,20 +80,20 @@ async fn everything_a_site_does_is_shown(cluster: &mut Cluster) -> anyhow::Resul
 
     let buyer = citizens::number(1);
     let sold = cli.run(0, &["sell", &buyer, "--qty", "2"])?;
-    await_level(cluster, "some", 99).await?;
+    await_level(cluster, "some", 30).await?;
     let sale = sold["request_id"].as_str().context("a request id")?;
     cli.run(0, &["void", &buyer, "--sale", sale])?;
-    await_level(cluster, "plenty", 101).await?;
+    await_level(cluster, "plenty", 100).await?;
 
     cli.run(0, &["stock", "hold", "80"])?;
-    await_level(cluster, "few", 21).await?;
+    await_level(cluster, "few", 2).await?;
     cli.run(0, &["stock", "adjust", "-20", "--reason", "counted"])?;
-    await_level(cluster, "empty", 1).await?;
+    await_level(cluster, "empty", 0).await?;
     cli.run(0, &["stock", "stop"])?;
-    await_level(cluster, "break", 1).await?;
+    await_level(cluster, "break", 0).await?;
     cli.run(0, &["stock", "resume"])?;
     cli.run(0, &["stock", "hold", "0"])?;
-    await_level(cluster, "some", 81).await?;
+    await_level(cluster, "some", 30).await?;
 
     cli.run(0, &["stock", "notice", "번호표 08:30"])?;
     await_shown(cluster, "the notice", |_, new| {
@@ -111,7 +111,10 @@ async fn a_suspended_site_sells_nothing(cluster: &Cluster) -> anyhow::Result<()>
     cli.run(0, &["admin", "sites", "resume", SITES[0]])?;
     await_shown(cluster, "no suspension", |_, new| new["suspended"] == false).await?;
     cli.run(0, &["sell", &citizens::number(2), "--qty", "1"])?;
-    await_level(cluster, "some", 80).await
+    cli.run(0, &["stock", "receive", "1920"])?;
+    await_level(cluster, "plenty", 2000).await?;
+    cli.run(0, &["sell", &citizens::number(3), "--qty", "1"])?;
+    await_level(cluster, "plenty", 1000).await
 }
 
 async fn a_restarted_gateway_knows_it_all(cluster: &mut Cluster) -> anyhow::Result<()> {
@@ -177,7 +180,7 @@ fn changes_are_streamed_and_resumed() {
         ensure!(next_level(&mut events, &mut last_id).await? == json!("few"));
         drop(events);
         cli.run(0, &["stock", "adjust", "-1", "--reason", "damaged"])?;
-        await_level(cluster, "empty", 1).await?;
+        await_level(cluster, "empty", 0).await?;
         let mut events = reader
             .events("/v1/deltas", Some(&last_id), ANSWER_TIME_MAX)
             .await?;

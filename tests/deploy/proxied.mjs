@@ -1,6 +1,6 @@
 // A demo with further gateways, behind the files of deploy/proxies with the real HAProxy and nginx.
 //
-// Only addresses and paths of the files are replaced. Everything listens on loopback, where clients differ by their /24.
+// Only addresses and paths of the files are replaced. Everything connects over loopback, where clients differ by their /24.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
@@ -21,6 +21,9 @@ const { startDemo } = await import(`${web}/demo.mjs`);
 let nextPort = Number(process.env.QUORATE_PORT_BASE ?? 27400) + 300;
 const freshPorts = (...names) => Object.fromEntries(names.map((name) => [name, nextPort++]));
 
+/** The last release has no TLS for tills, so an upgrade from it is tested as with a proxy on the gateway's machine. */
+const tillsHaveTls = !process.env.UPGRADED;
+
 /** From here the proxies connect to the gateways. */
 export const proxyAddress = "127.0.9.1";
 /** Connections of a gateway's listeners for terminals and for the public, and how many of them one network may have. */
@@ -31,6 +34,8 @@ const directory = mkdtempSync(join(tmpdir(), "quorate-proxies-"));
 // The workers of nginx are not root.
 chmodSync(directory, 0o711);
 const [certificate, key, both] = ["certificate.pem", "key.pem", "both.pem"].map((name) => join(directory, name));
+/** An authority that has not signed the gateways' certificates. */
+export const otherAuthority = certificate;
 
 export const proxies = {
   HAProxy: {
@@ -111,10 +116,11 @@ export async function startGateway(
   ports = freshPorts("terminals", "tills", "public", "metrics"),
 ) {
   const own = join(dirname(demoContext), "gateway-1");
+  const hosts = ["127.0.0.1", tillsHaveTls ? "0.0.0.0" : "127.0.0.1", "127.0.0.1"];
   const listeners = [ports.terminals, ports.tills, ports.public];
   const settings = readFileSync(join(own, "gateway.toml"), "utf8")
     .replace(/^metrics_listen = .*$/m, "")
-    .replace(/^listen = .*$/gm, () => `listen = "127.0.0.1:${listeners.shift()}"`)
+    .replace(/^listen = .*$/gm, () => `listen = "${hosts.shift()}:${listeners.shift()}"`)
     .replace(/^connections_max = .*$/gm, `connections_max = ${connectionsMax}`);
   const file = join(own, `behind-${ports.terminals}.toml`);
   writeFileSync(file, `metrics_listen = "127.0.0.1:${ports.metrics}"\n${settings}\n${section}\n`);
@@ -135,10 +141,15 @@ export const sectionFor = (proxy) =>
     .join("\n")
     .replaceAll("10.0.0.5", proxyAddress);
 
-export async function startProxy(proxy, gateways) {
+/** The `ca` of the demo's context. */
+const ownAuthority = () => join(dirname(demoContext), readFileSync(demoContext, "utf8").match(/^ca = "(.*)"/m)[1]);
+
+export async function startProxy(proxy, gateways, authority = ownAuthority()) {
   const ports = freshPorts("terminals", "tills", "public");
   const replacements = {
     ...proxy.paths,
+    ...(!tillsHaveTls && { "https://tills": "http://tills", "default-server ssl": "#" }),
+    "/etc/ssl/quorate-ca.pem": authority,
     "10.0.0.5": proxyAddress,
     "0.0.0.0:7400": `127.0.0.1:${ports.terminals}`,
     "0.0.0.0:8443": `127.0.0.1:${ports.tills}`,

@@ -8,6 +8,7 @@ import {
   endCluster,
   get,
   open,
+  otherAuthority,
   proxies,
   proxyAddress,
   sectionFor,
@@ -110,6 +111,12 @@ for (const [name, proxy] of Object.entries(proxies)) {
       const aboutProxy = gateways.flatMap((gateway) => gateway.warnings()).filter(({ peer }) => peer === proxyAddress);
       assert.deepEqual(aboutProxy, []);
       assert.doesNotMatch(front.log(), /is DOWN|\[error\]/);
+    });
+
+    test("no request of a till goes to a gateway whose certificate the proxy cannot verify", async (context) => {
+      const doubting = await startProxy(proxy, gateways, otherAuthority);
+      context.after(() => doubting.stop());
+      assert.ok([502, 503].includes((await get(`${doubting.tills}/`)).status));
     });
 
     test("when a gateway is killed, the other one serves everybody", async () => {

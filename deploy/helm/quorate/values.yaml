@@ -60,7 +60,7 @@ gateway:
     type: ClusterIP
     port: 7400
     annotations: {}
-  # Adds the Service NAME-tills, with port 7470, for an ingress with TLS. The bundle needs [tills] on that port.
+  # Adds the Service NAME-tills, with port 7470, for an ingress that connects with TLS. The bundle needs [tills] on that port.
   tills: false
   resources:
     requests: { cpu: "1", memory: 2Gi }
@@ -108,7 +108,7 @@ archiver:
   # For an identity of the cloud in place of a key. No other component may have the same one.
   serviceAccountName: ""
 
-# The console at which staff sign in. It needs the inventory's [console], and an ingress: see docs/operating/sign-in.md.
+# The console at which staff sign in. It needs the inventory's [console] with `https`, and an ingress: see docs/operating/sign-in.md.
 console:
   enabled: false
   name: quorate-console

@@ -4,7 +4,7 @@ mod proxies;
 
 use std::{fmt, mem::discriminant, net::SocketAddr};
 
-use quorate_gateway_access::config::{TerminalsConfig, TillsConfig};
+use quorate_gateway_access::config::TerminalsConfig;
 use quorate_gateway_public::config::PublicConfig;
 use quorate_link::{
     Reloadable, Role, TlsMaterial,
@@ -186,16 +186,6 @@ pub(crate) fn check(config: &GatewayConfig) -> Result<(), GatewayError> {
         terminals.is_none_or(|terminals| lifetimes.contains(&terminals.session_lifetime)),
         "session_lifetime",
         "must be one minute to seven days",
-    )?;
-    require(
-        terminals.is_none_or(|it| it.tills.as_ref().is_none_or(TillsConfig::is_safe)),
-        "tills.listen",
-        "must be a loopback address, unless tills.behind_tls_proxy says that a proxy adds TLS: IDs travel there",
-    )?;
-    require(
-        terminals.is_none_or(|it| it.holders.page.as_ref().is_none_or(TillsConfig::is_safe)),
-        "holders.page.listen",
-        "must be a loopback address, unless holders.page.behind_tls_proxy says that a proxy adds TLS: cards travel there",
     )?;
     let reads = 1..=limits::HOLDER_READS_PER_SECOND_MAX;
     require(

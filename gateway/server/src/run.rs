@@ -10,7 +10,7 @@ use quorate_gateway_access::{
     activity::Activity,
     admission::Admission,
     auth::Auth,
-    config::TerminalsConfig,
+    config::{TerminalsConfig, TillsConfig},
     lockout::Lockout,
     metrics::{Metrics, Monitor},
     quota::{Lookups, PaperSales},
@@ -19,8 +19,8 @@ use quorate_gateway_access::{
 };
 use quorate_gateway_admin::AdminService;
 use quorate_gateway_api::service::Shared;
+use quorate_gateway_http::http1;
 use quorate_gateway_public as public;
-use quorate_gateway_public::config::PublicConfig;
 use quorate_gateway_router::{
     dispatch::Dispatcher,
     nodes::{self, GrpcDial, Nodes},
@@ -97,6 +97,10 @@ async fn run_until(
         .terminals
         .as_ref()
         .and_then(|it| it.holders.page.as_ref());
+    let [tills_tls, card_tls] = [tills, card_page].map(|page| {
+        let needs_tls = page.is_some_and(TillsConfig::needs_tls);
+        needs_tls.then(|| http1::handshake(certificates.server()))
+    });
     let (card_listener, card_page) = listen(card_page.map(|page| page.listen)).await?;
     let (public_listener, public_address) =
         listen(public.as_ref().map(|public| public.listen)).await?;
@@ -110,7 +114,7 @@ async fn run_until(
     let directory = Arc::new(directory);
     let audience = public
         .as_ref()
-        .map_or(Audience::Terminals, PublicConfig::audience);
+        .map_or(Audience::Terminals, |_| Audience::Public);
     let snapshot = Arc::new(Snapshot::new(env.clone(), audience));
     let activity = terminals.map(|address| Activity::new(&config.name, address, env.clone()));
     let nodes = Nodes::new(nodes::Context {
@@ -230,13 +234,15 @@ async fn run_until(
     let proxies = Proxies::new(config.proxies.terminals, "proxies.terminals");
     let serve_tills = async {
         if let Some((shared, listener)) = shared.clone().zip(tills_listener) {
-            listeners::till::serve(shared, &config.languages, listener, shutdown.clone()).await;
+            let shutdown = shutdown.clone();
+            listeners::till::serve(shared, &config.languages, listener, tills_tls, shutdown).await;
         }
         Ok(())
     };
     let serve_card_page = async {
         if let Some((shared, listener)) = shared.clone().zip(card_listener) {
-            listeners::card_page::serve(shared, &config.languages, listener, shutdown.clone())
+            let shutdown = shutdown.clone();
+            listeners::card_page::serve(shared, &config.languages, listener, card_tls, shutdown)
                 .await;
         }
         Ok(())

@@ -30,7 +30,7 @@ function loadStyle() {
  * @property {number} latitude
  * @property {number} longitude
  * @property {"plenty" | "some" | "few"} level
- * @property {?number} available
+ * @property {number} available
  * @property {?string} updated_at
  */
 
@@ -52,9 +52,8 @@ const room = { x: 84, y: 28 };
 function stocks(sites, page) {
   const all = sites.map((site) => {
     const isSure = !(Date.parse(site.updated_at) < Number(page.sureSince));
-    // There is no number if only levels are public.
     const number = String(site.available).replace(/\B(?=(\d{3})+$)/g, () => page.thousands);
-    const amount = site.available === null ? page[site.level] : `${number} ${page.unit}`.trim();
+    const amount = `${number} ${page.unit}`.trim();
     return { site, isSure, text: `${amount}${isSure ? "" : "?"}` };
   });
   const rank = ({ site }) => levels.indexOf(site.level);

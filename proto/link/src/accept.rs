@@ -12,7 +12,7 @@ use futures_util::{
     stream,
 };
 use tokio::{
-    io::{AsyncBufReadExt as _, Interest},
+    io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, Interest},
     net::{TcpListener, TcpStream},
     sync::mpsc,
 };
@@ -26,7 +26,7 @@ use crate::{
     limits,
     proxies::Listener,
     shares::{Network, Shares},
-    tls::{ALPN_HTTP2, ServerLimits, ServerSettings, TlsServer, TlsStream},
+    tls::{ALPN_HTTP1, ALPN_HTTP2, ServerLimits, ServerSettings, TlsServer, TlsStream},
 };
 
 impl TlsServer {
@@ -45,6 +45,21 @@ impl TlsServer {
             let stream = receiver.recv().await?;
             Some((Ok(stream), receiver))
         })
+    }
+
+    /// Begins TLS on a connection of a listener that speaks only HTTP/1.1, and has its own limits. The client stays anonymous.
+    ///
+    /// # Errors
+    /// The handshake failed.
+    pub async fn accept_http1<S: AsyncRead + AsyncWrite + Unpin>(
+        self,
+        socket: S,
+    ) -> io::Result<tokio_rustls::server::TlsStream<S>> {
+        let begun = LazyConfigAcceptor::new(rustls::server::Acceptor::default(), socket).await?;
+        let settings = self.settings.borrow().clone();
+        let mut config = Arc::unwrap_or_clone(settings.config_for(&begun.client_hello(), true));
+        config.alpn_protocols = vec![ALPN_HTTP1.to_vec()];
+        begun.into_stream(Arc::new(config)).await
     }
 }
 

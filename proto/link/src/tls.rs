@@ -62,7 +62,7 @@ use crate::{
 /// HTTP/2, which every listener offers.
 pub(crate) const ALPN_HTTP2: &[u8] = b"h2";
 
-const ALPN_HTTP1: &[u8] = b"http/1.1";
+pub(crate) const ALPN_HTTP1: &[u8] = b"http/1.1";
 
 /// The certificates and private key of one process, in PEM.
 #[derive(Clone, PartialEq, Eq)]

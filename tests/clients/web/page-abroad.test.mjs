@@ -80,7 +80,7 @@ test("the API has litres, the product's levels, the region and the limits", asyn
   const site = await api("/v1/sites/LK1");
   assert.deepEqual(
     [site.available, site.decimal_available, site.unit, site.level, site.region],
-    [1800, "1800", "L", "some", "Western"],
+    [1000, "1000", "L", "some", "Western"],
   );
   const { ration } = await api("/v1/today");
   assert.deepEqual(
@@ -99,8 +99,8 @@ test("a visitor gets from a region to a town and its stations", () =>
     await page.getByRole("link", { name: "Colombo 03, Western" }).click();
     assert.equal(await page.locator("h1").innerText(), "In stock at 3 places nearby");
     const stock = (name) => page.locator(".sites li", { hasText: name }).locator(".left").innerText();
-    assert.match(await stock("Sample Filling Station"), /12,400\s+L\s+Plenty/);
-    assert.match(await stock(HOSTILE), /60\s+L\s+Few/);
+    assert.match(await stock("Sample Filling Station"), /12,000\s+L\s+Plenty/);
+    assert.match(await stock(HOSTILE), /50\s+L\s+Few/);
     assert.ok((await page.locator(".map .shop").allTextContents()).includes("Sample Filling…"));
   }));
 

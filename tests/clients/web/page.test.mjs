@@ -188,16 +188,16 @@ test("a delivery is shown on reload, and after 20 seconds without", async () => 
   await page.reload();
   const number = page.locator(".sites li", { hasText: "첫째보기약국" }).locator(".left b");
   const shown = Number(await number.textContent());
-  execFileSync(process.env.QUORATE, ["stock", "receive", "5"]);
+  execFileSync(process.env.QUORATE, ["stock", "receive", "100"]);
   const reloaded = await open(shops);
   const again = reloaded.page.locator(".sites li", { hasText: "첫째보기약국" }).locator(".left b");
   await until(async () => {
     await reloaded.page.reload();
-    return Number(await again.textContent()) === shown + 5;
+    return Number(await again.textContent()) === shown + 100;
   }, "the delivery is not shown");
   await reloaded.close();
   // The clock stands still afterwards, so that no later request of the page can bring the number.
   await page.clock.pauseAt((await page.evaluate(() => Date.now())) + 20_000);
-  await number.getByText(String(shown + 5), { exact: true }).waitFor();
+  await number.getByText(String(shown + 100), { exact: true }).waitFor();
   await close();
 });

@@ -25,9 +25,17 @@ roles = ["console"]
 [console]
 url = "https://console.example.org"
 proxies = ["192.0.2.0/24"]
+https = { cert = "console.pem", key = "console.key" }
 roles = { support = ["help-desk"] }
 provider = { issuer = "https://127.0.0.1:8443", client_id = "console", name_claim = "sub" }
 """
+
+
+def write_console_certificate(directory: Path) -> None:
+    """Writes the files that `CONSOLE` names. No browser connects, so any certificate will do."""
+    for kind in ["pem", "key"]:
+        shutil.copyfile(ROOT / f"proto/link/tests/by_hand/operator.{kind}", directory / f"console.{kind}")
+    (directory / "console.key").chmod(0o600)
 
 
 def machines(*zones, names=(1, 2, 3)):
@@ -142,6 +150,7 @@ def check_inventory(quorate: Path, scratch: Path) -> None:
     assert advice.returncode == 0 and not re.search("SSH|quorate deploy|only one machine", advice.stdout), advice.stdout
     inventory, directory = scratch / "archiving.toml", scratch / "archiving"
     inventory.write_text(sample.read_text() + CONSOLE)
+    write_console_certificate(scratch)
     run(quorate, "init", inventory, "--dir", directory)
     check_internal_address(directory)
     assert "forwarded_for" in (directory / "machines/quorate-public/public-gateway.toml").read_text()

@@ -69,10 +69,11 @@ def wait_until(what, condition):
     return result
 
 
-def get(url):
+def get(url, tls=None):
     """The body of a successful answer, or None."""
+    handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=tls)
     try:
-        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
+        with urllib.request.build_opener(*handlers).open(url, timeout=5) as answer:
             return answer.read().decode()
     except OSError:
         return None

@@ -3,7 +3,7 @@
   "ports" (dict "staff" 7460)
   "expected" (dict "listen" "0.0.0.0:7460") }}
 {{- include "quorate.checkBundle" $console }}
-# Never outside the cluster: behind an ingress, national IDs travel here in plain HTTP.
+# For an ingress, which must connect with TLS or pass it through.
 apiVersion: v1
 kind: Service
 metadata:
@@ -13,7 +13,7 @@ spec:
   type: ClusterIP
   selector: {{- include "quorate.selector" $console | nindent 4 }}
   ports:
-    - { name: staff, port: 7460, targetPort: staff }
+    - { name: staff, port: 7460, targetPort: staff, appProtocol: https }
 ---
 apiVersion: apps/v1
 kind: Deployment

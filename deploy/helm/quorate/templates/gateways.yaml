@@ -54,7 +54,7 @@ spec:
 {{- end }}
 {{- if .values.tills }}
 ---
-# Never outside the cluster: national IDs travel here in plain HTTP.
+# For an ingress, which must connect with TLS. Browsers do not trust the gateway's certificate.
 apiVersion: v1
 kind: Service
 metadata:
@@ -64,7 +64,7 @@ spec:
   type: ClusterIP
   selector: {{- include "quorate.selector" . | nindent 4 }}
   ports:
-    - { name: tills, port: 7470, targetPort: tills }
+    - { name: tills, port: 7470, targetPort: tills, appProtocol: https }
 {{- end }}
 ---
 apiVersion: apps/v1

@@ -450,6 +450,8 @@ fn invalid_token(error: TokenError) -> Status {
 fn require_check_digit(message: &str, scheme: IdScheme, fits: bool) -> Result<(), Status> {
     if fits || scheme == IdScheme::KrRrn {
         Ok(())
+    } else if scheme == IdScheme::Voucher {
+        Err(invalid_id(message, NationalIdError::VoucherUnsigned))
     } else {
         Err(invalid_id(message, IdFault::CheckDigit.into()))
     }

@@ -54,16 +54,14 @@ impl Default for HoldersConfig {
 /// The listener of a page to which browsers send IDs or cards: that of tills, or the page for cards.
 #[derive(Clone, Debug)]
 pub struct TillsConfig {
-    /// Where the page is served, with plain HTTP: a loopback address, unless a proxy in front adds TLS.
+    /// Where the page is served.
     pub listen: SocketAddr,
-    /// Whether such a proxy is there.
-    pub behind_tls_proxy: bool,
 }
 
 impl TillsConfig {
-    /// Whether no ID travels over a network in readable form.
-    pub fn is_safe(&self) -> bool {
-        self.behind_tls_proxy || self.listen.ip().is_loopback()
+    /// Whether its connections can come from other machines.
+    pub fn needs_tls(&self) -> bool {
+        !self.listen.ip().to_canonical().is_loopback()
     }
 }
 
@@ -73,7 +71,7 @@ impl TillsConfig {
 pub struct RotatingKeys {
     /// Turn national IDs into keys. The cluster view says which are used; a new cluster takes the first.
     pub peppers: Vec<Zeroizing<[u8; 32]>>,
-    /// Make the numbers of vouchers. With none, every voucher of 6 to 32 letters and digits is valid, and none is issued.
+    /// Make the numbers of vouchers. With none, no voucher is issued or gets a ration, but slips with those of release 0.1.0 are recorded.
     pub voucher_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Sign cards and encrypt the IDs on them. With none, no card is issued or accepted.
     pub card_keys: Vec<Zeroizing<[u8; 32]>>,
@@ -81,22 +79,4 @@ pub struct RotatingKeys {
     pub token_keys: Vec<Zeroizing<[u8; 32]>>,
     /// Open national IDs that are sealed on slips.
     pub sealing_keys: Vec<Zeroizing<[u8; 32]>>,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ids_do_not_leave_the_machine_in_readable_form() {
-        let config = |listen: &str, behind_tls_proxy| TillsConfig {
-            listen: listen.parse().expect("an address"),
-            behind_tls_proxy,
-        };
-        assert!(config("127.0.0.1:7451", false).is_safe());
-        assert!(config("[::1]:7451", false).is_safe());
-        assert!(config("0.0.0.0:7451", true).is_safe());
-        assert!(!config("0.0.0.0:7451", false).is_safe());
-        assert!(!config("192.168.0.2:7451", false).is_safe());
-    }
 }

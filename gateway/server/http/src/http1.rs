@@ -26,9 +26,11 @@ use http::{
 };
 use hyper::{body::Body, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use quorate_link::{Env, Shares, intake::Intake, limits::HANDSHAKE_TIMEOUT, proxies::Listener};
+use quorate_link::{
+    Env, Shares, TlsServer, intake::Intake, limits::HANDSHAKE_TIMEOUT, proxies::Listener,
+};
 use tokio::{
-    io::{AsyncRead, AsyncWrite},
+    io::{AsyncRead, AsyncWrite, Join},
     net::TcpStream,
     sync::watch,
 };
@@ -46,14 +48,28 @@ use write_timeout::WriteTimeout;
 pub type Handler<B> =
     Arc<dyn Fn(IpAddr, Request<Incoming>) -> BoxFuture<'static, Response<B>> + Send + Sync>;
 
-/// The two halves of an encrypted connection.
-pub type Halves = (
-    Box<dyn AsyncRead + Send + Unpin>,
-    Box<dyn AsyncWrite + Send + Unpin>,
-);
+type Reader = Box<dyn AsyncRead + Send + Unpin>;
+type Writer = Box<dyn AsyncWrite + Send + Unpin>;
+
+/// The two halves of a connection.
+pub type Halves = (Reader, Writer);
 
 /// Begins TLS on a new connection.
-pub type Handshake = Arc<dyn Fn(TcpStream) -> BoxFuture<'static, io::Result<Halves>> + Send + Sync>;
+pub type Handshake =
+    Arc<dyn Fn(Join<Reader, Writer>) -> BoxFuture<'static, io::Result<Halves>> + Send + Sync>;
+
+/// TLS with the gateway's own certificate.
+pub fn handshake(server: TlsServer) -> Handshake {
+    Arc::new(move |socket| {
+        let accepted = server.clone().accept_http1(socket);
+        async move {
+            let (reader, writer) = tokio::io::split(accepted.await?);
+            let halves: Halves = (Box::new(reader), Box::new(writer));
+            Ok(halves)
+        }
+        .boxed()
+    })
+}
 
 /// How a listener treats its connections.
 #[derive(Clone)]
@@ -65,7 +81,7 @@ pub struct Options {
     pub idle_max: Duration,
     /// `None`: without TLS.
     pub handshake: Option<Handshake>,
-    /// Only without TLS. Each request then has the inlet of its connection as an extension.
+    /// If set, each request has the inlet of its connection as an extension.
     pub intake: Option<Arc<Intake>>,
 }
 
@@ -188,15 +204,17 @@ where
         options.idle_max
     };
     let inlet = options.intake.as_ref().map(Intake::inlet);
-    let (reader, writer): Halves = match options.handshake {
+    let (reader, writer) = socket.into_split();
+    let (reader, writer): Halves = (Box::new(InTurn(reader, inlet.clone())), Box::new(writer));
+    let (reader, writer) = match options.handshake {
         Some(handshake) => {
+            // TLS buffers writes, so a client that stops reading would otherwise block a flush for ever.
+            let writer: Writer = Box::new(WriteTimeout::new(writer, env.clone()));
+            let socket = tokio::io::join(reader, writer);
             let made = env.timeout(HANDSHAKE_TIMEOUT, handshake(socket)).await;
             made.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??
         }
-        None => {
-            let (reader, writer) = socket.into_split();
-            (Box::new(InTurn(reader, inlet.clone())), Box::new(writer))
-        }
+        None => (reader, writer),
     };
     let answer = move |mut request: Request<Incoming>| {
         let Some(client) = peer.admit_request(request.headers()) else {

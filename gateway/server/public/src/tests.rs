@@ -88,11 +88,6 @@ pub(super) fn frame(term: u64, is_snapshot: bool, sites: Vec<SiteState>) -> Site
 
 /// The API with these sites and a program for masks and soap.
 pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
-    app_showing(sites, false)
-}
-
-/// The same, with [`PublicConfig::levels_only`] as given.
-pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> {
     let env = Env::system();
     let directory = Arc::new(Directory::new("demo"));
     let program = quorate_gateway_view::fixtures::program("kr", "Asia/Seoul", &["mask", "soap"]);
@@ -105,11 +100,11 @@ pub(super) fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> 
         )),
         ..ClusterUpdate::default()
     });
-    let config = PublicConfig {
-        levels_only,
-        ..PublicConfig::new(([127, 0, 0, 1], 0).into())
-    };
-    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
+    let config = PublicConfig::new(([127, 0, 0, 1], 0).into());
+    let snapshot = Arc::new(Snapshot::new(
+        env.clone(),
+        quorate_gateway_view::sites::Audience::Public,
+    ));
     let app = Arc::new(App::new(
         config,
         &quorate_gateway_http::languages::Languages::default(),
@@ -226,48 +221,59 @@ fn only_a_new_profile_changes_the_index() {
     assert!(!Arc::ptr_eq(&after.places, &app.snapshot.index().places));
 }
 
+/// Batches have 10 units, and the levels begin at 2, 30 and 100.
 #[test]
-fn with_levels_only_single_sales_are_not_published() {
+fn only_a_whole_batch_another_level_or_a_delivery_is_published() {
     let shop = |stock| vec![site("A", "서울 중구", None, Some(stock))];
-    let app = app_showing(shop(stock(40, 0)), true);
+    let mut record = stock(39, 0);
+    let app = app(shop(record));
     app.snapshot.listing.take_changes().unwrap();
-    for (sold, time, changes) in [
-        (2, "2020-03-10T21:31:00", 0),
-        (11, "2020-03-10T21:32:00", 1),
+    for (sold, received, shown) in [
+        (9, 0, None),
+        (1, 0, Some(20)),
+        (9, 0, None),
+        (2, 0, Some(10)),
+        (9, 0, Some(2)),
+        (7, 0, None),
+        (1, 0, Some(0)),
+        (0, 5, Some(2)),
+        (0, 1, Some(2)),
     ] {
-        let after = StockRecord {
-            sold,
-            updated_at_ms: at(time),
-            last_sold_ms: Some(at(time)),
-            ..stock(40, 0)
-        };
-        app.snapshot.apply(&frame(1, false, shop(after)));
-        assert_eq!(
-            app.snapshot.listing.take_changes().unwrap().len(),
-            changes,
-            "{sold} sold"
-        );
+        record.sold += sold;
+        record.received += received;
+        record.updated_at_ms += 60_000;
+        if received > 0 {
+            record.last_received_ms = Some(record.updated_at_ms);
+        } else {
+            record.last_sold_ms = Some(record.updated_at_ms);
+        }
+        app.snapshot.apply(&frame(1, false, shop(record)));
+        let changes = app.snapshot.listing.take_changes().unwrap();
+        let site = changes.into_values().flatten().next();
+        let available = site.and_then(|it| it.state().stock(Some(product("mask")))?.available);
+        assert_eq!(available, shown, "{record:?}");
     }
 }
 
-/// Whenever in its minute a site has sold, and whatever other sites did before, all that the public gets is the same.
+/// Whatever the only customer of an hour has bought, with or without a ticket, all that the public gets is the same.
 #[test]
-fn nothing_tells_when_in_a_minute_a_sale_was() {
-    let shop = |code, stock| site(code, "서울 중구", Some((37.5, 127.0)), Some(stock));
-    let app = app(vec![shop("A", stock(40, 0))]);
-    let published = |time: &str| {
-        let sold = StockRecord {
-            sold: 2,
+fn nothing_tells_the_time_the_product_or_the_quantity_of_a_sale() {
+    let mut shop = site("A", "서울 중구", Some((37.5, 127.0)), Some(stock(60, 15)));
+    shop.products.push((product("soap"), stock(60, 15)));
+    let app = app(vec![shop.clone()]);
+    let published = |time: &str, product: usize, sold: u64, held: u32| {
+        let mut after = shop.clone();
+        after.products[product].1 = StockRecord {
+            sold,
             last_sold_ms: Some(at(time)),
             updated_at_ms: at(time) + 24,
-            ..stock(40, 0)
+            ..stock(60, held)
         };
-        app.snapshot
-            .apply(&frame(1, false, vec![shop("A", stock(40, 0))]));
+        app.snapshot.apply(&frame(1, false, vec![shop.clone()]));
         app.snapshot.apply(&SiteFrame {
-            sent_at_ms: at("2020-03-10T21:35:30"),
+            sent_at_ms: at("2020-03-10T22:59:30"),
             outbox_lag_ms: 1234,
-            ..frame(1, false, vec![shop("A", sold)])
+            ..frame(1, false, vec![after])
         });
         let none = headers(&[]);
         let list = |format| v1::sites::answer(&app, Some(format), &none);
@@ -300,8 +306,8 @@ fn nothing_tells_when_in_a_minute_a_sale_was() {
         (tags, bodies, event)
     };
     assert_eq!(
-        published("2020-03-10T21:31:02.345"),
-        published("2020-03-10T21:31:58.765")
+        published("2020-03-10T22:01:02.345", 0, 1, 15),
+        published("2020-03-10T22:58:58.765", 1, 2, 13)
     );
     let status = text(v1::status::answer(&app, None));
     assert!(status.contains("\"outbox_lag_ms\":2000"), "{status}");

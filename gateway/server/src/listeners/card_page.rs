@@ -24,7 +24,7 @@ use quorate_gateway_api::{
 use quorate_gateway_http::{
     answer::{Answer, JSON},
     gzip,
-    http1::{self, Handler, Incoming, TimeShare},
+    http1::{self, Handler, Handshake, Incoming, TimeShare},
     languages::Languages,
     web::{self, File},
 };
@@ -79,6 +79,7 @@ pub(crate) async fn serve(
     shared: Arc<Shared>,
     languages: &Languages,
     listener: Listener,
+    handshake: Option<Handshake>,
     shutdown: impl Future<Output = ()>,
 ) {
     let env = shared.env().clone();
@@ -105,8 +106,8 @@ pub(crate) async fn serve(
         };
         answered.map(web::respond).boxed()
     });
-    let connections_max = limits::CARD_PAGE_CONNECTIONS_MAX;
-    http1::serve(handler, listener, connections_max, env, shutdown).await;
+    let options = http1::Options::new(limits::CARD_PAGE_CONNECTIONS_MAX, handshake);
+    http1::serve_with(handler, listener, options, env, shutdown).await;
 }
 
 async fn balance(shared: &Shared, client: IpAddr, body: Incoming) -> Result<Value, Refusal> {

@@ -18,7 +18,7 @@ use quorate_gateway_access::{
 };
 use quorate_gateway_api::service::{Services, Shared};
 use quorate_gateway_http::{
-    http1::{self, Handler, Incoming, TimeShare},
+    http1::{self, Handler, Handshake, Incoming, TimeShare},
     languages::Languages,
     unbuffered, web,
 };
@@ -43,6 +43,7 @@ pub(crate) async fn serve(
     shared: Arc<Shared>,
     languages: &Languages,
     listener: Listener,
+    handshake: Option<Handshake>,
     shutdown: impl Future<Output = ()>,
 ) {
     let env = shared.env().clone();
@@ -112,7 +113,7 @@ pub(crate) async fn serve(
     let options = http1::Options {
         connections: Shares::with_overflow(limits::TILLS_CONNECTIONS_MAX, of_terminals),
         idle_max: limits::TERMINAL_IDLE_MAX,
-        handshake: None,
+        handshake,
         intake: Some(gate.admission.intake.clone()),
     };
     http1::serve_with(handler, listener, options, env, shutdown).await;

@@ -57,10 +57,7 @@ async fn the_calls_of_browser_tills_are_counted() {
     let listen = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr());
     let listen = listen.unwrap();
     let cluster = TestCluster::start_with(1, |config| {
-        config.terminals.as_mut().unwrap().tills = Some(TillsConfig {
-            listen,
-            behind_tls_proxy: false,
-        });
+        config.terminals.as_mut().unwrap().tills = Some(TillsConfig { listen });
     });
     let cluster = cluster.await;
     let header = "Content-Type: application/grpc-web+proto\r\n";

@@ -262,15 +262,15 @@ async fn changes_are_streamed_and_a_stream_can_be_resumed() {
     leader.send_sites(&change(1, &site_with(SITE, 29)));
     let first = loop {
         let event = events.next_of("site").await;
-        if event.data.contains("\"available\":29") {
+        if event.data.contains("\"available\":20") {
             break event;
         }
     };
     drop(events);
-    leader.send_sites(&change(1, &site_with(SITE, 28)));
+    leader.send_sites(&change(1, &site_with(SITE, 19)));
     let mut events = Events::open(cluster.public, "/v1/deltas", first.id.as_deref()).await;
     let second = events.next_of("site").await;
-    assert!(second.data.contains("\"available\":28"), "{}", second.data);
+    assert!(second.data.contains("\"available\":10"), "{}", second.data);
     drop(events);
 
     let unknown = Some("00000000-1");
@@ -336,7 +336,7 @@ async fn a_changed_program_changes_numbers_levels_and_the_page_without_a_restart
         leader.publish(Some(view), Vec::new());
     };
     publish(2, 10);
-    let exact = r#""level":"some","available":12,"held":0,"decimal_available":"12.75","decimal_held":"0","unit":"L""#;
+    let exact = r#""level":"some","available":10,"held":0,"decimal_available":"10","decimal_held":"0","unit":"L""#;
     get_until(&cluster, "/v1/sites?product=petrol", exact).await;
     get_until(
         &cluster,
@@ -352,7 +352,7 @@ async fn a_changed_program_changes_numbers_levels_and_the_page_without_a_restart
         .next_of("site")
         .await
         .data
-        .contains(r#""level":"few","available":12,"#)
+        .contains(r#""level":"few","available":1,"#)
     {}
 
     let page = request(

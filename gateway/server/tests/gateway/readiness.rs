@@ -197,7 +197,6 @@ async fn a_gateway_that_stays_unready_ends_its_connections_and_still_takes_new_o
 async fn a_gateway_closes_a_tills_connection_after_a_failed_sale_and_while_it_is_not_ready() {
     let tills = TillsConfig {
         listen: ([127, 0, 0, 1], 0).into(),
-        behind_tls_proxy: false,
     };
     let cluster =
         TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().tills = Some(tills)).await;

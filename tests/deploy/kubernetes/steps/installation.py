@@ -2,11 +2,12 @@
 
 import json
 import re
+import ssl
 from pathlib import Path
 
 import desk
 import kubernetes
-from helm import CHART, CONSOLE, machines, render
+from helm import CHART, CONSOLE, machines, render, write_console_certificate
 from kubectl import Json, kubectl, passes_probe, pods
 from sales import Sales
 from support import get, passed, run, wait_until
@@ -62,12 +63,15 @@ def check_new_pods() -> None:
 def check_selling(sales: Sales) -> None:
     sales.sell()
     wait_until("the public sees the site", lambda: get("http://quorate-public:7480/v1/sites/11000001"))
-    wait_until("the console answers", lambda: get("http://quorate-console:7460/"))
+    trusts_any = ssl.create_default_context()
+    trusts_any.check_hostname, trusts_any.verify_mode = False, ssl.CERT_NONE
+    wait_until("the console answers", lambda: get("https://quorate-console:7460/", trusts_any))
 
 
 def fill_in_samples() -> None:
     inventory = Path("inventory.toml")
     inventory.write_text(re.sub(r"^# (\[|\w+ = )", r"\1", inventory.read_text(), flags=re.MULTILINE) + CONSOLE)
+    write_console_certificate(Path())
     desk.edit(inventory, "population = 52_000_000", "population = 100_000\nshards = 2")
     # All workers share the processors of one machine.
     small = "resources: { requests: { cpu: 200m, memory: 128Mi } }"

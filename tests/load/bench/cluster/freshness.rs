@@ -1,4 +1,4 @@
-//! Measures how soon the public sees a sale, and the lag of the outboxes, during a morning's load.
+//! Measures how soon the public sees a sale that ends a batch, and the lag of the outboxes, during a morning's load.
 
 use std::{
     fmt::Write as _,
@@ -35,6 +35,8 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(15);
 const SEEN_TIME_MAX: Duration = Duration::from_secs(30);
 /// Between two probes, and between two samples of the outboxes.
 const PROBE_PAUSE: Duration = Duration::from_millis(50);
+/// A multiple of the batch in which the public sees the stock.
+const ROUND_STOCK: u64 = 100_000;
 /// Rows in all outboxes during the load; the probe alone writes fewer.
 const PENDING_ROWS_MIN: u64 = 20;
 
@@ -76,15 +78,7 @@ pub(crate) async fn measure(
     let sites = cluster.path("morning.csv");
     std::fs::write(&sites, self::sites(MORNING_SITES))?;
     let terminal = cluster.terminal(0)?;
-    let request = new_request_id(&cluster.env);
-    let goods = ReceiveStockRequest {
-        request_id: request.to_string(),
-        quantity: 1_000_000,
-        ..ReceiveStockRequest::default()
-    };
-    terminal
-        .write(request, goods, StockClient::receive_stock, CALL_TIME_MAX)
-        .await?;
+    receive(&terminal, 1_000_000, &cluster.env).await?;
     let mut events = cluster
         .public(1)
         .events("/v1/deltas", None, CALL_TIME_MAX)
@@ -168,7 +162,21 @@ fn agrees_except(probes: usize, verify: &Value) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Sells one unit, and waits until the stream shows one less.
+async fn receive(terminal: &Terminal, quantity: u32, env: &Env) -> anyhow::Result<()> {
+    let request = new_request_id(env);
+    let goods = ReceiveStockRequest {
+        request_id: request.to_string(),
+        quantity,
+        ..ReceiveStockRequest::default()
+    };
+    let method = StockClient::receive_stock;
+    terminal
+        .write(request, goods, method, CALL_TIME_MAX)
+        .await?;
+    Ok(())
+}
+
+/// Fills the stock up to whole batches, sells one unit, and waits until the stream shows less.
 async fn probe(
     terminal: &Terminal,
     events: &mut Events,
@@ -185,6 +193,9 @@ async fn probe(
         .find(|it| it.product == program_id().as_str())
         .context("a product")?
         .available;
+    let missing = ROUND_STOCK - before % ROUND_STOCK;
+    receive(terminal, missing.try_into()?, env).await?;
+    let before = before + missing;
     let request = new_request_id(env);
     let recorded = terminal.record(request, &sale, CALL_TIME_MAX).await?;
     ensure!(recorded.is_granted(), "the probe was denied");

@@ -82,10 +82,30 @@ fn keys_with(secrets: &str) -> Result<[Vec<u8>; 3], String> {
 }
 
 #[test]
+fn a_proxy_that_would_send_ids_over_the_network_without_tls_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("gateway.toml");
+    let sample = include_str!("../../../../config/gateway.toml");
+    for section in ["tills", "holders.page"] {
+        for (listen, is_plain, is_refused) in [
+            ("0.0.0.0:7470", true, true),
+            ("0.0.0.0:7470", false, false),
+            ("127.0.0.1:7470", true, false),
+        ] {
+            let keys = format!("listen = '{listen}'\nbehind_tls_proxy = {is_plain}");
+            std::fs::write(&path, format!("{sample}\n[{section}]\n{keys}")).unwrap();
+            let file = super::load::<GatewayFile>(&path).unwrap();
+            // The sample's keys do not exist, so the other files fail later.
+            let error = file.to_config(None).unwrap_err().to_string();
+            let step = format!("remove {section}.behind_tls_proxy");
+            assert_eq!(error.contains(&step), is_refused, "{error}");
+        }
+    }
+}
+
+#[test]
 fn the_secrets_of_the_first_release_are_read() {
-    let keys = keys_with(
-        "token_key = '2'\nsealing_key = '3'\nolder_sealing_keys = ['4', '3']\naccept_unsigned_vouchers = true",
-    );
+    let keys = keys_with("token_key = '2'\nsealing_key = '3'\nolder_sealing_keys = ['4', '3']");
     assert_eq!(keys, Ok([vec![2], vec![3, 4], vec![]]));
     let keys = keys_with("token_key = '2'\nsealing_key = '3'\nvoucher_keys = '4'");
     assert_eq!(keys, Ok([vec![2], vec![3], vec![4]]));
@@ -97,14 +117,6 @@ fn secrets_that_are_missing_or_named_twice_are_refused() {
         (
             "token_keys = '2'\nsealing_keys = '3'",
             "voucher_keys is missing",
-        ),
-        (
-            "token_key = '2'\nsealing_key = '3'",
-            "voucher_keys is missing",
-        ),
-        (
-            "token_key = '2'\nsealing_key = '3'\nvoucher_keys = '4'\naccept_unsigned_vouchers = true",
-            "both",
         ),
         ("sealing_keys = '3'", "token_keys is missing"),
         (

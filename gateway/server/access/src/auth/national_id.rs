@@ -34,7 +34,7 @@ pub struct NationalId {
     canonical: Zeroizing<Vec<u8>>,
     /// What rules may use.
     pub(crate) claims: Claims,
-    /// See [`national_id::Reading::check_digit_fits`].
+    /// See [`national_id::Reading::check_digit_fits`]. False for a voucher without a MAC.
     pub(crate) checksum_matches: bool,
 }
 
@@ -54,6 +54,11 @@ pub enum NationalIdError {
     /// Another shape, at a gateway without voucher keys.
     #[error("a voucher has 6 to 32 letters and digits")]
     UnsignedVoucherShape,
+    /// Any voucher, at a gateway without voucher keys.
+    #[error(
+        "this gateway has no voucher_keys, so it cannot tell a voucher from an invented number"
+    )]
+    VoucherUnsigned,
     /// Invented, mistyped, or issued by another cluster.
     #[error("there is no such voucher; compare the number with the voucher and enter it again")]
     VoucherUnknown,

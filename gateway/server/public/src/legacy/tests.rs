@@ -48,11 +48,11 @@ fn answers_are_those_of_2020() {
             "/storesByAddr/json",
             "address=서울특별시 용산구 보광동"
         ),
-        r#"{"address":"서울특별시 용산구 보광동","count":2,"stores":[{"addr":"서울특별시 용산구 우사단로4길 42-1, 1층 (보광동)","code":"11841176","created_at":"2020/03/10 21:30:00","lat":37.5312488,"lng":126.9990657,"name":"보승약국","remain_stat":"empty","stock_at":"2020/03/10 11:36:00","type":"01"},{"addr":"서울특별시 용산구 보광로 100 (보광동)","code":"12345678","created_at":null,"lat":37.532,"lng":126.9995,"name":"약국 12345678","remain_stat":null,"stock_at":null,"type":"01"}]}"#
+        r#"{"address":"서울특별시 용산구 보광동","count":2,"stores":[{"addr":"서울특별시 용산구 우사단로4길 42-1, 1층 (보광동)","code":"11841176","created_at":"2020/03/10 21:00:00","lat":37.5312488,"lng":126.9990657,"name":"보승약국","remain_stat":"empty","stock_at":"2020/03/10 11:36:00","type":"01"},{"addr":"서울특별시 용산구 보광로 100 (보광동)","code":"12345678","created_at":null,"lat":37.532,"lng":126.9995,"name":"약국 12345678","remain_stat":null,"stock_at":null,"type":"01"}]}"#
     );
     assert_eq!(
         get(&app, "/storesByGeo/json", "lat=35&lng=129&m=100"),
-        r#"{"count":1,"stores":[{"addr":"부산 중구","code":"3000","created_at":"2020/03/10 21:30:00","lat":35.0,"lng":129.0,"name":"약국 3000","remain_stat":"break","stock_at":"2020/03/10 11:36:00","type":"01"}]}"#
+        r#"{"count":1,"stores":[{"addr":"부산 중구","code":"3000","created_at":"2020/03/10 21:00:00","lat":35.0,"lng":129.0,"name":"약국 3000","remain_stat":"break","stock_at":"2020/03/10 11:36:00","type":"01"}]}"#
     );
     assert_eq!(
         get(&app, "/stores/json", ""),
@@ -60,7 +60,7 @@ fn answers_are_those_of_2020() {
     );
     assert_eq!(
         get(&app, "/sales/json", "page=1"),
-        r#"{"totalPages":1,"totalCount":4,"page":"1","count":4,"sales":[{"code":"11841176","created_at":"2020/03/10 21:30:00","remain_stat":"empty","stock_at":"2020/03/10 11:36:00"},{"code":"12345678","created_at":null,"remain_stat":null,"stock_at":null},{"code":"2000","created_at":"2020/03/10 21:30:00","remain_stat":"some","stock_at":"2020/03/10 11:36:00"},{"code":"3000","created_at":"2020/03/10 21:30:00","remain_stat":"break","stock_at":"2020/03/10 11:36:00"}]}"#
+        r#"{"totalPages":1,"totalCount":4,"page":"1","count":4,"sales":[{"code":"11841176","created_at":"2020/03/10 21:00:00","remain_stat":"empty","stock_at":"2020/03/10 11:36:00"},{"code":"12345678","created_at":null,"remain_stat":null,"stock_at":null},{"code":"2000","created_at":"2020/03/10 21:00:00","remain_stat":"some","stock_at":"2020/03/10 11:36:00"},{"code":"3000","created_at":"2020/03/10 21:00:00","remain_stat":"break","stock_at":"2020/03/10 11:36:00"}]}"#
     );
 }
 
@@ -187,7 +187,7 @@ fn sales_change_the_level_and_the_time() {
         false,
         vec![now(98, 0, "2020-03-11T09:05:01.900")],
     ));
-    assert_eq!(level(), ("some".into(), "2020/03/11 09:05:00".into()));
+    assert_eq!(level(), ("some".into(), "2020/03/11 09:00:00".into()));
     app.snapshot
         .apply(&frame(1, false, vec![now(98, 80, "2020-03-11T09:06:00")]));
     assert_eq!(level().0, "few");

@@ -1,6 +1,6 @@
 //! The small map below the first site of the list: sites with stock carry their number or level, the others are dots.
 
-use quorate_gateway_view::sites::{Level, SiteIndex, plane::Plane, spelling::is_korean};
+use quorate_gateway_view::sites::{SiteIndex, plane::Plane, spelling::is_korean};
 use quorate_proto::site::Coordinates;
 
 use super::{
@@ -23,8 +23,6 @@ pub(super) struct Map {
     pub(super) pins: Vec<Pin>,
     /// The names of sites with a pin, where no streets are known.
     pub(super) names: Vec<Label>,
-    /// The words for plenty, some and few, for the large map.
-    pub(super) levels: [String; 3],
     /// See [`Context::sure_since_ms`]; for the large map.
     pub(super) sure_since_ms: i64,
 }
@@ -124,9 +122,8 @@ pub(super) fn draw(
         let supply = context.supply(site);
         match supply.may_have_stock() {
             true if stocked.len() < limits::PAGE_PINS_MAX => {
-                let level = || context.language.words.level(supply.level).to_owned();
-                let number = |it: u64| context.language.words.number(&it.to_string());
-                let label = supply.available.map_or_else(level, number);
+                let available = supply.available.unwrap_or(0).to_string();
+                let label = context.language.words.number(&available);
                 let label = if supply.outlook() == Outlook::HadStock {
                     label + "?"
                 } else {
@@ -175,8 +172,6 @@ pub(super) fn draw(
         let own = [label.x - half, label.y - 12, label.x + half, label.y + 4];
         !taken.iter().any(|other| meet(own, *other))
     });
-    let levels = [Level::Plenty, Level::Some, Level::Few]
-        .map(|it| context.language.words.level(Some(it)).to_owned());
     let (rings, zoom) = if is_abroad {
         let steps = (metres_per_pixel / ZOOM.1).log2().ceil().max(0.0) as u8;
         (
@@ -193,7 +188,6 @@ pub(super) fn draw(
         dots,
         pins,
         names,
-        levels,
         sure_since_ms: context.sure_since_ms(),
     }
 }

@@ -22,7 +22,7 @@ pub(super) struct Nearby<'a> {
 pub(super) struct Supply {
     /// As last reported; `None`: the site has reported nothing.
     pub(super) level: Option<Level>,
-    /// Whole units; `None`: the site has reported nothing, or only levels are public.
+    /// Whole units, rounded down; `None`: the site has reported nothing.
     pub(super) available: Option<u64>,
     /// Whether that was so long ago that it may no longer be true.
     is_old: bool,
@@ -89,7 +89,6 @@ pub(super) struct Row {
     pub(super) place: String,
     /// Its whole address if it has no coordinates, for a map to search for.
     pub(super) sought: String,
-    /// Empty if only the level is public.
     pub(super) number: String,
     /// Of `number`; empty for pieces, and if that is no quantity.
     pub(super) unit: String,
@@ -98,7 +97,7 @@ pub(super) struct Row {
     pub(super) is_name_korean: bool,
     pub(super) distance: String,
     pub(super) address: String,
-    /// Its type if the program names it; the last sale and the last delivery, or the last report if that is old.
+    /// Its type if the program names it; the last delivery, or the last report if that is old.
     pub(super) facts: Vec<String>,
     pub(super) notes: Vec<String>,
 }
@@ -141,20 +140,12 @@ impl Context<'_> {
         let state = site.state();
         let stock = state.stock(self.shown.product);
         let (words, unit) = (self.language.words, self.shown.scale.unit.as_deref());
-        let held = stock.and_then(|it| {
-            it.decimal_held
-                .clone()
-                .or_else(|| Some(it.held?.to_string()))
-        });
-        let sold = stock.and_then(|stock| stock.last_sold_ms);
+        let held = stock.and_then(|stock| stock.held);
         let delivered = stock.and_then(|stock| stock.last_received_ms);
-        let sold = sold
-            .and_then(|at| self.when(at))
-            .map(|it| words.happened(&words.sold, it));
         let delivered = delivered.and_then(|at| self.when(at));
         let delivered = delivered.map(|it| words.happened(&words.delivered, it));
         let notice = Some(state.notice.clone()).filter(|notice| !notice.is_empty());
-        let reserved = held.filter(|held| held != "0").map(|held| {
+        let reserved = held.filter(|held| *held > 0).map(|held| {
             words
                 .reserved
                 .with(&[("amount", &self.language.quantity(held, unit))])
@@ -176,10 +167,7 @@ impl Context<'_> {
         let kind = self
             .language
             .name(|it| &it.site_types, site.profile.site_type);
-        let times = match reported {
-            Some(reported) => vec![reported],
-            None => sold.into_iter().chain(delivered).collect(),
-        };
+        let times = reported.or(delivered);
         // Minutes on foot are of no use to somebody who needs fuel.
         let distance = |distance_m| {
             if self.shown.scale.is_exact {
@@ -197,8 +185,7 @@ impl Context<'_> {
                 (Outlook::Unknown, _) => "?".to_owned(),
                 _ if supply.level == Some(Level::Break) => "–".to_owned(),
                 (_, Some(available)) => words.number(&available.to_string()),
-                (Outlook::None, None) => "–".to_owned(),
-                (_, None) => String::new(),
+                (_, None) => "–".to_owned(),
             },
             unit: self
                 .language
@@ -267,9 +254,9 @@ mod tests {
     use super::*;
     use crate::{
         app::App,
-        page::{Texts, map, surroundings::Surroundings},
+        page::{Texts, surroundings::Surroundings},
         search::Found,
-        tests::{app, app_showing, at, site, stock},
+        tests::{app, at, site, stock},
     };
 
     const HERE: (f64, f64) = (37.5135, 126.942);
@@ -306,13 +293,11 @@ mod tests {
 
     #[test]
     fn a_row_says_how_many_and_since_when() {
-        let mut stock = stock(58, 8);
-        stock.last_sold_ms = Some(at("2020-03-10T21:29:10"));
         let mut shop = site(
             "1",
             "서울특별시 동작구 노량진로 152, (노량진동)",
             Some(HERE),
-            Some(stock),
+            Some(stock(68, 12)),
         );
         shop.notice = "13:00부터 판매".into();
         let app = app(vec![shop]);
@@ -325,41 +310,19 @@ mod tests {
             (&*row.distance, &*row.address),
             ("걸어서 1분", "노량진로 152")
         );
-        assert_eq!(row.facts, ["1분 전 판매", "11:36 들어옴"]);
-        assert_eq!(row.notes, ["13:00부터 판매", "번호표로 8개 예약됨"]);
+        assert_eq!(row.facts, ["11:36 들어옴"]);
+        assert_eq!(row.notes, ["13:00부터 판매", "번호표로 10개 예약됨"]);
         let row = &list(&app, "2020-03-10T23:00:00", "en")[0];
         assert_eq!(row.address, "Noryangjin-ro 152");
-        assert_eq!(row.facts, ["Sold 21:29", "Delivered 11:36"]);
-    }
-
-    #[test]
-    fn with_levels_only_rows_and_pins_have_a_word() {
-        let app = app_showing(
-            vec![site("1", "서울 중구", Some(HERE), Some(stock(58, 8)))],
-            true,
-        );
-        let (index, shown) = (app.snapshot.index(), app.snapshot.shown());
-        let context = Context {
-            shown: &shown,
-            now_ms: at("2020-03-10T21:30:30"),
-            language: language("en"),
-        };
-        let sites = around(&index, &context);
-        let row = context.row(&sites.here[0]);
-        assert_eq!(
-            (&*row.number, &*row.level, row.notes.len()),
-            ("", "Some", 0)
-        );
-        let map = map::draw(&index, place(), &sites, &context);
-        assert_eq!(map.pins[0].label, "Some");
+        assert_eq!(row.facts, ["Delivered 11:36"]);
     }
 
     #[test]
     fn stock_that_has_not_changed_for_a_day_is_not_sure() {
         let app = app(vec![site("1", "서울 중구", Some(HERE), Some(stock(58, 0)))]);
         let row = |now| list(&app, now, "ko").remove(0);
-        assert_eq!(row("2020-03-11T21:29:00").level, "보통");
-        let old = row("2020-03-11T21:31:00");
+        assert_eq!(row("2020-03-11T20:59:00").level, "보통");
+        let old = row("2020-03-11T22:01:00");
         assert_eq!((&*old.level, old.class), ("확인 안 됨", "unsure"));
         assert_eq!(old.facts, ["3월 10일 마지막 소식: 보통"]);
     }

@@ -77,7 +77,6 @@ fn the_answer_is_in_the_page() {
         "가까운 <b>2곳</b>에 있습니다",
         "걸어서 3분",
         "노량진로 155",
-        "2분 전 판매",
         "11:36 들어옴",
         "지금 없는 곳 1곳 보기",
         "<strong>판매하지 않습니다</strong>",
@@ -142,7 +141,7 @@ fn stock_that_is_old_or_was_never_reported_is_not_called_none() {
     for expected in [
         "Last reported in stock at <b>2 places</b>",
         "Last report 10 Mar: Plenty",
-        ">104?<",
+        ">100?<",
         "Show 1 not known",
     ] {
         assert!(after_a_day.contains(expected), "{expected}: {after_a_day}");
@@ -238,7 +237,7 @@ fn an_unchanged_page_is_not_sent_again() {
         "2",
         "서울 동작구 노량진로 155 (노량진동)",
         Some((37.5139, 126.9432)),
-        Some(stock(102, 0)),
+        Some(stock(92, 0)),
     );
     app.snapshot.apply(&SiteFrame {
         sent_at_ms: at_time(),

@@ -120,7 +120,6 @@ pub(super) struct Words {
     pub(super) not_sure: Text,
     pub(super) just_now: Text,
     pub(super) minutes_before: Text,
-    pub(super) sold: Text,
     pub(super) delivered: Text,
     pub(super) reserved: Text,
     pub(super) checked_at: Text,

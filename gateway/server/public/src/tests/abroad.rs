@@ -17,7 +17,7 @@ use quorate_proto::{
 };
 use serde_json::{Value, json};
 
-use super::{app_showing, at, frame, product, site, stock, text};
+use super::{at, frame, product, site, stock, text};
 use crate::{app::App, legacy, page, search, v1};
 
 /// Address, region, name, coordinates, and grams of rice.
@@ -162,8 +162,8 @@ fn apply(app: &App, version: u64, program: Program) {
 }
 
 /// The stock arrives before its program.
-fn app(levels_only: bool) -> Arc<App> {
-    let app = app_showing(sites(0), levels_only);
+fn app() -> Arc<App> {
+    let app = super::app(sites(0));
     app.snapshot.apply(&SiteFrame {
         sent_at_ms: now_ms(),
         ..frame(1, false, Vec::new())
@@ -207,8 +207,8 @@ fn assert_has(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn every_format_has_whole_units_and_the_exact_quantity() {
-    let app = app(false);
+fn every_format_has_the_rounded_quantity_and_its_unit() {
+    let app = app();
     let event = v1::rows::to_json(&app.snapshot.index().sites[0], &app.snapshot.shown());
     let event: Value = serde_json::from_str(&event).unwrap();
     for row in [
@@ -228,7 +228,7 @@ fn every_format_has_whole_units_and_the_exact_quantity() {
         ];
         assert_eq!(
             json!(fields.map(|it| &row[it])),
-            json!([12, 0, "12.5", "0.25", "kg", "some"])
+            json!([10, 0, "10", "0", "kg", "some"])
         );
     }
     let csv = text(list(&app, "format=csv"));
@@ -236,8 +236,8 @@ fn every_format_has_whole_units_and_the_exact_quantity() {
         &csv,
         &[
             "distance_m,decimal_available,decimal_held,unit\r\n",
-            ",rice,some,12,0,",
-            ",12.5,0.25,kg\r\n",
+            ",rice,some,10,0,",
+            ",10,0,kg\r\n",
         ],
     );
     let old = json(legacy::answer(
@@ -253,7 +253,7 @@ fn every_format_has_whole_units_and_the_exact_quantity() {
 
 #[test]
 fn new_levels_take_effect_and_are_published() {
-    let app = app(false);
+    let app = app();
     let tag = || list(&app, "").headers["etag"].clone();
     let before = tag();
     app.snapshot.listing.take_changes().unwrap();
@@ -266,12 +266,14 @@ fn new_levels_take_effect_and_are_published() {
     apply(&app, 3, Program::new(draft).unwrap());
     assert_eq!(first_site(&app)["level"], "few");
     assert_ne!(tag(), before);
-    assert_eq!(app.snapshot.listing.take_changes().unwrap().len(), 1);
+    // All sites but the empty one and the one with plenty showed the old bound of `some`.
+    let changes = app.snapshot.listing.take_changes().unwrap();
+    assert_eq!(changes.len(), SITES.len() - 2);
 }
 
 #[test]
 fn a_site_is_sold_out_below_the_lowest_level_of_its_product() {
-    let (app, program) = (app(true), program());
+    let (app, program) = (app(), program());
     let sold_out = |at: usize| {
         app.snapshot.index().sites[at]
             .state()
@@ -281,8 +283,8 @@ fn a_site_is_sold_out_below_the_lowest_level_of_its_product() {
 }
 
 #[test]
-fn with_levels_only_no_answer_changes_with_a_sale() {
-    let app = app(true);
+fn no_answer_changes_with_a_sale_of_a_fraction() {
+    let app = app();
     let published = || {
         let tags = [list(&app, ""), page(&app, "q=jesus+maria", "es")]
             .map(|it| it.headers["etag"].clone());
@@ -308,7 +310,7 @@ fn with_levels_only_no_answer_changes_with_a_sale() {
 
 #[test]
 fn today_lists_the_limits_and_has_the_largest_in_the_old_fields() {
-    let app = app(false);
+    let app = app();
     let ration = |query| json(v1::today::answer(&app, Some(query)))["ration"].clone();
     let rice = ration("");
     assert_eq!(
@@ -333,7 +335,7 @@ fn today_lists_the_limits_and_has_the_largest_in_the_old_fields() {
 
 #[test]
 fn programs_have_units_classes_and_names() {
-    let program = &json(v1::programs::answer(&app(false), None))["programs"][0];
+    let program = &json(v1::programs::answer(&app(), None))["programs"][0];
     let levels = json!({"few": 1, "some": 10, "plenty": 500});
     assert_eq!(
         program["products"][0],
@@ -346,7 +348,7 @@ fn programs_have_units_classes_and_names() {
 #[test]
 #[rustfmt::skip]
 fn plain_words_are_found_in_names_addresses_and_regions() {
-    let app = app(false);
+    let app = app();
     let found = |query: &str| search::find(&app.snapshot.index(), &[], query);
     let cases: [(&str, &[&str]); 10] = [
         ("Jesús María, Lima", &["Jesús María", "jesus maria", "JESUSMARIA", "jesus"]),
@@ -381,7 +383,7 @@ fn plain_words_are_found_in_names_addresses_and_regions() {
 
 #[test]
 fn the_page_speaks_the_browsers_language_with_the_programs_names() {
-    let app = app(false);
+    let app = app();
     let near = "q=jesus+maria";
     assert_has(
         &text(page(&app, near, "fr")),
@@ -390,8 +392,7 @@ fn the_page_speaks_the_browsers_language_with_the_programs_names() {
             "🍚</span>",
             "Arroz</b> <small>Canasta &#60;básica&#62;</small>",
             "<b>1 lugar</b>",
-            "<b>12</b> <small>kg</small>",
-            "Reservado con turnos: 0,25 kg",
+            "<b>10</b> <small>kg</small>",
             "Bodega de barrio",
             " m</b> · <bdi>Av. Ejemplo (km 3), Jesús María</bdi>",
             ">Trigo</a>",
@@ -424,7 +425,7 @@ fn a_program_in_lima_has_a_spanish_page_with_or_without_an_icon() {
         };
         let program = Program::new(draft).unwrap();
         assert_eq!(program.is_extended(), icon.is_some());
-        let app = app_showing(sites(0), false);
+        let app = super::app(sites(0));
         apply(&app, 2, program);
 
         let spanish = page(&app, "q=jesus+maria", "es-PE");
@@ -441,7 +442,7 @@ fn a_program_in_lima_has_a_spanish_page_with_or_without_an_icon() {
 
 #[test]
 fn caches_keep_languages_apart() {
-    let app = app(false);
+    let app = app();
     let (spanish, arabic) = (page(&app, "", "es"), page(&app, "", "ar"));
     assert_ne!(spanish.headers["etag"], arabic.headers["etag"]);
     assert_eq!(spanish.headers["vary"], "Accept-Language");

@@ -29,14 +29,15 @@ pub(crate) struct SiteRow<'a> {
     /// plenty: 100 and more, some: 30 to 99, few: 2 to 29, empty: 0 or 1, break: the site has stopped selling or is
     /// suspended; null: the site has reported nothing. A product with `levels` in `/v1/programs` has those bounds.
     level: Option<Level>,
-    /// Whole units on hand that are not held, rounded down; null: the site has reported nothing, or only levels are public.
+    /// At least so many units are on hand and not held: a whole number of batches, or the bound of the level. A batch has five or
+    /// more of the largest sales. Null: the site has reported nothing.
     available: Option<u64>,
-    /// Whole units reserved by number tickets, rounded down; null as for `available`.
+    /// Units reserved by number tickets, rounded down to whole batches; null as for `available`.
     held: Option<u32>,
-    /// `available` exactly, such as "12.5". Only for an extended program, and if `available` is not null.
+    /// `available` as a string. Only for an extended program, and if `available` is not null.
     #[serde(skip_serializing_if = "Option::is_none")]
     decimal_available: Option<&'a str>,
-    /// `held` exactly; present as `decimal_available` is.
+    /// `held` as a string; present as `decimal_available` is.
     #[serde(skip_serializing_if = "Option::is_none")]
     decimal_held: Option<&'a str>,
     /// Of the quantities, such as "L". Absent: pieces.
@@ -48,11 +49,11 @@ pub(crate) struct SiteRow<'a> {
     suspended: bool,
     /// A message of the site to its customers.
     notice: Option<&'a str>,
-    /// Last change of the site or its stock. A change that may be a sale is rounded down to the minute.
+    /// Last change of the site or its stock. A change that may be a sale is that of any product, rounded down to the hour.
     updated_at: Option<String>,
     /// Last delivery.
     received_at: Option<String>,
-    /// Last sale, to the minute; null: there was none, or only levels are public.
+    /// Last sale of any product, rounded down to the hour; null: there was none.
     last_sale_at: Option<String>,
     /// Distance over ground from the coordinates in `near`, metres.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -67,10 +68,10 @@ pub(crate) struct ProductRow {
     level: Option<Level>,
     available: Option<u64>,
     held: Option<u32>,
-    /// `available` exactly, such as "12.5". Only for an extended program, and if `available` is not null.
+    /// `available` as a string. Only for an extended program, and if `available` is not null.
     #[serde(skip_serializing_if = "Option::is_none")]
     decimal_available: Option<String>,
-    /// `held` exactly; present as `decimal_available` is.
+    /// `held` as a string; present as `decimal_available` is.
     #[serde(skip_serializing_if = "Option::is_none")]
     decimal_held: Option<String>,
     /// Of the quantities, such as "L". Absent: pieces.

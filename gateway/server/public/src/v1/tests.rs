@@ -6,7 +6,7 @@ use quorate_gateway_http::headers;
 use serde_json::{Value, json};
 
 use super::{super::app::App, *};
-use crate::tests::{app, app_showing, frame, site, stock, text};
+use crate::tests::{app, frame, site, stock, text};
 
 fn sites_with_stock() -> Arc<App> {
     let near = site(
@@ -54,9 +54,9 @@ fn a_row_has_all_fields() {
         json!([{
             "code": "NEAR", "name": "약국 NEAR", "type": "01", "address": "서울 중구 을지로 1",
             "region": "서울특별시", "latitude": 37.566, "longitude": 126.978, "product": "mask",
-            "level": "some", "available": 36, "held": 4, "sales_stopped": false, "suspended": false,
-            "notice": null, "updated_at": "2020-03-10T21:30:00.000+09:00",
-            "received_at": "2020-03-10T11:36:00.000+09:00", "last_sale_at": "2020-03-10T21:29:00.000+09:00",
+            "level": "some", "available": 30, "held": 0, "sales_stopped": false, "suspended": false,
+            "notice": null, "updated_at": "2020-03-10T21:00:00.000+09:00",
+            "received_at": "2020-03-10T11:36:00.000+09:00", "last_sale_at": "2020-03-10T21:00:00.000+09:00",
             "distance_m": 55.6,
         }])
     );
@@ -140,7 +140,7 @@ fn the_entity_tag_changes_with_a_listed_site_only() {
         "NEAR",
         "서울 중구 을지로 1",
         Some((37.566, 126.978)),
-        Some(stock(39, 4)),
+        Some(stock(33, 4)),
     );
     app.snapshot.apply(&frame(1, false, vec![near]));
     let changed = again();
@@ -161,7 +161,7 @@ fn geo_json_and_csv_have_the_same_rows() {
         geo["features"][1]["geometry"]["coordinates"],
         json!([126.978, 37.566])
     );
-    assert_eq!(geo["features"][1]["properties"]["available"], 36);
+    assert_eq!(geo["features"][1]["properties"]["available"], 30);
     assert_eq!(geo["features"][2]["geometry"], Value::Null);
 
     let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
@@ -172,8 +172,8 @@ fn geo_json_and_csv_have_the_same_rows() {
     );
     assert_eq!(
         lines[2],
-        "NEAR,약국 NEAR,01,서울 중구 을지로 1,서울특별시,37.566,126.978,mask,some,36,4,false,false,,\
-         2020-03-10T21:30:00.000+09:00,2020-03-10T11:36:00.000+09:00,2020-03-10T21:29:00.000+09:00,"
+        "NEAR,약국 NEAR,01,서울 중구 을지로 1,서울특별시,37.566,126.978,mask,some,30,0,false,false,,\
+         2020-03-10T21:00:00.000+09:00,2020-03-10T11:36:00.000+09:00,2020-03-10T21:00:00.000+09:00,"
     );
     assert!(lines[3].contains("\"경북 포항시 북구 \"\"장성동\"\", 1층\""));
     assert_eq!((lines.len(), lines[4]), (5, ""));
@@ -198,7 +198,7 @@ fn a_site_lists_all_its_products() {
     let app = sites_with_stock();
     let answer = site::answer(&app, "NEAR", None, &headers(&[]));
     let site: Value = serde_json::from_str(&text(answer)).unwrap();
-    assert_eq!(site["available"], 36);
+    assert_eq!(site["available"], 30);
     assert_eq!(site["products"][0]["product"], "mask");
     for code in ["NONE", "", "%00", "NEAR/x"] {
         let answer = super::site::answer(&app, code, None, &headers(&[]));
@@ -219,21 +219,6 @@ fn the_status_counts_sites_and_shards() {
     assert_eq!(status["product"], "mask");
     let wrong = super::status::answer(&app, Some("x=1"));
     assert_eq!(wrong.status, StatusCode::BAD_REQUEST);
-}
-
-#[test]
-fn with_levels_only_no_format_has_a_number() {
-    let app = app_showing(vec![site("A", "서울 중구", None, Some(stock(40, 4)))], true);
-    let one = text(site::answer(&app, "A", None, &headers(&[])));
-    let one: Value = serde_json::from_str(&one).unwrap();
-    let event = rows::to_json(&app.snapshot.index().sites[0], &app.snapshot.shown());
-    let event: Value = serde_json::from_str(&event).unwrap();
-    for row in [&one, &one["products"][0], &event] {
-        assert_eq!(row["level"], "some");
-        assert!(row["available"].is_null() && row["held"].is_null(), "{row}");
-    }
-    let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
-    assert!(csv.contains(",mask,some,,,false,"), "{csv}");
 }
 
 #[test]

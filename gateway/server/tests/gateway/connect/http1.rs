@@ -1,7 +1,8 @@
-//! HTTP/1.1 at the terminals' listener, byte by byte.
+//! HTTP/1.1 over TLS, byte by byte.
 
-use std::{sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
+use quorate_gateway::TillsConfig;
 use quorate_link::certs::GATEWAY_SERVER_NAME;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
@@ -24,6 +25,10 @@ struct Connection(BufReader<TlsStream<TcpStream>>);
 impl Connection {
     /// `protocols` are offered in the handshake.
     async fn open(cluster: &TestCluster, protocols: &[&str]) -> Connection {
+        Connection::open_at(cluster, cluster.gateway, protocols).await
+    }
+
+    async fn open_at(cluster: &TestCluster, address: SocketAddr, protocols: &[&str]) -> Connection {
         let mut roots = RootCertStore::empty();
         let authority = CertificateDer::from_pem_slice(cluster.authority.cert_pem().as_bytes());
         roots.add(authority.unwrap()).unwrap();
@@ -31,7 +36,7 @@ impl Connection {
         let config = config.with_safe_default_protocol_versions().unwrap();
         let mut config = config.with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols = protocols.iter().map(|it| it.as_bytes().to_vec()).collect();
-        let socket = TcpStream::connect(cluster.gateway).await.unwrap();
+        let socket = TcpStream::connect(address).await.unwrap();
         socket.set_nodelay(true).unwrap();
         let name = GATEWAY_SERVER_NAME.try_into().unwrap();
         let stream = TlsConnector::from(Arc::new(config)).connect(name, socket);
@@ -69,6 +74,34 @@ fn head(token: &str) -> String {
          Content-Length: {}\r\n\r\n",
         sale().len()
     )
+}
+
+#[tokio::test]
+async fn tills_and_cards_have_tls_unless_they_listen_on_loopback() {
+    let page = std::net::TcpListener::bind("0.0.0.0:0").and_then(|it| it.local_addr());
+    let page = page.unwrap();
+    let cluster = TestCluster::start_with(1, |config| {
+        let terminals = config.terminals.as_mut().unwrap();
+        let listen = SocketAddr::new(page.ip(), 0);
+        terminals.tills = Some(TillsConfig { listen });
+        terminals.holders.page = Some(TillsConfig { listen: page });
+    });
+    let cluster = cluster.await;
+    let request = "GET / HTTP/1.1\r\nHost: test\r\n\r\n";
+    for listener in [cluster.tills.unwrap(), page] {
+        let address = SocketAddr::from(([127, 0, 0, 1], listener.port()));
+        let mut proxy = Connection::open_at(&cluster, address, &["h2", "http/1.1"]).await;
+        let (_, session) = proxy.0.get_ref().get_ref();
+        assert_eq!(session.alpn_protocol(), Some(&b"http/1.1"[..]));
+        proxy.write(request).await;
+        assert!(proxy.answer().await.starts_with("HTTP/1.1 200"));
+
+        let (mut plain, mut answer) = (TcpStream::connect(address).await.unwrap(), Vec::new());
+        plain.write_all(request.as_bytes()).await.unwrap();
+        // The connection may be reset.
+        let _ = plain.read_to_end(&mut answer).await;
+        assert!(!answer.starts_with(b"HTTP"), "{listener}");
+    }
 }
 
 #[tokio::test]

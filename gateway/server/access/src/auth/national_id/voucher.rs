@@ -8,8 +8,8 @@
 //! - Of 2^45 invented numbers one is valid for each key. With checks, of which a device may make one a second, it takes a million
 //!   years to find it; with slips, at 5,000 a second, two hundred.
 //!
-//! A gateway without voucher keys treats vouchers as release 2891c27 did: somebody else issues them, and every number of 6 to 32
-//! letters and digits is valid.
+//! In release 2891c27, every number of 6 to 32 letters and digits was a voucher. A gateway without voucher keys still reads those, so
+//! that their slips are recorded. It treats them as mistyped, so they get no ration.
 
 use std::ops::RangeInclusive;
 
@@ -85,7 +85,7 @@ impl Vouchers {
             defined_as: None,
             canonical,
             claims: Claims::default(),
-            checksum_matches: true,
+            checksum_matches: !self.keys.is_empty(),
         })
     }
 
@@ -204,9 +204,12 @@ mod tests {
     }
 
     #[test]
-    fn without_keys_any_number_is_valid_and_none_is_issued() {
+    fn without_keys_any_number_is_read_for_its_slips_but_gets_no_ration() {
         let keyless = Vouchers::new(&[]);
-        assert_eq!(*keyless.parse(b"home01").unwrap().canonical, b"HOME01");
+        let id = keyless.parse(b"home01").unwrap();
+        assert_eq!(*id.canonical, b"HOME01");
+        let refusal = crate::auth::require_check_digit("citizen", id.scheme, id.checksum_matches);
+        assert!(refusal.unwrap_err().message().contains("voucher_keys"));
         for text in ["HOME1", "HOME-01", &"1".repeat(33)] {
             let error = keyless.parse(text.as_bytes()).err();
             assert_eq!(error, Some(NationalIdError::UnsignedVoucherShape), "{text}");

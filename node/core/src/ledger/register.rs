@@ -216,8 +216,9 @@ pub(super) fn erase_lapsed(
         return Ok(false);
     }
     let was_cut = record.was_cut.unwrap_or(entitlement.until.is_none());
+    let keeps_every_date = step.facts.remembers_lapsed_holders();
     let rest = RegisterRow {
-        dated_ms: (row.dated_ms).filter(|_| was_cut || step.facts.remembers_lapsed_holders()),
+        dated_ms: row.dated_ms.filter(|_| was_cut || keeps_every_date),
         card_serial: row.card_serial,
         hold: row.hold,
         ..RegisterRow::default()
@@ -226,7 +227,7 @@ pub(super) fn erase_lapsed(
     record.row = rest.map(Box::new);
     record.copied_serial.take_if(|_| !is_counted);
     record.copied_hold.take_if(|_| !is_counted);
-    record.was_cut.take_if(|_| !was_cut);
+    record.was_cut.take_if(|_| !was_cut || keeps_every_date);
     if rest != Some(row) {
         mark::erase(record, i64::MAX);
     }

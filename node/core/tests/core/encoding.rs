@@ -262,6 +262,7 @@ fn logged_commands_are_decoded_strictly() {
         .chain(samples::fourth_system_commands())
         .chain(samples::eighth_system_commands())
         .map(|(_, command)| command)
+        .chain([crate::portal::DATE_LOSS])
         .collect();
     commands.iter().for_each(check_stored);
     check_variants(&commands);

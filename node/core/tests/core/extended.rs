@@ -3,7 +3,12 @@
 use std::{collections::BTreeMap, num::NonZeroU32};
 
 use proptest::{collection::vec, prelude::any};
-use quorate_core::{keys::StateKind, limits};
+use quorate_core::{
+    codec,
+    keys::{self, StateKind},
+    ledger::CitizenRecord,
+    limits,
+};
 use quorate_proto::{
     command::{CommandBody, RecordSlip, SettleSale},
     counts::{DayCounts, DayKey},
@@ -17,7 +22,8 @@ use quorate_proto::{
     quantity::{Amount, Decimals},
     query::{Page, Query, TimeRange},
     register::{
-        BlockCards, Entitlement, ImportOutcome, ImportRegisterRows, RowChange, SetRegisterRow,
+        BlockCards, Entitlement, ImportOutcome, ImportRegisterRows, RegisterRow, RowChange,
+        SetRegisterRow,
     },
     ring::RingRange,
     sale::{
@@ -223,6 +229,22 @@ impl Shard {
         ]);
         shard.pass_days(0);
         shard
+    }
+
+    /// Whether the holder's record has nothing but the date of their row, and who has stated that.
+    pub(crate) fn has_only_date_of(&self, who: u64) -> bool {
+        let stored = &self.rows[&keys::citizen(&citizen(who), &mask())];
+        let record: CitizenRecord = codec::decode(stored).unwrap();
+        let row = RegisterRow {
+            dated_ms: record.row.as_ref().unwrap().dated_ms,
+            ..RegisterRow::default()
+        };
+        let left = CitizenRecord {
+            row: Some(row.into()),
+            is_listed: record.is_listed,
+            ..CitizenRecord::default()
+        };
+        record == left
     }
 
     pub(crate) fn decide(&mut self, command: CommandBody) -> Verdict {
@@ -466,7 +488,7 @@ fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
 fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
     also_by(ClusterVersion::FIFTH, || {
         let stored = |shard: &Shard, who| {
-            let key = quorate_core::keys::citizen(&citizen(who), &mask());
+            let key = keys::citizen(&citizen(who), &mask());
             let record = quorate_core::codec::decode(shard.rows.get(&key)?);
             let record: quorate_core::ledger::CitizenRecord = record.unwrap();
             Some(*record.row.unwrap())

@@ -1,9 +1,6 @@
 //! Where erasure meets a new pepper, a new rule or an old file. The simulation of years draws all of this at random.
 
-use quorate_core::{
-    keys::{self, StateKind},
-    limits,
-};
+use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
     command::{CommandBody, RecordSlip, ReviewLargeSale},
     ids::{ClusterVersion, PepperEpoch},
@@ -210,15 +207,9 @@ fn a_household_of_any_size_is_erased_after_its_entitlement() {
         };
         shard.import(members.into(), ending, MONDAY_MS);
     }
-    let stored = |shard: &Shard| {
-        [1, 4].map(|who| {
-            shard
-                .rows
-                .contains_key(&keys::citizen(&citizen(who), &mask()))
-        })
-    };
+    let erased = |shard: &Shard| [1, 4].map(|who| shard.has_only_date_of(who));
     shard.pass_days(limits::ERASE_AFTER_DAYS_DEFAULT.into());
-    assert_eq!(stored(&shard), [true; 2]);
+    assert_eq!(erased(&shard), [false; 2]);
     shard.pass_days(25);
-    assert_eq!(stored(&shard), [false; 2]);
+    assert_eq!(erased(&shard), [true; 2]);
 }

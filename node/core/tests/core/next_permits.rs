@@ -1,7 +1,7 @@
 //! A row with a next permit or an own site: sales, slips and erasure.
 
 use jiff::civil::date;
-use quorate_core::{keys, limits, version::Logged as _};
+use quorate_core::{limits, version::Logged as _};
 use quorate_proto::{
     command::{Batch, CommandBody},
     ids::ClusterVersion,
@@ -66,11 +66,10 @@ fn a_row_is_erased_only_after_its_next_permit_and_its_site() {
     };
     for row in [growing(), only_site] {
         let mut shard = shard_with(&row);
-        let key = keys::citizen(&citizen(1), &mask());
         shard.pass_days(110 + i64::from(limits::ERASE_AFTER_DAYS_DEFAULT));
-        assert!(shard.rows.contains_key(&key), "{row:?}");
+        assert!(!shard.has_only_date_of(1), "{row:?}");
         shard.pass_days(10);
-        assert!(!shard.rows.contains_key(&key), "{row:?}");
+        assert!(shard.has_only_date_of(1), "{row:?}");
     }
 }
 

@@ -84,6 +84,11 @@ pub(crate) fn system_command() -> SystemCommand {
     SystemCommand::ChangeSetting(SettingChange::SetPortal(permission()))
 }
 
+pub(crate) const DATE_LOSS: SystemCommand = SystemCommand::DateLoss {
+    repairs: 1,
+    at_ms: NINE_MS,
+};
+
 pub(crate) fn encoded_ninth() -> Vec<(&'static str, Vec<u8>)> {
     let view = ClusterView {
         cluster_version: ClusterVersion::NINTH,
@@ -91,17 +96,13 @@ pub(crate) fn encoded_ninth() -> Vec<(&'static str, Vec<u8>)> {
         loss_dated_ms: Some(NINE_MS),
         ..samples::view()
     };
-    let (repairs, at_ms) = (1, NINE_MS);
     vec![
         ("view-with-loss", encode(&view)),
         (
             "settings-with-portal",
             encode(&ClusterSettings::from(&view)),
         ),
-        (
-            "system-date-loss",
-            encode(&SystemCommand::DateLoss { repairs, at_ms }),
-        ),
+        ("system-date-loss", encode(&DATE_LOSS)),
     ]
 }
 

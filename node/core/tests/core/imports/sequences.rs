@@ -4,6 +4,7 @@ use proptest::{collection, prelude::*};
 use quorate_proto::{limits::IMPORTS_REMEMBERED, register::statement::SchemeTag};
 
 use super::*;
+use crate::common::is_latest;
 
 /// Odd holders have one scheme, and even ones the other.
 const HOLDERS: [u64; 6] = [11, 12, 13, 14, 15, 16];
@@ -71,7 +72,7 @@ impl Shard {
             "first",
             0,
             Step::Begin(File {
-                ends_unlisted: Some(true),
+                ends_unlisted: is_latest().then_some(true),
                 ..file(self.now_ms, 1, listing.is_complete)
             }),
         );

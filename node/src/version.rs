@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use quorate_proto::cluster::ClusterView;
 use quorate_proto::ids::ClusterVersion;
 use quorate_proto::version::{SupportedVersions, UnsupportedVersion};
 
@@ -36,6 +37,14 @@ impl KnownVersion {
         self.cluster.fetch_max(cluster.get(), Ordering::Relaxed);
         Ok(())
     }
+}
+
+/// Whether a leader of the system shard with this build must hold the cluster version before it logs anything else. A new cluster is
+/// not held: it gets the latest version of its nodes when the last of them registers.
+pub(crate) fn must_hold(view: &ClusterView, supported: SupportedVersions) -> bool {
+    // An initial node has no incarnation until it has registered.
+    let is_new = view.nodes.iter().any(|node| node.incarnation == 0);
+    !view.version_held && !is_new && supported.last > view.cluster_version
 }
 
 /// Whether every node can call back to the address of a node that joins. Builds of version 1 cannot.

@@ -153,12 +153,6 @@ fn the_next_build_takes_over_and_the_old_one_cannot_return() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let cli = cluster.cli();
         let (old, new) = (SUPPORTED.last.get(), NEXT_VERSION.get());
-        let held = cli.run(0, &["admin", "upgrade", "hold"])?;
-        ensure!(
-            held["held"] == true && held["cluster_version"] == old,
-            "{held}"
-        );
-
         let workload = Workload::start(cluster, WorkloadOptions::with_slips(44))?;
         workload.await_grants(SALES, SALES_TIME_MAX).await?;
         let mut nodes = Vec::new();
@@ -168,8 +162,12 @@ fn the_next_build_takes_over_and_the_old_one_cannot_return() {
             cluster.await_whole().await?;
             workload.await_grants(SALES, SALES_TIME_MAX).await?;
         }
-        let status = cli.run(0, &["admin", "upgrade", "status"])?;
-        ensure!(status["cluster_version"] == old, "{status}");
+        let status = cli.run(0, &["admin", "status"])?;
+        let upgrade = &status["upgrade"];
+        ensure!(
+            upgrade["held"] == true && upgrade["cluster_version"] == old,
+            "no restart raises the version: {upgrade}"
+        );
         let finished = cli.run(0, &["admin", "upgrade", "finish"])?;
         ensure!(finished["cluster_version"] == new, "{finished}");
         workload.await_grants(SALES, SALES_TIME_MAX).await?;

@@ -3,7 +3,6 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, ensure};
-use quorate_core::version::SUPPORTED;
 use quorate_link::certs::History;
 use quorate_proto::admin::{GetStatusResponse, TrustStatus};
 use quorate_released::{
@@ -12,7 +11,7 @@ use quorate_released::{
     transcript::Transcript,
 };
 
-use super::fixture;
+use super::{finish_upgrade, fixture};
 use crate::PROGRAM;
 
 #[tokio::test]
@@ -20,24 +19,9 @@ async fn b_disks_after_a_clean_stop() -> anyhow::Result<()> {
     check("b", "stopped.jsonl", |_| Ok(())).await
 }
 
-/// The fixture holds the cluster version.
 #[tokio::test]
 async fn b_disks_at_the_latest_cluster_version() -> anyhow::Result<()> {
-    let (mut transcript, mut scene) = open("b", "stopped.jsonl").await?;
-    // The upgrade is in the audit log.
-    let exchanges = &mut transcript.exchanges;
-    exchanges.retain(|exchange| !exchange.command.starts_with("admin audit"));
-    let checked = async {
-        let finished = scene.ask(OPERATOR, "admin upgrade finish").await?;
-        let version = &finished["output"]["cluster_version"];
-        ensure!(version == SUPPORTED.last.get(), "{finished}");
-        let is_named = async |status: &GetStatusResponse| !status.founding.is_empty();
-        let cluster = &scene.cluster;
-        cluster.await_status("it has a founding", is_named).await?;
-        transcript.check(&scene).await
-    };
-    let checked = checked.await;
-    scene.kept_on_failure(checked)
+    check_at_the_latest_version("b").await
 }
 
 #[tokio::test]
@@ -58,7 +42,7 @@ async fn b_till_in_a_browser() -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn g_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("g", "stopped.jsonl", |_| Ok(())).await
+    check_and_upgrade("g").await
 }
 
 #[tokio::test]
@@ -91,7 +75,7 @@ async fn g_till_in_a_browser() -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn h_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("h", "stopped.jsonl", |_| Ok(())).await
+    check_and_upgrade("h").await
 }
 
 #[tokio::test]
@@ -124,7 +108,7 @@ async fn h_till_in_a_browser() -> anyhow::Result<()> {
 
 #[tokio::test]
 async fn i_disks_after_a_clean_stop() -> anyhow::Result<()> {
-    check("i", "stopped.jsonl", |_| Ok(())).await
+    check_and_upgrade("i").await
 }
 
 #[tokio::test]
@@ -217,6 +201,11 @@ async fn j_disks_after_a_clean_stop() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
+async fn j_disks_at_the_latest_cluster_version() -> anyhow::Result<()> {
+    check_at_the_latest_version("j").await
+}
+
+#[tokio::test]
 async fn j_disks_after_a_crash() -> anyhow::Result<()> {
     check("j", "crashed.jsonl", |_| Ok(())).await
 }
@@ -269,6 +258,33 @@ async fn check(
     let (transcript, mut scene) = open(release, file).await?;
     let checked = async {
         first(&scene)?;
+        transcript.check(&scene).await
+    };
+    let checked = checked.await;
+    scene.kept_on_failure(checked)
+}
+
+/// Asks the questions at the cluster version of the fixture, and then verifies the cluster at the latest one.
+async fn check_and_upgrade(release: &str) -> anyhow::Result<()> {
+    let (transcript, mut scene) = open(release, "stopped.jsonl").await?;
+    let checked = async {
+        transcript.check(&scene).await?;
+        finish_upgrade(&scene).await?;
+        let verified = scene.ask(OPERATOR, "admin verify").await?;
+        ensure!(verified["code"] == 0, "{verified}");
+        Ok(())
+    };
+    let checked = checked.await;
+    scene.kept_on_failure(checked)
+}
+
+async fn check_at_the_latest_version(release: &str) -> anyhow::Result<()> {
+    let (mut transcript, mut scene) = open(release, "stopped.jsonl").await?;
+    // The upgrade is in the audit log.
+    let exchanges = &mut transcript.exchanges;
+    exchanges.retain(|exchange| !exchange.command.starts_with("admin audit"));
+    let checked = async {
+        finish_upgrade(&scene).await?;
         transcript.check(&scene).await
     };
     let checked = checked.await;

@@ -34,7 +34,7 @@ pub(crate) async fn rolling(trial: &mut Trial) -> anyhow::Result<()> {
     backup(Old, "create")?;
     backup(New, "verify")?;
     trial.admin(Old, &["verify"])?;
-    let held = trial.admin(Old, &["upgrade", "hold"])?;
+    let before = trial.admin(Old, &["upgrade", "status"])?;
 
     let mut order = upgrade(trial).await?;
     order.reverse();
@@ -45,11 +45,8 @@ pub(crate) async fn rolling(trial: &mut Trial) -> anyhow::Result<()> {
     upgrade(trial).await?;
 
     let status = trial.admin(New, &["upgrade", "status"])?;
-    let has_stayed = status["cluster_version"] == held["cluster_version"];
-    ensure!(
-        has_stayed,
-        "the version rose although it was held: {status}"
-    );
+    let has_stayed = status["cluster_version"] == before["cluster_version"];
+    ensure!(has_stayed, "the version rose by itself: {status}");
     finish(trial).await
 }
 
@@ -98,7 +95,6 @@ pub(crate) async fn finish(trial: &mut Trial) -> anyhow::Result<()> {
     let finished = trial.admin(New, &["upgrade", "finish"])?;
     let is_latest = finished["cluster_version"] == finished["nodes"][0]["last"];
     ensure!(is_latest, "the upgrade has not finished: {finished}");
-    trial.admin(New, &["upgrade", "release"])?;
     // Each leader learns of the version by itself, a moment later.
     trial.sell().await?;
     // A cluster that was founded before version 7 has budgets only now.

@@ -1,4 +1,5 @@
-//! The cluster version: it rises when every node supports a later one, unless an operator holds it.
+//! The cluster version: it rises when every node supports a later one, unless it is held. Leaders hold it in every upgrade
+//! (`node/src/system/propose.rs`), so it rises by itself only in a new cluster.
 //!
 //! Invariants: every node supports it; it never falls.
 
@@ -13,7 +14,7 @@ pub(super) fn advance(view: &mut ClusterView) {
     }
 }
 
-/// Holds the version, or lets it rise by itself. [`advance`] raises it.
+/// Holds the version. Only gateways before release 2.0.0 end a hold; [`advance`] then raises the version.
 pub(super) fn hold(mut view: ClusterView, held: bool) -> Decided {
     if view.version_held == held {
         return Ok(None);

@@ -40,7 +40,7 @@ pub enum Event {
     TableTorn,
     /// A node restarted the installation of a snapshot that a crash had interrupted.
     InstallRedone,
-    /// The cluster version rose, because every node had been restarted with the next build.
+    /// The cluster version rose, after every node had been restarted with the next build.
     VersionRose,
     /// A node refused a snapshot for which its disk had no room.
     SnapshotDidNotFit,

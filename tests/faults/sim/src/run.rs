@@ -300,9 +300,12 @@ impl Driver {
         }
         self.load.start();
         let end = self.env.monotonic() + self.plan.lasts;
-        self.injector().run(self.plan.faults.clone()).await;
-        let left = end.saturating_sub(self.env.monotonic());
-        self.env.sleep(left).await;
+        let faults = async {
+            self.injector().run(self.plan.faults.clone()).await;
+            let left = end.saturating_sub(self.env.monotonic());
+            self.env.sleep(left).await;
+        };
+        futures_util::future::select(Box::pin(faults), Box::pin(self.finish_upgrade())).await;
         self.load.stop().await;
         self.log.write(format_args!("healing"));
         self.cluster.heal().await;
@@ -326,6 +329,21 @@ impl Driver {
             self.invariants.report("a wrong repair is mended", what);
         }
         calls
+    }
+
+    /// Finishes the upgrade as soon as every node has registered with the next build. Never returns.
+    async fn finish_upgrade(&self) {
+        for attempt in 0.. {
+            self.env.sleep(PAUSE).await;
+            let is_due = self.cluster.view().is_some_and(|view| {
+                let mut nodes = view.nodes.iter();
+                nodes.all(|node| node.supported.last > view.cluster_version)
+            });
+            if is_due {
+                let finish = SettingChange::FinishUpgrade;
+                self.cluster.change_setting(attempt, &finish).await;
+            }
+        }
     }
 
     /// Runs the checks at the end, once all faults have ended. Returns the number of calls in the history.

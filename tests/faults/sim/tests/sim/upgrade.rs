@@ -79,20 +79,39 @@ fn decide(cluster: &mut Cluster, nodes: &Nodes) -> ClusterVersion {
 }
 
 #[test]
-fn the_version_rises_with_the_last_node_that_is_upgraded() {
-    let (mut cluster, mut nodes) = start(OLD);
-    for node in 1..=3 {
-        assert_eq!(decide(&mut cluster, &nodes), ONE, "before node {node}");
-        install(&mut cluster, &mut nodes, node, NEW);
+fn a_new_cluster_gets_the_latest_version_by_itself() {
+    let (mut cluster, nodes) = start(NEW);
+    assert_eq!(decide(&mut cluster, &nodes), TWO);
+}
+
+/// The first leader of the system shard is upgraded first, second and last.
+#[test]
+fn the_version_does_not_rise_with_the_last_node_that_is_upgraded() {
+    for order in [[1, 2, 3], [2, 3, 1], [3, 1, 2]] {
+        let (mut cluster, mut nodes) = start(OLD);
+        for node in order {
+            install(&mut cluster, &mut nodes, node, NEW);
+            assert_eq!(decide(&mut cluster, &nodes), ONE, "{node} of {order:?}");
+        }
     }
+}
+
+#[test]
+fn the_version_does_not_rise_when_all_nodes_are_upgraded_at_once() {
+    let (mut cluster, nodes) = start(OLD);
+    drop(nodes);
+    (1..=3).for_each(|node| cluster.kill(node));
+    let nodes: Nodes = (1..=3).map(|it| cluster.start_build(it, 1, NEW)).collect();
+    cluster.run(SETTLED);
+    assert_eq!(decide(&mut cluster, &nodes), ONE);
+    let finish = SettingChange::FinishUpgrade;
+    assert_eq!(change_setting(&mut cluster, &nodes, finish), None);
     assert_eq!(decide(&mut cluster, &nodes), TWO);
 }
 
 #[test]
 fn nodes_can_return_to_the_old_build_until_the_upgrade_is_finished() {
     let (mut cluster, mut nodes) = start(OLD);
-    let hold = SettingChange::HoldVersion { held: true };
-    assert_eq!(change_setting(&mut cluster, &nodes, hold), None);
     for node in 1..=3 {
         install(&mut cluster, &mut nodes, node, NEW);
     }

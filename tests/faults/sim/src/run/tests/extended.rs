@@ -49,8 +49,14 @@ fn rows_and_settlements_follow_their_holders_to_a_new_pepper() {
     });
 }
 
+/// Finishes the upgrade, and lets the load go on for a while.
+async fn finish_upgrade(driver: &Driver) {
+    let finishing = driver.finish_upgrade();
+    let _never_ends = driver.env.timeout(RESTART_TIME * 3, finishing).await;
+}
+
 #[test]
-fn an_extended_program_starts_when_the_last_node_of_the_fourth_version_is_upgraded() {
+fn an_extended_program_starts_when_the_upgrade_from_the_fourth_version_is_finished() {
     let first_build = SupportedVersions {
         first: ClusterVersion::FIRST,
         last: ClusterVersion::FOURTH,
@@ -72,7 +78,7 @@ fn an_extended_program_starts_when_the_last_node_of_the_fourth_version_is_upgrad
                 assert!(cluster.stop(node, StopKind::Graceful).await);
                 cluster.start(node).await;
             }
-            driver.env.sleep(RESTART_TIME * 3).await;
+            finish_upgrade(&driver).await;
             driver.load.stop().await;
             assert!(version() >= ClusterVersion::FIFTH);
             driver.finish().await;
@@ -105,7 +111,7 @@ fn sales_of_the_fifth_version_go_on_under_the_sixth() {
             assert!(cluster.stop(node, StopKind::Graceful).await);
             cluster.start(node).await;
         }
-        driver.env.sleep(RESTART_TIME * 3).await;
+        finish_upgrade(&driver).await;
         driver.load.stop().await;
         assert!(version() >= ClusterVersion::SIXTH);
         assert!((1..extended.history().records.len()).contains(&calls_before));

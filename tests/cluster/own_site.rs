@@ -54,7 +54,7 @@ fn the_clause_stays_until_a_client_that_knows_it_removes_it() {
 
         station.run(0, "admin program revert fuel --now")?;
         ensure!(shown()?.is_null());
-        station.run(0, "admin program revert fuel --now")?;
+        station.run(0, "admin program revert fuel --to 2 --now")?;
         ensure!(shown()? == clause, "{}", shown()?);
         Ok(())
     });

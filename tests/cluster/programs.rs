@@ -83,14 +83,19 @@ fn the_default_changes_only_when_an_operator_changes_it() {
         ensure!(received == [RATION], "{stock}");
 
         saved(cluster, &FUEL.replace("id: fuel", "id: diesel"))?;
-        let third = run(cluster, &format!("admin program apply {file}"))?;
-        let warning = &third["warnings"][0];
-        let message = warning["message"].as_str().unwrap_or_default();
-        ensure!(message.contains("fuel has the product petrol"), "{third}");
-        ensure!(
-            warning["line"] == 4 && third["default_program"] == "fuel",
-            "{third}"
-        );
+        for command in ["diff", "apply"] {
+            let refused = shown(cluster, &format!("admin program {command} {file}"));
+            let said = refused.err().context("a second ration")?.to_string();
+            ensure!(
+                said.contains(":4: program fuel sells the same goods"),
+                "{said}"
+            );
+        }
+        let third = run(
+            cluster,
+            &format!("admin program apply {file} --accept second-ration"),
+        )?;
+        ensure!(third["default_program"] == "fuel", "{third}");
 
         run(cluster, "admin program approval require")?;
         let proposed = run(cluster, "admin program default diesel")?;
@@ -228,6 +233,7 @@ fn a_change_shows_its_effect_and_can_be_taken_back() {
         ensure!(error(&format!("{revert} --to 2"))?.contains("are 1 to 1"));
         ensure!(limit()? == 10);
         ensure!(run(cluster, &format!("{revert} --now"))?["version"] == 3);
+        ensure!(error(&format!("{revert} --now"))?.contains("add --to 2"));
         ensure!(limit()? == 1);
 
         run(cluster, "admin program approval require")?;

@@ -33,7 +33,8 @@ rules:
 fn each_program_pays_for_its_own_settled_sales() {
     with_cluster(Station::options(), async |cluster| {
         let station = Station::open(cluster).await?;
-        station.with_file(0, "admin program apply --now", "boats.yaml", BOATS)?;
+        let apply = "admin program apply --accept second-ration";
+        station.with_file(0, apply, "boats.yaml", BOATS)?;
         cluster.await_whole().await?;
         station.run(0, "admin feed on")?;
         station.run(0, "stock receive 1000 --product petrol")?;

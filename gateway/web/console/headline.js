@@ -43,7 +43,7 @@ export function Headline() {
   return html`<div class="verdict" data-level=${level} role=${isAlarming ? "alert" : "status"}>
     <${Sign} level=${level} />
     <div><h2>${textOf(words.headline, headline)}</h2><p>${reason(verdict.value)}</p>
-      ${health && html`<small>${words.overallHealth}: ${words.health[health]}</small>`}</div>
+      ${health && html`<small>${words.overallHealth}: ${textOf(words.health, health)}</small>`}</div>
   </div>`;
 }
 

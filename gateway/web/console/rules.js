@@ -25,14 +25,14 @@ import { words } from "./words.js";
  * @property {boolean} needs_supplement this version or the cluster's has one
  * @property {string[]} differences
  * @property {import("./effect.js").Effect} effect
- * @property {boolean} must_be_immediate it changes a decision of a stored program at once, or a rule or holiday that has begun
  */
 
 /**
  * @typedef {object} Checked
  * @property {string} text
  * @property {import("./editor.js").Remark | null} error
- * @property {(import("./editor.js").Remark & { loss?: string })[]} warnings one with a `loss` must be accepted
+ * @property {import("./editor.js").Remark[]} warnings
+ * @property {(import("./editor.js").Remark & { option: string })[]} stops the hazards of `wanted`, each with the option that the command takes for it
  * @property {number} version of the cluster's program, with which it was compared; 0: there is none
  * @property {Version | null} wanted null: the text has an error
  * @property {Version | null} shadow the cluster's program with the text's new rules in shadow; null: it has none
@@ -82,6 +82,16 @@ const laterProblem = signal("");
 const wayBack = signal(null);
 /** @type {Signal<{ counts: Counts | null, problem: string }>} */
 const shadow = signal({ counts: null, problem: "" });
+
+/** The option of the stop at a change that is not for the future. It has a checkbox of its own. */
+const NOW = "--now";
+
+/** @param {Checked} basis */
+const lossesOf = (basis) => basis.stops.filter(({ option }) => option !== NOW);
+/** @param {Checked} basis */
+const remarksOf = (basis) => [...lossesOf(basis), ...basis.warnings];
+/** @param {Checked} basis */
+const mustBeImmediate = (basis) => basis.stops.some(({ option }) => option === NOW);
 
 /** Whether the whole text was replaced since the last check. */
 let isNewText = false;
@@ -204,7 +214,7 @@ async function postpone(from) {
  */
 function put(title, basis, { program, supplement, needs_supplement: isSupplemented, differences, effect }) {
   const [immediate, source] = [isImmediate.value, chosen.value];
-  const warnings = basis.warnings.map(({ message }) => `${words.warning}: ${message}`);
+  const warnings = remarksOf(basis).map(({ message }) => `${words.warning}: ${message}`);
   const request = { program, expected_version: basis.version, immediate };
   ask({
     title: `${title}: ${program.id}`,
@@ -241,7 +251,7 @@ function Begun({ basis, wanted }) {
   const { refused: isRefused, lines } = wanted.effect;
   if (!basis.edited_in_force) {
     const why = lines.length > 0 ? words.editor.hasBegun : words.editor.hasEnded(basis.line_in_force);
-    return wanted.must_be_immediate && !isRefused && html`<p class="notice">${why}</p>`;
+    return mustBeImmediate(basis) && !isRefused && html`<p class="notice">${why}</p>`;
   }
   const from = laterStart.value || nextMidnight(wanted.program);
   /** @param {string} value */
@@ -263,7 +273,7 @@ function Actions({ basis, wanted }) {
   const toggle = ({ currentTarget }) => {
     isImmediate.value = currentTarget.checked;
   };
-  const losses = basis.warnings.filter(({ loss }) => loss).map(({ message }) => message);
+  const losses = lossesOf(basis).map(({ message }) => message);
   const isAccepted = (/** @type {string} */ loss) => accepted.value.includes(loss);
   /** @param {string} loss */
   const box = (loss) => {
@@ -272,7 +282,7 @@ function Actions({ basis, wanted }) {
     };
     return html`<label class="check"><input type="checkbox" checked=${isAccepted(loss)} onChange=${flip} />${words.editor.accept(loss)}</label>`;
   };
-  const isRefused = wanted.effect.refused || (wanted.must_be_immediate && !isImmediate.value) || !losses.every(isAccepted);
+  const isRefused = wanted.effect.refused || (mustBeImmediate(basis) && !isImmediate.value) || !losses.every(isAccepted);
   return html`<${Begun} basis=${basis} wanted=${wanted} />
     <label class="check"><input type="checkbox" checked=${isImmediate.value} onChange=${toggle} />${words.editor.atOnce}</label>
     ${losses.map(box)}
@@ -288,7 +298,7 @@ function Effects() {
   const wanted = basis?.wanted;
   const changes = wanted && wanted.differences.length > 0;
   return html`<section aria-labelledby="effects"><h2 id="effects">${words.editor.effects}</h2>
-    <div id="remarks" aria-live="polite">${basis && html`<${Remarks} error=${basis.error} warnings=${basis.warnings} />`}
+    <div id="remarks" aria-live="polite">${basis && html`<${Remarks} error=${basis.error} warnings=${remarksOf(basis)} />`}
       ${wanted && !changes && html`<p>${words.editor.unchanged}</p>`}</div>
     ${wayBack.value?.text === text.value && wayBack.value.notes.map((note) => html`<p class="notice" dir="auto">${note}</p>`)}
     ${changes && html`<${EffectTable} effect=${wanted.effect} />`}
@@ -332,7 +342,7 @@ export function Rules() {
         <button disabled=${!drafts.has(chosen.value)} onClick=${revert}>${words.editor.revert}</button>
         <button disabled=${(programOf()?.version ?? 0) < 2} onClick=${goBack}>${words.editor.previous}</button></div>
       <${ProgramProblem} /><p role="alert" dir="auto">${problem.value}</p>
-      <${Editor} text=${text.value} error=${basis?.error ?? null} warnings=${basis?.warnings ?? []} set=${edit} />
+      <${Editor} text=${text.value} error=${basis?.error ?? null} warnings=${basis ? remarksOf(basis) : []} set=${edit} />
     </section>
     <${Effects} /><${Examples} program=${basis?.wanted?.program ?? null} /><${Shadow} />
     <section aria-labelledby="approval"><h2 id="approval">${words.editor.approval}</h2><${PendingChanges} /></section>`;

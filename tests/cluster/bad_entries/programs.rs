@@ -30,7 +30,12 @@ fn another(program: &mut Program, spoil: impl FnOnce(&mut RuleVersion)) {
 }
 
 /// Invalid new programs, with the field and a part of the error.
-const INVALID: [(Spoil, &str, &str); 23] = [
+const INVALID: [(Spoil, &str, &str); 24] = [
+    (
+        |it| it.id_schemes.clear(),
+        "program.id_schemes",
+        "a new program",
+    ),
     (|it| it.id.clear(), "program.id", "empty"),
     (
         |it| it.id = "NO PROGRAM!".to_owned(),

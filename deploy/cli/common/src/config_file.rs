@@ -8,7 +8,7 @@ use std::{fs::File, io::Read as _, path::Path};
 use quorate_tables::written;
 use serde::de::DeserializeOwned;
 
-pub use self::error::ConfigError;
+pub use self::error::{ConfigError, nearest};
 
 /// The largest TOML or YAML file. A program with all the rules and notes that it may have takes a tenth of it.
 const FILE_BYTES_MAX: u64 = 4 << 20;

@@ -46,7 +46,10 @@ fn with(line: &str) -> String {
 }
 
 fn warnings(file: &ProgramInFile) -> Vec<String> {
-    file.warnings().iter().map(ToString::to_string).collect()
+    file.warnings_in_shadow()
+        .iter()
+        .map(ToString::to_string)
+        .collect()
 }
 
 /// One of the messages is at this line, and has these words.
@@ -359,8 +362,9 @@ fn a_period_that_reaches_abandoned_sales_is_named() {
             "- {{id: b, from: 2027-07-01T00:00, largest_sale: 20, allow: [{{of: [rice], amount: 9, per: {{days: {days}}}}}, {{of: [oil], amount: 1, per: day}}]}}"
         )));
         wanted.question_abandoned_sales(file(FOOD).program(), abandoned.map(ms), ms("2027-07-01"));
-        let is_loss = |it: &crate::Warning| it.loss == Some(crate::Loss::UncountedSales);
-        assert!(wanted.warnings().iter().all(is_loss));
+        let review = wanted.review(&["uncounted-sales".to_owned()]);
+        assert!(review.warnings.is_empty());
+        quorate_common::hazard::refuse(review.hazards).unwrap();
         warnings(&wanted)
     };
     let words = "reaches back to 2027-05-20, but sales before 2027-05-21 were abandoned";

@@ -59,7 +59,9 @@ pub fn activated(current: &Program, id: RuleId, at_ms: Option<i64>) -> Result<Pr
     build(draft)
 }
 
-/// The rule that a rollback withdraws: the rule in force at `now_ms`, or an announced one. It must be `named` if there are several.
+/// The rule that a rollback withdraws: the rule in force at `now_ms`, or an announced one. It must be `named` if there are several,
+/// or if a later rule is withdrawn: the command may be a repetition of the one that did that. For the same reason, a `named` rule may
+/// be withdrawn already.
 pub fn rule_to_roll_back(
     current: &Program,
     named: Option<RuleId>,
@@ -73,13 +75,27 @@ pub fn rule_to_roll_back(
         .filter(|rule| Some(rule.id) == in_force || rule.effective_from_ms > now_ms)
         .map(|rule| rule.id)
         .collect();
+    let is_withdrawn = |rule: &&Rule| rule.state == RuleState::Withdrawn;
+    if let Some(rule) = named.and_then(|id| current.rule(id)).filter(is_withdrawn) {
+        return Ok(rule.id);
+    }
+    let mut later = current
+        .rules()
+        .iter()
+        .skip_while(|rule| !candidates.contains(&rule.id));
+    let withdrawn_later = later.find(is_withdrawn).map(|rule| rule.id);
     let what = match (named, candidates.as_slice()) {
         (_, []) => {
             let what = format!("program {id} has no earlier active rule");
             let next = "to stop sales, apply a rule that says `closed: true`";
             return Err(Failure::usage(what).next(next));
         }
-        (None, [only]) => return Ok(*only),
+        (None, [only]) => match withdrawn_later {
+            Some(later) => {
+                format!("rule {later} is withdrawn already, and this would withdraw {only} too")
+            }
+            None => return Ok(*only),
+        },
         (Some(named), _) if candidates.contains(&named) => return Ok(named),
         (Some(named), _) => format!("rule {named} cannot be rolled back"),
         (None, _) => format!("program {id} has several rules that can be rolled back"),
@@ -261,7 +277,13 @@ mod tests {
             |program: &Program| super::withdrawn(program, rule_to_roll_back(program, None, later)?);
         let back = rolled_back(&in_force).unwrap();
         assert_eq!(states(&back), named([active, active, withdrawn]));
-        let further = rolled_back(&back).unwrap();
+        let repeated = rolled_back(&back).unwrap_err().to_string();
+        assert!(repeated.contains("c is withdrawn already"), "{repeated}");
+        let roll_back_b =
+            |program| super::withdrawn(program, rule_to_roll_back(program, Some(b), later)?);
+        let further = roll_back_b(&back).unwrap();
+        assert_eq!(states(&further), named([active, withdrawn, withdrawn]));
+        assert_eq!(roll_back_b(&further).unwrap(), further);
         assert!(rolled_back(&further).is_err(), "the last active rule stays");
     }
 

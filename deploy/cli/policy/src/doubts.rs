@@ -4,13 +4,14 @@ mod allow;
 mod births;
 mod days;
 mod names;
+mod other_programs;
 
 use std::ops::RangeInclusive;
 
 use jiff::{Timestamp, ZonedDateTime};
 use quorate_proto::{
     id_scheme::IdScheme,
-    ids::{ProductId, SiteType},
+    ids::SiteType,
     limits::LABEL_BYTES_MAX,
     program::{Program, Rule, RuleState},
     text,
@@ -20,6 +21,8 @@ use crate::{remark::Remark, text::listed};
 
 pub use births::{YEARS_OF_BIRTH, gives_birth_year};
 pub use days::gives_last_digit;
+pub use other_programs::serves_unregistered;
+pub(super) use other_programs::shared_goods;
 
 /// A rule that begins in another year has a typing error.
 const YEARS_OF_RULES: RangeInclusive<i16> = 2000..=2099;
@@ -52,36 +55,6 @@ pub(super) fn of(program: &Program, stored: Option<&Program>) -> Vec<Remark> {
         }
     }
     doubts
-}
-
-/// The products that other programs have too.
-pub(super) fn shared_products(program: &Program, others: &[Program]) -> Vec<Remark> {
-    let listed = program.products().iter().enumerate();
-    let mut products: Vec<(String, ProductId)> = listed
-        .map(|(index, product)| (format!("products.{index}"), product.id))
-        .collect();
-    if products.is_empty() {
-        products.push(("id".to_owned(), program.first_product()));
-    }
-    let shared = products.into_iter().filter_map(|(key, product)| {
-        let has_it = |other: &&Program| other.id() != program.id() && other.has_product(product);
-        let other = others.iter().find(has_it)?;
-        let (decimals, other) = (other.measure(Some(product)).decimals, other.id());
-        if decimals != program.measure(Some(product)).decimals {
-            let message = format!(
-                "the cluster refuses this: product {product} has {} decimals in program {other}, and sites keep one stock of it; \
-                 use the same decimals, or another id",
-                decimals.get()
-            );
-            return Some(Remark::new(key, message));
-        }
-        let message = format!(
-            "program {other} has the product {product} too. Stock is kept by product, so both sell from one stock, each with a \
-             ration of its own; other goods need another id"
-        );
-        Some(Remark::new(key, message))
-    });
-    shared.collect()
 }
 
 fn of_rule(program: &Program, rule: &Rule, earlier: &[Rule]) -> Vec<Remark> {

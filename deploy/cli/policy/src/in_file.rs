@@ -14,7 +14,7 @@ use crate::{
     doubts,
     draft::{Drafted, draft},
     lines::Lines,
-    remark::{Loss, Remark, Warning},
+    remark::{Loss, Remark, Review, Warning},
     schema::ProgramFile,
     starts::{self, Start},
     successor, syntax,
@@ -42,7 +42,7 @@ impl ProgramInFile {
         Self::parse(path, &config_file::read_text(path)?)
     }
 
-    /// Reads and validates the text of a file. `path` names it in errors and [warnings](Self::warnings), and is not opened.
+    /// Reads and validates the text of a file. `path` names it in errors and in its [review](Self::review), and is not opened.
     ///
     /// # Errors
     /// Names the file, the line and the rule.
@@ -104,7 +104,7 @@ impl ProgramInFile {
 
     /// The program as it would join the `programs` of a cluster, or replace its version there. `now_ms` is the cluster's time.
     pub fn among(mut self, programs: &[Program], now_ms: i64) -> Self {
-        let shared = doubts::shared_products(&self.program, programs);
+        let shared = doubts::shared_goods(&self.program, programs, now_ms);
         self.doubts.extend(shared);
         let Some(stored) = programs.iter().find(|it| it.id() == self.program.id()) else {
             return self;
@@ -112,7 +112,7 @@ impl ProgramInFile {
         self.stored = Some(stored.clone());
         let mut draft = self.program.to_draft();
         if !self.names_id_schemes {
-            draft.id_schemes = Program::implied_id_schemes(Some(stored)).to_vec();
+            draft.id_schemes = stored.id_schemes().to_vec();
             draft.defined_schemes = stored.defined_schemes().to_vec();
         }
         let beyond = successor::beyond_kept_sales(stored, &self.program, now_ms);
@@ -185,8 +185,24 @@ impl ProgramInFile {
         self.lines.line(&format!("rules.{}", index.unwrap_or(0)))
     }
 
+    /// Its warnings and its losses. `accepted` has the [names](Loss::name) of the losses that the operator accepts.
+    pub fn review(&self, accepted: &[String]) -> Review {
+        Review::of(self.remarks(), |remark| self.placed(remark), accepted)
+    }
+
+    /// The warnings about a file whose rules will decide no sale, and so cause no loss.
+    pub fn warnings_in_shadow(&self) -> Vec<Warning> {
+        let remarks = self.remarks().into_iter();
+        remarks.map(|remark| self.placed(remark)).collect()
+    }
+
+    fn placed(&self, remark: Remark) -> Warning {
+        let line = self.lines.line(&remark.key);
+        Warning::of(remark, Some(&self.path), line)
+    }
+
     /// What its author probably does not mean, in the order of the lines.
-    pub fn warnings(&self) -> Vec<Warning> {
+    fn remarks(&self) -> Vec<Remark> {
         let mut all = self.doubts.clone();
         if !self.names_id_schemes && self.program.id_scheme_names().count() > 1 {
             let message = format!(
@@ -197,13 +213,8 @@ impl ProgramInFile {
         }
         all.extend(starts::doubts(&self.program, &self.starts));
         all.extend(doubts::of(&self.program, self.stored.as_ref()));
-        let placed = |doubt: Remark| {
-            let line = self.lines.line(&doubt.key);
-            Warning::of(doubt, Some(&self.path), line)
-        };
-        let mut warnings: Vec<_> = all.into_iter().map(placed).collect();
-        warnings.sort_by_key(|warning| warning.line);
-        warnings
+        all.sort_by_key(|remark| self.lines.line(&remark.key));
+        all
     }
 }
 

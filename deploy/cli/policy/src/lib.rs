@@ -7,7 +7,11 @@
 
 use std::path::Path;
 
-use quorate_common::config_file::ConfigError;
+use quorate_common::{
+    config_file::{self, ConfigError},
+    exit::Failure,
+    hazard,
+};
 use quorate_proto::program::Program;
 
 mod allow;
@@ -32,24 +36,39 @@ mod syntax;
 pub mod text;
 pub mod yaml;
 
-pub use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit};
+pub use doubts::{YEARS_OF_BIRTH, gives_birth_year, gives_last_digit, serves_unregistered};
 pub use effect::Effect;
 pub use in_file::ProgramInFile;
-pub use remark::{Loss, Warning};
+pub use remark::{Loss, Review, Warning};
 
-/// Reads and validates a program that does not replace another, and logs its warnings.
+/// Validates the text of the program with which a cluster is to be founded, and logs its warnings.
+///
+/// # Errors
+/// The program is invalid, or would cause a [`Loss`]. Names the file, the line and the rule.
+pub fn for_founding(path: &Path, text: &str) -> Result<Program, Failure> {
+    let file = ProgramInFile::parse(path, text)?.check_against(&[], None, 0)?;
+    let review = file.review(&[]);
+    for warning in review.warnings {
+        tracing::warn!("{warning}");
+    }
+    // The commands that found a cluster have no `--accept`.
+    hazard::refuse(review.hazards).map_err(|failure| {
+        failure.next(
+            "correct the rule; if you mean it, give it `state: shadow`, and later run `quorate admin program activate --accept shut-out`",
+        )
+    })?;
+    Ok(file.program().clone())
+}
+
+/// Reads and validates a program in order to look at it. To put one in force, use [`for_founding`] or [`ProgramInFile::review`].
 ///
 /// # Errors
 /// Names the file, the line and the rule.
 pub fn load(path: &Path) -> Result<Program, ConfigError> {
-    let file = ProgramInFile::load(path)?.check_against(&[], None, 0)?;
-    for warning in file.warnings() {
-        tracing::warn!("{warning}");
-    }
-    Ok(file.program().clone())
+    parse(path, &config_file::read_text(path)?)
 }
 
-/// As [`load`], but from the text of a file, and without warnings.
+/// As [`load`], but from the text of a file.
 ///
 /// # Errors
 /// Names the file, the line and the rule.
@@ -58,10 +77,15 @@ pub fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
     Ok(file.program().clone())
 }
 
-/// The warnings about a program that has no file. `stored` is the version that it would replace.
-pub fn warnings(program: &Program, stored: Option<&Program>) -> Vec<Warning> {
-    let doubts = doubts::of(program, stored).into_iter();
-    doubts.map(|doubt| Warning::of(doubt, None, None)).collect()
+/// As [`ProgramInFile::review`], for a program that has no file. `stored` is the version that it would replace.
+pub fn review(program: &Program, stored: &Program, accepted: &[String]) -> Review {
+    let place = |doubt| Warning::of(doubt, None, None);
+    Review::of(doubts::of(program, Some(stored)), place, accepted)
+}
+
+/// The warnings about a version that the cluster has, or whose losses its proposer has accepted.
+pub fn warnings(program: &Program) -> Vec<Warning> {
+    review(program, program, &[]).warnings
 }
 
 #[cfg(test)]

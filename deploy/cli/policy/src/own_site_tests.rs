@@ -34,7 +34,7 @@ fn program(own_site: &str) -> Program {
 
 fn warned(text: &str) -> String {
     let file = read(text).unwrap();
-    Vec::from_iter(file.warnings().iter().map(ToString::to_string)).join("\n")
+    Vec::from_iter(file.warnings_in_shadow().iter().map(ToString::to_string)).join("\n")
 }
 
 const FULL: &str = "{for: [poor], except_site_types: [\"02\"], except_grounds: [closed]}";

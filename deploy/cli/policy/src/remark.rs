@@ -2,6 +2,7 @@
 
 use std::{fmt, path::Path};
 
+use quorate_common::hazard::Hazard;
 use quorate_proto::program::{LimitError, OwnSiteError, ProgramDraft, ProgramError, RuleError};
 use serde::Serialize;
 
@@ -162,8 +163,7 @@ const fn key_in_entry(error: LimitError) -> &'static str {
 }
 
 /// A harm that a version of a program does once the cluster has it. An operator must accept it by its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(into = "&'static str")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// A shorter period erases stored sales.
     ErasedSales,
@@ -171,11 +171,18 @@ pub enum Loss {
     UncountedSales,
     /// A new or changed rule keeps people from a ration that it gives them.
     ShutOut,
+    /// A new program or product gives people goods that another program gives them too.
+    SecondRation,
 }
 
 impl Loss {
     /// Every kind.
-    pub const ALL: [Self; 3] = [Self::ErasedSales, Self::UncountedSales, Self::ShutOut];
+    pub const ALL: [Self; 4] = [
+        Self::ErasedSales,
+        Self::UncountedSales,
+        Self::ShutOut,
+        Self::SecondRation,
+    ];
 
     /// As `--accept` takes it.
     pub const fn name(self) -> &'static str {
@@ -183,13 +190,48 @@ impl Loss {
             Self::ErasedSales => "erased-sales",
             Self::UncountedSales => "uncounted-sales",
             Self::ShutOut => "shut-out",
+            Self::SecondRation => "second-ration",
         }
     }
 }
 
-impl From<Loss> for &'static str {
-    fn from(loss: Loss) -> Self {
-        loss.name()
+/// What an operator must know before a version of a program is put in force.
+#[derive(Default)]
+#[must_use = "pass its hazards to `hazard::confirm`"]
+pub struct Review {
+    /// The doubts that are no losses.
+    pub warnings: Vec<Warning>,
+    /// One for each loss.
+    pub hazards: Vec<Hazard>,
+}
+
+impl Review {
+    /// `place` gives a remark its file and line. `accepted` has the [names](Loss::name) of the losses that the operator accepts.
+    pub(super) fn of(
+        remarks: Vec<Remark>,
+        place: impl Fn(Remark) -> Warning,
+        accepted: &[String],
+    ) -> Self {
+        let mut review = Self::default();
+        for remark in remarks {
+            let (loss, placed) = (remark.loss, place(remark));
+            match loss.map(Loss::name) {
+                None => review.warnings.push(placed),
+                Some(name) => review.hazards.push(Hazard::new(
+                    placed.to_string(),
+                    format!("--accept {name}"),
+                    accepted.iter().any(|given| given == name),
+                )),
+            }
+        }
+        review
+    }
+}
+
+impl From<Vec<Warning>> for Review {
+    fn from(warnings: Vec<Warning>) -> Self {
+        let hazards = Vec::new();
+        Self { warnings, hazards }
     }
 }
 
@@ -201,9 +243,6 @@ pub struct Warning {
     /// The line in the file, from 1, if it is known.
     pub line: Option<usize>,
     message: String,
-    /// If this is set, a command that would put the program in force must stop.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub loss: Option<Loss>,
 }
 
 impl Warning {
@@ -213,7 +252,6 @@ impl Warning {
             file: None,
             line: None,
             message: message.into(),
-            loss: None,
         }
     }
 
@@ -222,7 +260,6 @@ impl Warning {
             file: file.map(|path| path.display().to_string()),
             line,
             message: doubt.message,
-            loss: doubt.loss,
         }
     }
 }

@@ -32,7 +32,7 @@ fn none_has_a_warning() {
     for (id, text) in shipped::ALL {
         let warnings = ProgramInFile::parse(Path::new(id), text)
             .unwrap()
-            .warnings();
+            .warnings_in_shadow();
         assert!(warnings.is_empty(), "{warnings:#?}");
     }
 }

@@ -30,7 +30,11 @@ fn file(text: &str) -> ProgramInFile {
 /// The file has one warning, with these words, at this line.
 #[track_caller]
 fn warns(file: &ProgramInFile, line: usize, words: &str) {
-    let all: Vec<_> = file.warnings().iter().map(ToString::to_string).collect();
+    let all: Vec<_> = file
+        .warnings_in_shadow()
+        .iter()
+        .map(ToString::to_string)
+        .collect();
     let fits = |it: &String| it.starts_with(&format!("p.yaml:{line}: ")) && it.contains(words);
     assert!(all.len() == 1 && fits(&all[0]), "{line}: {words}: {all:#?}");
 }
@@ -71,7 +75,7 @@ fn sound_programs_have_no_warning() {
         &with(r#"limits: [{born: "..1930", limit: 5}, {born: "..1940", limit: 3}]"#),
         &(with("proxies: [{ground: age}]") + &NEXT_RULE.replace('}', ", proxies: []}")),
     ] {
-        let warnings = file(text).warnings();
+        let warnings = file(text).warnings_in_shadow();
         assert!(warnings.is_empty(), "{warnings:#?}");
     }
 }
@@ -154,31 +158,75 @@ fn a_new_program_must_name_its_id_schemes() {
     assert_eq!(again.program(), &stored[0]);
 }
 
+/// The options without which `text` does not join a cluster that has `stored`.
+fn losses(stored: &str, text: &str) -> Vec<String> {
+    let stored = [file(stored).program().clone()];
+    let checked = file(text).check_against(&stored, None, 0).unwrap();
+    let open = hazard::checkboxes(checked.review(&[]).hazards).into_iter();
+    open.map(|(option, _)| option).collect()
+}
+
 #[test]
 fn only_the_version_that_brings_a_loss_is_stopped_for_it() {
-    let losses = |stored: &str, text: &str| {
-        let stored = [file(stored).program().clone()];
-        let checked = file(text).check_against(&stored, None, 0).unwrap();
-        Vec::from_iter(checked.warnings().iter().filter_map(|it| it.loss))
-    };
     let no_day = with_days(&FIVE_DAYS.replace(", 0]", "], sat: [1], sun: [2]"));
     let in_shadow = format!("{no_day}    state: shadow\n");
-    assert_eq!(losses(PLAIN, &no_day), [Loss::ShutOut]);
-    assert_eq!(losses(&in_shadow, &no_day), [Loss::ShutOut]);
-    assert_eq!(losses(PLAIN, &in_shadow), []);
-    assert_eq!(losses(&no_day, &format!("{no_day}{NEXT_RULE}")), []);
+    assert_eq!(losses(PLAIN, &no_day), ["--accept shut-out"]);
+    assert_eq!(losses(&in_shadow, &no_day), ["--accept shut-out"]);
+    assert_eq!(losses(PLAIN, &in_shadow), [""; 0]);
+    assert_eq!(losses(&no_day, &format!("{no_day}{NEXT_RULE}")), [""; 0]);
+    let aged = with(r#"limits: [{born: "..60", limit: 4}]"#);
+    assert_eq!(losses(PLAIN, &aged), ["--accept shut-out"]);
+    assert!(file(&no_day).review(&[]).warnings.is_empty());
+
+    let founding = |text| for_founding(Path::new("p.yaml"), text).map_err(|it| it.to_string());
+    let refusal = founding(&no_day).unwrap_err();
+    assert!(refusal.contains("p.yaml:11: rule a: people"), "{refusal}");
+    assert!(founding(PLAIN).is_ok() && founding(&in_shadow).is_ok());
 
     let shorter = format!("{PLAIN}erase_after_days: 42\n");
-    assert_eq!(losses(PLAIN, &shorter), [Loss::ErasedSales]);
-    assert_eq!(losses(&shorter, &shorter), []);
-    assert_eq!(losses(&shorter, PLAIN), []);
+    assert_eq!(losses(PLAIN, &shorter), ["--accept erased-sales"]);
+    assert_eq!(losses(&shorter, &shorter), [""; 0]);
+    assert_eq!(losses(&shorter, PLAIN), [""; 0]);
+}
+
+#[test]
+fn a_new_program_is_stopped_only_if_it_gives_somebody_a_second_ration() {
+    let flour = |id: &str, class: &str| {
+        format!(
+            "id: {id}\ntime_zone: UTC\nid_schemes: [VOUCHER]\nclasses: [poor, general]\nproducts: [{{id: flour, name: Flour}}]\nrules:\n\
+             - {{id: a, from: 2027-01-01T00:00, largest_sale: 40, allow: [{{for: [{class}], amount: 40, per: month}}]}}\n"
+        )
+    };
+    let (poor, mistyped) = (flour("aid", "poor"), flour("iad", "poor"));
+    let ended = format!("{poor}- {{id: end, from: 2027-06-01T00:00, closed: true}}\n");
+    for (stored, text, is_stopped) in [
+        (&*poor, mistyped.clone(), true),
+        (&poor, flour("all", "other"), true),
+        (&ended, mistyped.clone(), true),
+        (PLAIN, PLAIN.replace("kits", "kitz"), true),
+        (&poor, poor.clone(), false),
+        (&poor, flour("dearer", "general"), false),
+        (&poor, mistyped.replace("id: flour", "id: rice"), false),
+        (&poor, mistyped.replace("VOUCHER", "TW-NID"), false),
+        (&ended, mistyped.replace("2027-01", "2027-06"), false),
+        (PLAIN, PLAIN.replace("kits", "soap"), false),
+    ] {
+        let expected = Vec::from_iter(is_stopped.then_some("--accept second-ration"));
+        assert_eq!(losses(stored, &text), expected, "{text}");
+    }
+    assert!(!serves_unregistered(file(&poor).program(), 0));
+    assert!(serves_unregistered(file(PLAIN).program(), 0));
 }
 
 #[test]
 fn a_doubt_behind_an_alias_has_the_line_of_the_alias() {
     let text =
         with("site_types: &types [\"10\"]") + &NEXT_RULE.replace('}', ", site_types: *types}");
-    let lines: Vec<_> = file(&text).warnings().iter().map(|it| it.line).collect();
+    let lines: Vec<_> = file(&text)
+        .warnings_in_shadow()
+        .iter()
+        .map(|it| it.line)
+        .collect();
     assert_eq!(lines, [Some(11), Some(12)]);
 }
 
@@ -226,7 +274,7 @@ fn a_file_is_compared_with_the_programs_of_the_cluster() {
     warns(
         &other.among(&stored, 0),
         13,
-        "program kits has the product child",
+        "program kits sells the same goods",
     );
 }
 

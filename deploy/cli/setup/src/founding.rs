@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use quorate_client::{AdminClient, AdminError, Operator, StockClient, Terminal, TerminalIdentity};
+use quorate_client::{AdminClient, Operator, StockClient, Terminal, TerminalIdentity};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -15,9 +15,8 @@ use quorate_policy::stored;
 use quorate_proto::{
     admin::{
         self, ExpectArchiveRequest, FinishUpgradeRequest, FoundClusterRequest, GetStatusRequest,
-        GetStatusResponse, GetUpgradeRequest, SetImportGuardsRequest,
+        GetStatusResponse, GetUpgradeRequest,
     },
-    limits::MASS_CHANGE_PERCENT_DEFAULT,
     program::Program,
     v1::GetStockRequest,
 };
@@ -115,40 +114,16 @@ impl Founder {
 
     /// Tells the cluster whether it has an archive. One of an earlier version cannot note that, and works without it.
     pub(crate) async fn expect_archive(&self, expected: bool) {
+        // A node that is down must not keep the cluster from opening.
+        let latest = self.env.timeout(self.time_limit, self.await_version());
+        let _still_earlier = latest.await;
         let request = ExpectArchiveRequest { expected };
         let noted = self
             .operator
             .change(request, AdminClient::expect_archive, self.time_limit);
-        if let Err(failure) = self.with_latest_version(noted).await {
+        if let Err(failure) = noted.await.map_err(Failure::from) {
             tracing::warn!(%failure, "the cluster has not noted whether it has an archive; `quorate admin status` will ask");
         }
-    }
-
-    /// Stores the default guards of imports, so that the API shows them.
-    pub(crate) async fn guard_imports(&self) {
-        let request = SetImportGuardsRequest {
-            approval_required: None,
-            mass_change_percent: Some(MASS_CHANGE_PERCENT_DEFAULT.into()),
-            date_required: Some(true),
-        };
-        let set = self
-            .operator
-            .change(request, AdminClient::set_import_guards, self.time_limit);
-        if let Err(failure) = self.with_latest_version(set).await {
-            tracing::debug!(%failure, "the guards of imports are not stored, so the defaults apply");
-        }
-    }
-
-    async fn with_latest_version<T>(
-        &self,
-        call: impl Future<Output = Result<T, AdminError>>,
-    ) -> Result<T, Failure> {
-        // A node that is down must not keep the cluster from opening.
-        let _still_earlier = self
-            .env
-            .timeout(self.time_limit, self.await_version())
-            .await;
-        Ok(call.await?)
     }
 
     /// Waits until every shard has a leader.

@@ -7,6 +7,7 @@ use std::{fs, io, path::Path};
 
 use clap::Args;
 use quorate_common::{
+    config_file,
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
     files, sites_file,
@@ -16,7 +17,7 @@ use quorate_common::{
     },
 };
 use quorate_link::Env;
-use quorate_proto::admin::GetStatusResponse;
+use quorate_proto::{admin::GetStatusResponse, program::Program};
 use serde_json::json;
 
 use crate::{
@@ -59,16 +60,22 @@ pub async fn run(
     let operator = context(&dir.path(CONTEXT_FILE))?;
     let founder = Founder::of_context(&operator, args.wait)?;
 
+    let path = dir.path(PROGRAM_FILE);
+    let has_program = path.exists();
+    // The file may have been edited since `init`, and must stop the command before the cluster is founded.
+    let program = if has_program && !is_opened(notes(&dir)?.as_deref()) {
+        Some(quorate_policy::for_founding(
+            &path,
+            &config_file::read_text(&path)?,
+        )?)
+    } else {
+        None
+    };
     let (status, was_open) = found(&dir, &founder, output).await?;
-    let has_program = dir.path(PROGRAM_FILE).exists();
     if !was_open {
-        // A cluster with programs is not a new one, even if this directory has not opened it.
-        if status.programs.is_empty() {
-            founder.guard_imports().await;
-        }
         // The terminal of a cluster that is restored comes with the backup.
         let terminal = terminal.as_ref().filter(|_| has_program);
-        fill(&dir, &operator, terminal, &founder, output).await?;
+        fill(&dir, program, &operator, terminal, &founder, output).await?;
         note_opened(&dir)?;
     }
 
@@ -111,11 +118,7 @@ pub(crate) async fn found(
     output: Output,
 ) -> Result<(GetStatusResponse, bool), Failure> {
     let marker = dir.path(FOUNDED_FILE);
-    let noted = match fs::read_to_string(&marker) {
-        Ok(text) => Some(text),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => None,
-        Err(error) => return Err(files::cannot_read(&marker, &error)),
-    };
+    let noted = notes(dir)?;
     if noted.is_none() {
         step("founding the cluster", founder.found(), output).await?;
         files::replace(&marker, FOUNDED.as_bytes())?;
@@ -132,13 +135,27 @@ pub(crate) async fn found(
         )),
         _ => failure,
     })?;
-    let was_open = noted.is_some_and(|text| text.contains(OPENED));
+    let was_open = is_opened(noted.as_deref());
     let mut bundles = dir.bundles()?.into_iter();
     let has_archiver = bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists());
     if !was_open && (has_archiver || dir.path(NO_ARCHIVE_FILE).exists()) {
         founder.expect_archive(has_archiver).await;
     }
     Ok((status, was_open))
+}
+
+/// The text of [`FOUNDED_FILE`]; `None`: the directory has founded no cluster.
+fn notes(dir: &ClusterDir) -> Result<Option<String>, Failure> {
+    let marker = dir.path(FOUNDED_FILE);
+    match fs::read_to_string(&marker) {
+        Ok(text) => Ok(Some(text)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(files::cannot_read(&marker, &error)),
+    }
+}
+
+fn is_opened(notes: Option<&str>) -> bool {
+    notes.is_some_and(|text| text.contains(OPENED))
 }
 
 /// Keeps `quorate open` from changing anything again.
@@ -152,6 +169,7 @@ pub(crate) fn note_opened(dir: &ClusterDir) -> Result<(), Failure> {
 /// Gives the cluster the program, the sites, the register and the terminal, as far as the directory has them.
 async fn fill(
     dir: &ClusterDir,
+    program: Option<Program>,
     operator: &CliContext,
     terminal: Option<&CliContext>,
     founder: &Founder,
@@ -159,8 +177,7 @@ async fn fill(
 ) -> Result<(), Failure> {
     let existing = |name| Some(dir.path(name)).filter(|path| path.exists());
     let (mut languages, mut register) = (Vec::new(), None);
-    if let Some(path) = existing(PROGRAM_FILE) {
-        let program = quorate_policy::load(&path)?;
+    if let Some(program) = program {
         languages = program.languages().to_vec();
         let name = format!("applying program {}", program.id());
         step(&name, founder.apply_program(&program), output).await?;

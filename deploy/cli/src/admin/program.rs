@@ -15,6 +15,7 @@ use clap::{Args, Subcommand, builder::PossibleValuesParser};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
+    hazard,
     ui::{
         json,
         moment::Moment,
@@ -22,7 +23,7 @@ use quorate_common::{
     },
 };
 use quorate_policy::{
-    Loss, ProgramInFile, Warning, change,
+    Loss, ProgramInFile, Review, Warning, change,
     stored::{self, Stored},
     text, yaml,
 };
@@ -37,7 +38,7 @@ use self::{apply::Put, warnings::Warnings};
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProgramCommand {
     /// Validate a program file without a cluster, and warn of probable mistakes
-    Validate(FileArgs),
+    Validate(ReviewArgs),
     /// Put a program, or more rules of it, in force
     #[command(after_help = EXIT_CODES_HELP)]
     Apply {
@@ -66,7 +67,7 @@ pub(crate) enum ProgramCommand {
         yaml: bool,
     },
     /// Show what applying a file would change, who would gain or lose what, and from when
-    Diff(FileArgs),
+    Diff(ReviewArgs),
     /// Explain the decision on a sale
     #[command(after_help = EXIT_CODES_HELP)]
     Explain(Box<explain::ExplainArgs>),
@@ -88,7 +89,7 @@ pub(crate) enum ProgramCommand {
     Rollback {
         /// The program's id
         program: ProgramId,
-        /// The rule to withdraw; needed only if there is a choice
+        /// The rule to withdraw; needed if there is a choice, or if a later rule is withdrawn already
         rule: Option<RuleId>,
         /// Show the effect, and change nothing
         #[arg(long)]
@@ -114,11 +115,17 @@ pub(crate) enum ProgramCommand {
 }
 
 /// The harms of a change that the operator accepts.
-#[derive(Args, Debug, Default)]
+#[derive(Args, Debug)]
 pub(crate) struct Accepted {
     /// Change decisions at once, shard by shard. Without this, a stored program changes only for the future
     #[arg(long)]
     now: bool,
+    #[command(flatten)]
+    losses: Losses,
+}
+
+#[derive(Args, Debug)]
+pub(crate) struct Losses {
     /// Go on despite this loss, which the command names when it stops; can be repeated
     #[arg(long, value_name = "LOSS", value_parser = PossibleValuesParser::new(Loss::ALL.map(Loss::name)))]
     accept: Vec<String>,
@@ -131,6 +138,14 @@ pub(crate) struct FileArgs {
 }
 
 #[derive(Args, Debug)]
+pub(crate) struct ReviewArgs {
+    /// The program, as YAML
+    file: PathBuf,
+    #[command(flatten)]
+    losses: Losses,
+}
+
+#[derive(Args, Debug)]
 pub(crate) struct NamedArgs {
     /// The program's id
     program: ProgramId,
@@ -140,7 +155,7 @@ pub(crate) struct NamedArgs {
 pub(crate) struct RevertArgs {
     /// The program's id
     program: ProgramId,
-    /// The version to go back to [default: the previous one]
+    /// The version to go back to [default: the previous one, unless the last change was a revert]
     #[arg(long, value_name = "VERSION")]
     to: Option<u64>,
     /// Change decisions at once, shard by shard
@@ -158,7 +173,7 @@ pub(crate) async fn run(
     context: impl Fn() -> Result<CliContext, Failure>,
 ) -> Result<Exit, Failure> {
     match command {
-        ProgramCommand::Validate(args) => validate(&args.file, output),
+        ProgramCommand::Validate(args) => validate(&args, output),
         ProgramCommand::Apply { file, accepted } => apply_file(&file, accepted, &context()?).await,
         ProgramCommand::List => list(&context()?).await,
         ProgramCommand::Default {
@@ -172,7 +187,7 @@ pub(crate) async fn run(
             let show = if yaml { show_file } else { show };
             show(Stored::read(&context()?).await?.get(program)?, output)
         }
-        ProgramCommand::Diff(args) => diff(&args.file, &context()?).await,
+        ProgramCommand::Diff(args) => diff(&args, &context()?).await,
         ProgramCommand::Explain(args) => match args.program {
             Some(id) => {
                 explain::of_stored(&args, Stored::read(&context()?).await?.get(id)?, output)
@@ -201,9 +216,11 @@ pub(crate) async fn run(
     }
 }
 
-fn validate(file: &Path, output: Output) -> Result<Exit, Failure> {
-    let file = ProgramInFile::load(file)?;
-    let (program, warnings) = (file.program(), Warnings::show(file.warnings(), output));
+fn validate(args: &ReviewArgs, output: Output) -> Result<Exit, Failure> {
+    let file = ProgramInFile::load(&args.file)?;
+    let review = file.review(&args.losses.accept);
+    let (program, warnings) = (file.program(), Warnings::show(review.warnings, output));
+    hazard::refuse(review.hazards)?;
     let result = warnings.added_to(to_json(program));
     output.print(&result, |painter| {
         let rules = counted(program.rules().len(), "rule");
@@ -237,10 +254,11 @@ async fn apply_file(
     let put = Put {
         program: file.program(),
         expected_version: 0,
-        accepted,
+        now: accepted.now,
         is_dry_run: false,
     };
-    put.apply(&stored, file.warnings(), context).await
+    put.apply(&stored, file.review(&accepted.losses.accept), context)
+        .await
 }
 
 async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
@@ -255,18 +273,14 @@ async fn shadow(path: &Path, context: &CliContext) -> Result<Exit, Failure> {
     let left_out = differences
         .iter()
         .filter_map(|line| line.strip_prefix("~ "));
-    let mut warnings = file.warnings();
-    // The file's rules will decide nothing.
-    for warning in &mut warnings {
-        warning.loss = None;
-    }
+    let mut warnings = file.warnings_in_shadow();
     warnings.extend(left_out.map(|change| {
         Warning::new(format!(
             "`shadow` only adds rules, and leaves out this change: {change}"
         ))
     }));
     let put = Put::replacing(current, &changed, false);
-    put.apply(&stored, warnings, context).await
+    put.apply(&stored, warnings.into(), context).await
 }
 
 async fn activate(
@@ -282,13 +296,10 @@ async fn activate(
     let instant = instant.transpose().map_err(Failure::usage)?;
     let changed = change::activated(current, rule, instant.map(|at| at.as_millisecond()))?;
     let ambiguity = at.and_then(|at| at.ambiguity(current.zone()));
-    let mut warnings = quorate_policy::warnings(&changed, Some(current));
-    warnings.extend(ambiguity.map(Warning::new));
-    let put = Put {
-        accepted,
-        ..Put::replacing(current, &changed, false)
-    };
-    put.apply(&stored, warnings, context).await
+    let mut review = quorate_policy::review(&changed, current, &accepted.losses.accept);
+    review.warnings.extend(ambiguity.map(Warning::new));
+    let put = Put::replacing(current, &changed, accepted.now);
+    put.apply(&stored, review, context).await
 }
 
 async fn rollback(
@@ -308,7 +319,7 @@ async fn rollback(
         is_dry_run: dry_run,
         ..Put::replacing(current, &changed, true)
     };
-    put.apply(&stored, Vec::new(), context).await
+    put.apply(&stored, Review::default(), context).await
 }
 
 async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -317,13 +328,26 @@ async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure>
     let earlier = stored::earlier(current, args.to, &operator, context.time_limit).await?;
     let (changed, warning) = change::reverted(current, &earlier, context.now_ms())?;
     let (from, to) = (current.version(), earlier.version());
+    if args.to.is_none() {
+        // A script's retry, or a second Enter, would bring back the change that was just undone.
+        let before = stored::earlier(&earlier, None, &operator, context.time_limit).await;
+        let undone = before.and_then(|it| change::reverted(&earlier, &it, context.now_ms()));
+        if undone.is_ok_and(|(undone, _)| text::differences(Some(current), &undone).is_empty()) {
+            let what =
+                format!("nothing was changed: version {from} has undone version {to} already");
+            return Err(
+                Failure::usage(what).next(format!("to bring that version back, add --to {to}"))
+            );
+        }
+    }
     let heading = format!("from version {from} back to the rules of version {to}");
     context.output.print_progress(&heading);
     let put = Put {
         is_dry_run: args.dry_run,
         ..Put::replacing(current, &changed, args.now)
     };
-    put.apply(&stored, Vec::from_iter(warning), context).await
+    put.apply(&stored, Vec::from_iter(warning).into(), context)
+        .await
 }
 
 async fn list(context: &CliContext) -> Result<Exit, Failure> {
@@ -385,8 +409,10 @@ fn show_file(program: &Program, output: Output) -> Result<Exit, Failure> {
     Ok(Exit::Ok)
 }
 
-async fn diff(file: &Path, context: &CliContext) -> Result<Exit, Failure> {
-    let (file, stored) = successor(file, context).await?;
+/// The table shows what changes at once, so only losses make it fail.
+async fn diff(args: &ReviewArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let (file, stored) = successor(&args.file, context).await?;
     let current = stored.find(file.program().id());
-    effect::Preview::new(current, file.program(), context).print(file.warnings(), context.output)
+    let review = file.review(&args.losses.accept);
+    effect::Preview::new(current, file.program(), context).print(review, context.output)
 }

@@ -6,6 +6,7 @@ use quorate_client::AdminClient;
 use quorate_common::{
     config_file,
     exit::Failure,
+    hazard,
     ui::{json, moment::Moment},
 };
 use quorate_core::limits::PROGRAM_LEAD_MS;
@@ -129,7 +130,9 @@ fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64)
     let file = ProgramInFile::parse(Path::new(FILE_NAME), text);
     let file = match file.and_then(|file| file.check_against(stored, abandoned_ms, now_ms)) {
         Ok(file) => file,
-        Err(error) => return json!({ "error": placed(&Failure::from(error).what), "warnings": [] }),
+        Err(error) => {
+            return json!({ "error": placed(&Failure::from(error).what), "warnings": [], "stops": [] });
+        }
     };
     let current = stored.iter().find(|it| it.id() == file.program().id());
     let mut wanted = file.program().clone();
@@ -137,26 +140,33 @@ fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64)
         wanted = wanted.without_rules_dropped_from(current, now_ms);
     }
     let shadow = current.and_then(|current| change::with_shadows(current, &wanted).ok());
-    let version = |program: &Program| {
-        let effect = Effect::of(current, program, now_ms);
+    let effect = Effect::of(current, &wanted, now_ms);
+    let version = |program: &Program, effect: &Effect| {
         json!({
             "program": json::value(&admin::Program::from(program)),
             "supplement": program.supplement().as_ref().map(json::value),
             "needs_supplement": stored::needs_supplement(current, program),
             "differences": text::differences(current, program),
             "effect": effect.to_json(),
-            "must_be_immediate": effect.needs_now(),
         })
     };
     let edited = current.and_then(|it| change::edited_in_force(it, &wanted, now_ms));
+    let (review, at_once) = (file.review(&[]), effect.hazard(false));
+    let stops = hazard::checkboxes(at_once.into_iter().chain(review.hazards));
+    let stops = stops.into_iter().map(|(option, effect)| {
+        let mut stop = placed(&effect);
+        stop["option"] = option.into();
+        stop
+    });
     json!({
         "error": null,
-        "warnings": file.warnings(),
+        "warnings": review.warnings,
+        "stops": stops.collect::<Value>(),
         "version": current.map_or(0, Program::version),
-        "wanted": version(&wanted),
+        "wanted": version(&wanted, &effect),
         "edited_in_force": edited.map(|rule| rule.id.to_string()),
         "line_in_force": file.line_of_rule(wanted.rule_at(now_ms).map(|rule| rule.id)),
-        "shadow": shadow.as_ref().map(version),
+        "shadow": shadow.map(|it| version(&it, &Effect::of(current, &it, now_ms))),
     })
 }
 
@@ -196,17 +206,14 @@ mod tests {
         let stored = [read(TEXT, &[], 0).unwrap().program().clone()];
         let now_ms = stored[0].rules()[0].effective_from_ms + 1;
         let checked = |more: &str| check(&format!("{TEXT}{more}"), &stored, None, now_ms);
-        assert_eq!(checked("")["wanted"]["must_be_immediate"], false);
+        assert_eq!(checked("")["stops"], json!([]));
+        assert_eq!(checked("cards: required")["stops"][0]["option"], "--now");
         assert_eq!(
-            checked("cards: required")["wanted"]["must_be_immediate"],
-            true
-        );
-        assert_eq!(
-            checked("erase_after_days: 42")["warnings"][0]["loss"],
-            "erased-sales"
+            checked("erase_after_days: 42")["stops"][0]["option"],
+            "--accept erased-sales"
         );
         let new = |text: &str| check(text, &[], None, now_ms);
-        assert_eq!(new(TEXT)["wanted"]["must_be_immediate"], false);
+        assert_eq!(new(TEXT)["stops"], json!([]));
         assert_eq!(new(&TEXT.replace("id_schemes", "#"))["error"]["line"], 1);
     }
 }

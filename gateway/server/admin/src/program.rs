@@ -62,7 +62,10 @@ pub(super) async fn put(
     let map = shared.shard_map(admitted.deadline).await?;
     let stored = program.id.parse().ok().and_then(|id| map.program(&id));
     if program.id_schemes.is_empty() && program.id_scheme_definitions.is_empty() {
-        let schemes = Program::implied_id_schemes(stored).iter();
+        let why =
+            "a new program must name the IDs that give a right to its ration, such as \"KR-RRN\"";
+        let stored = stored.ok_or_else(|| errors::invalid("program.id_schemes", why))?;
+        let schemes = stored.id_schemes().iter();
         program.id_schemes = schemes.map(ToString::to_string).collect();
     }
     if program.erase_after_days.is_some() {

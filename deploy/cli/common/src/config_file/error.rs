@@ -71,7 +71,8 @@ impl ConfigError {
     }
 }
 
-fn nearest(key: &str, valid: &[String]) -> Option<String> {
+/// The one among `valid` of which `key` is probably a misspelling.
+pub fn nearest(key: &str, valid: &[String]) -> Option<String> {
     let distance = |candidate: &&String| strsim::damerau_levenshtein(key, candidate);
     let best = valid.iter().min_by_key(distance)?;
     let edits_max = EDITS_PER_THREE_CHARACTERS * key.chars().count().div_ceil(3);

@@ -22,7 +22,14 @@ pub const fn gives_birth_year(scheme: IdScheme) -> bool {
 }
 
 pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
-    let mut doubts = Vec::new();
+    let limits = rule.birth_year_limits.iter().enumerate();
+    let limits = limits.map(|(index, it)| (format!("limits.{index}"), it.born));
+    let proxies = rule.proxies.iter().enumerate();
+    let proxies = proxies.map(|(index, it)| (format!("proxies.{index}.born"), it.born));
+    let ages = limits
+        .chain(proxies)
+        .filter_map(|(key, born)| Some(Remark::shut_out(key, age(born)?)));
+    let mut doubts = Vec::from_iter(ages);
     let mut add = |key: String, message: Option<String>| {
         doubts.extend(message.map(|message| Remark::new(key, message)));
     };
@@ -30,15 +37,16 @@ pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
     let rule_year = start(program, rule).year().unsigned_abs();
 
     for (index, other) in rule.birth_year_limits.iter().enumerate() {
-        let doubt = implausible(other.born, rule_year).or_else(|| overlap(rule, index));
-        add(format!("limits.{index}"), doubt);
+        let doubt = unborn(other.born, rule_year).or_else(|| overlap(rule, index));
+        let is_year = age(other.born).is_none();
+        add(format!("limits.{index}"), doubt.filter(|_| is_year));
     }
     if !rule.birth_year_limits.is_empty() {
         let doubt = without_year("`limits` does not apply to these people");
         add("limits".to_owned(), doubt.or_else(|| unused_limit(rule)));
     }
     for (index, proxy) in rule.proxies.iter().enumerate() {
-        let doubt = implausible(proxy.born, rule_year);
+        let doubt = unborn(proxy.born, rule_year);
         add(format!("proxies.{index}.born"), doubt);
     }
     let mut proxies = rule.proxies.iter();
@@ -49,14 +57,18 @@ pub(super) fn of_rule(program: &Program, rule: &Rule) -> Vec<Remark> {
     doubts
 }
 
-fn implausible(born: BirthYears, rule_year: u16) -> Option<String> {
+/// A number that is no year of birth never selects the people who are meant.
+fn age(born: BirthYears) -> Option<String> {
     let mut ends = born.first.into_iter().chain(born.last);
+    let year = ends.find(|year| !YEARS_OF_BIRTH.contains(year))?;
+    Some(format!(
+        "`born: \"{}\"` is read as the year {year}; write full years of birth, such as 1960, and no ages",
+        years(born)
+    ))
+}
+
+fn unborn(born: BirthYears, rule_year: u16) -> Option<String> {
     let written = years(born);
-    if let Some(year) = ends.find(|year| !YEARS_OF_BIRTH.contains(year)) {
-        return Some(format!(
-            "`born: \"{written}\"` is read as the year {year}; write full years of birth, such as 1960, and no ages"
-        ));
-    }
     let is_unborn = born.first.is_some_and(|first| first > rule_year + 1);
     is_unborn
         .then(|| format!("`born: \"{written}\"` matches only people born after the rule starts"))

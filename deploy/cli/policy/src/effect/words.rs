@@ -1,6 +1,9 @@
 //! An effect as a table, as a warning and as JSON.
 
-use quorate_common::ui::{output, time};
+use quorate_common::{
+    hazard::Hazard,
+    ui::{output, time},
+};
 use quorate_proto::time::timestamp;
 use serde_json::{Value, json};
 
@@ -56,6 +59,19 @@ impl Effect {
         let changes = summary(self.at_once())?;
         let message = format!("decisions change at once: {changes}");
         Some(Warning::new(message))
+    }
+
+    /// Set if it [needs](Self::needs_now) the option `--now`.
+    pub fn hazard(&self, has_now: bool) -> Option<Hazard> {
+        self.needs_now().then(|| {
+            let effect = self.warning().map_or_else(
+                || "a rule or a holiday that has begun changes at once".to_owned(),
+                |warning| warning.to_string(),
+            );
+            Hazard::new(effect, "--now", has_now).remedy(
+                "to change them later, use a rule with a later `from`, and apply other keys on the day on which they are to hold",
+            )
+        })
     }
 
     /// For programs, and for the console.

@@ -8,6 +8,7 @@ use quorate_client::{
     context::{ContextFile, TerminalEntry},
 };
 use quorate_common::{
+    config_file,
     exit::Failure,
     files::{self, Tree},
     keys, sites_file,
@@ -49,7 +50,7 @@ impl Opening {
         fills: bool,
         env: &Env,
     ) -> Result<Self, Failure> {
-        let (program, text) = program(inventory)?;
+        let (program, text) = program(inventory, fills)?;
         let mut opening = Self {
             program,
             files: Tree::default(),
@@ -150,8 +151,8 @@ impl Opening {
     }
 }
 
-/// The program, and its file.
-fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Failure> {
+/// The program, and its file. A loss stops only a program that `fills` the cluster, and never a recovery.
+fn program(inventory: &Loaded<InventoryFile>, fills: bool) -> Result<(Program, Vec<u8>), Failure> {
     let named = &inventory.value.program;
     if let Some(text) = shipped::text(named) {
         return Ok((
@@ -166,7 +167,13 @@ fn program(inventory: &Loaded<InventoryFile>) -> Result<(Program, Vec<u8>), Fail
         let what = format!("`program`: {named:?} is neither a file nor one of {shipped}");
         return Err(inventory.invalid(what).into());
     }
-    Ok((quorate_policy::load(&path)?, keys::read(&path)?))
+    let text = config_file::read_text(&path)?;
+    let program = if fills {
+        quorate_policy::for_founding(&path, &text)?
+    } else {
+        quorate_policy::parse(&path, &text)?
+    };
+    Ok((program, keys::read(&path)?))
 }
 
 /// The register, if every row is valid.

@@ -6,11 +6,11 @@ use quorate_client::{AdminClient, Operator};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    hazard::{self, Hazard},
+    hazard,
     ui::{json, output::Style, progress},
 };
 use quorate_policy::{
-    Warning,
+    Review, Warning,
     stored::{self, Stored},
 };
 use quorate_proto::{
@@ -19,7 +19,7 @@ use quorate_proto::{
     program::Program,
 };
 
-use super::{Accepted, approval::awaits, effect::Preview};
+use super::{approval::awaits, effect::Preview};
 
 /// How often the status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -29,7 +29,8 @@ pub(super) struct Put<'a> {
     pub(super) program: &'a Program,
     /// The version that the change is based on; 0: any.
     pub(super) expected_version: u64,
-    pub(super) accepted: Accepted,
+    /// The operator accepts that decisions change at once.
+    pub(super) now: bool,
     pub(super) is_dry_run: bool,
 }
 
@@ -39,10 +40,7 @@ impl<'a> Put<'a> {
         Self {
             program,
             expected_version: current.version(),
-            accepted: Accepted {
-                now,
-                ..Accepted::default()
-            },
+            now,
             is_dry_run: false,
         }
     }
@@ -51,28 +49,25 @@ impl<'a> Put<'a> {
     pub(super) async fn apply(
         self,
         before: &Stored,
-        warnings: Vec<Warning>,
+        mut review: Review,
         context: &CliContext,
     ) -> Result<Exit, Failure> {
         let (id, operator) = (self.program.id(), context.operator()?);
         let preview = Preview::new(before.find(id), self.program, context);
-        let hazards = self.hazards(&preview, &warnings);
+        review.hazards.splice(..0, preview.effect.hazard(self.now));
         if self.is_dry_run {
-            preview.print(warnings, context.output)?;
-            return hazard::refuse(hazards).map(|()| Exit::Ok);
+            return preview.print(review, context.output);
         }
-        let (losses, doubts): (Vec<_>, _) = warnings.into_iter().partition(|it| it.loss.is_some());
-        let mut warnings = preview.announce(doubts, context.output);
-        hazard::confirm(hazards)?;
-        // The result records what was accepted.
-        for accepted in losses.into_iter().chain(preview.effect.warning()) {
-            warnings.add(accepted);
+        let mut warnings = preview.announce(review.warnings, context.output);
+        hazard::confirm(review.hazards)?;
+        if let Some(at_once) = preview.effect.warning() {
+            warnings.add(at_once);
         }
         let versions = (before.find(id), self.program);
         let put = stored::put(
             versions,
             self.expected_version,
-            self.accepted.now || preview.effect.needs_now(),
+            self.now || preview.effect.needs_now(),
             &operator,
             context.time_limit,
         );
@@ -117,28 +112,6 @@ impl<'a> Put<'a> {
             text
         })?;
         Ok(Exit::Ok)
-    }
-
-    fn hazards(&self, preview: &Preview, warnings: &[Warning]) -> Vec<Hazard> {
-        let at_once = preview.effect.needs_now().then(|| {
-            let effect = preview.effect.warning().map_or_else(
-                || "a rule or a holiday that has begun changes at once".to_owned(),
-                |warning| warning.to_string(),
-            );
-            Hazard::new(effect, "--now", self.accepted.now).remedy(
-                "to change them later, use a rule with a later `from`, and apply other keys on the day on which they are to hold",
-            )
-        });
-        let losses = warnings.iter().filter_map(|warning| {
-            let name = warning.loss?.name();
-            let is_given = self.accepted.accept.iter().any(|given| given == name);
-            Some(Hazard::new(
-                warning.to_string(),
-                format!("--accept {name}"),
-                is_given,
-            ))
-        });
-        at_once.into_iter().chain(losses).collect()
     }
 }
 

@@ -85,7 +85,7 @@ fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failur
         })?;
     let mut lines = vec![format!("program {}", wanted.id())];
     lines.extend(text::differences(stored.find(wanted.id()), &wanted));
-    let warnings = quorate_policy::warnings(&wanted, stored.find(wanted.id())).into_iter();
+    let warnings = quorate_policy::warnings(&wanted).into_iter();
     lines.extend(warnings.map(|warning| format!("warning: {warning}")));
     if change.immediate {
         lines.push("at once, shard by shard".to_owned());

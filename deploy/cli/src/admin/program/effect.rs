@@ -4,10 +4,11 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard,
     ui::output::{Output, Style},
 };
 use quorate_policy::{
-    Effect, Warning,
+    Effect, Review, Warning,
     stored::{self, Stored},
     text,
 };
@@ -60,10 +61,13 @@ impl Preview {
         Warnings::show(warnings, output)
     }
 
-    /// Prints it as the result of a command that changes nothing.
-    pub(super) fn print(&self, warnings: Vec<Warning>, output: Output) -> Result<Exit, Failure> {
+    /// Prints it as the result of a command that changes nothing, and then fails for the hazards that are not accepted.
+    pub(super) fn print(&self, review: Review, output: Output) -> Result<Exit, Failure> {
         let result = self.added_to(json!({ "program": self.program.to_string() }));
-        let warnings = Warnings::show(warnings.into_iter().chain(self.effect.warning()), output);
+        let warnings = Warnings::show(
+            review.warnings.into_iter().chain(self.effect.warning()),
+            output,
+        );
         output.print(&warnings.added_to(result), |painter| {
             if self.differences.is_empty() {
                 return format!("{}: nothing would change", self.program);
@@ -77,7 +81,7 @@ impl Preview {
             let painted = painted.collect::<Vec<_>>().join("\n");
             format!("{painted}\n\n{}", self.effect.table())
         })?;
-        Ok(Exit::Ok)
+        hazard::refuse(review.hazards).map(|()| Exit::Ok)
     }
 
     /// The JSON object with the further fields `changes` and `effect`.

@@ -36,7 +36,12 @@ pub(super) fn of_file(args: &ExplainArgs, output: Output) -> Result<Exit, Failur
     let path = args.file.as_deref();
     let path = path.ok_or_else(|| Failure::usage("name a --file or a --program"))?;
     let file = ProgramInFile::load(path)?;
-    run(&args.sale, file.program(), file.warnings(), output)
+    run(
+        &args.sale,
+        file.program(),
+        file.warnings_in_shadow(),
+        output,
+    )
 }
 
 /// Explains by a program of the cluster.
@@ -48,7 +53,7 @@ pub(super) fn of_stored(
     run(
         &args.sale,
         program,
-        quorate_policy::warnings(program, Some(program)),
+        quorate_policy::warnings(program),
         output,
     )
 }

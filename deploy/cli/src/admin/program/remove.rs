@@ -5,6 +5,7 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::output::Style,
 };
 use quorate_policy::stored::Stored;
@@ -26,13 +27,9 @@ pub(super) async fn run(args: &RemoveArgs, context: &CliContext) -> Result<Exit,
     let id = args.program;
     if !args.yes {
         Stored::read(context).await?.get(id)?;
-        let what = format!(
-            "this erases every sale of program {id} for good, however recent; nothing was changed"
-        );
-        return Err(
-            Failure::usage(what).next("export its reports, and run the command again with --yes")
-        );
     }
+    let effect = format!("this erases every sale of program {id} for good, however recent");
+    hazard::confirm([Hazard::new(effect, "--yes", args.yes).remedy("export its reports first")])?;
     let request = RemoveProgramRequest {
         program: id.to_string(),
     };

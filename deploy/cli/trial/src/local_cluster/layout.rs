@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use jiff::Timestamp;
 use quorate_client::context::ClockEntry;
-use quorate_common::{config_file, exit::Failure, ui::time};
+use quorate_common::{exit::Failure, ui::time};
 use quorate_link::{CLOCK_SPEED_MAX, SetClock};
 use quorate_proto::{limits::TIME_MS_MAX, placement::REPLICA_COUNTS, program::Program};
 use serde::{Deserialize, Serialize};
@@ -99,7 +99,7 @@ pub(crate) struct Shape {
     /// `None`: real time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
-    /// Whether its gateways limit look-ups and paper sales, and hide the details of purchases at other sites, as in production.
+    /// Whether its gateways limit look-ups as in production. They keep all other limits in any case.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_production_limits: bool,
 }
@@ -190,13 +190,9 @@ impl Layout {
         self.path(format!("program-{}.yaml", self.shape.program_id()))
     }
 
-    /// Reads [`Self::program_file`], and logs no warnings.
+    /// Reads [`Self::program_file`].
     pub(crate) fn program(&self) -> Result<Program, Failure> {
-        let path = self.program_file();
-        Ok(quorate_policy::parse(
-            &path,
-            &config_file::read_text(&path)?,
-        )?)
+        Ok(quorate_policy::load(&self.program_file())?)
     }
 
     pub(crate) fn sites_file(&self) -> PathBuf {

@@ -295,7 +295,7 @@ async fn put_program(
         ));
         return Ok(());
     }
-    let program = quorate_policy::load(&layout.program_file())?;
+    let program = layout.program()?;
     founder.apply_program(&program).await?;
     let rules = counted(program.rules().len(), "rule");
     step.done(&format!("program {}: {rules}", program.id()));

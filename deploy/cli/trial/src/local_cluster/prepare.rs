@@ -14,6 +14,7 @@ use quorate_common::{
     exit::Failure,
     files::{self, Tree},
 };
+use quorate_gateway::LOOKUPS_PER_MINUTE_MAX;
 use quorate_link::{Env, IntegrationRole, certs::CertificateAuthority};
 use quorate_setup::{
     cluster_dir::{
@@ -147,7 +148,8 @@ pub(super) fn gateway_file(layout: &Layout, who: ProcessId) -> GatewayFile {
     let seeds = node_files(layout);
     let mut file = local_files::gateway(CLUSTER_ID, who.number(), port, public_port, &seeds);
     if !layout.shape.has_production_limits {
-        local_files::lift_limits(&mut file);
+        // A sale is a look-up until it is granted, and `quorate load` has hundreds in flight at one terminal.
+        file.lookups_per_minute = Some(LOOKUPS_PER_MINUTE_MAX);
     }
     GatewayFile {
         connections_max: Some(TERMINALS_MAX),
@@ -239,6 +241,7 @@ mod tests {
         let path = layout.config_file(ProcessId::Gateway(1));
         let mut gateway = config::load::<GatewayFile>(&path).unwrap();
         assert!(gateway.to_config(None).unwrap().public.is_some());
+        assert!(!gateway.value.purchases_in_full && gateway.value.paper_sales_per_day.is_none());
         // A gateway with the secrets serves the public only if its role says so.
         gateway.value.role = None;
         assert!(gateway.to_config(None).unwrap().public.is_none());

@@ -57,7 +57,7 @@ impl OtherProgram {
                 return Err(Failure::usage(what).next(format!("choose among {}", names.join(", "))));
             }
         };
-        let program = quorate_policy::parse(name, &text)?;
+        let program = quorate_policy::for_founding(name, &text)?;
         Ok(Self { program, text })
     }
 }

@@ -2,7 +2,7 @@
 
 import { html } from "./format.js";
 import { day } from "./programs.js";
-import { decimal, millionths, quantity } from "./quantity.js";
+import { millionths, quantity } from "./quantity.js";
 import { Table } from "./tables.js";
 import { words } from "./words.js";
 
@@ -13,7 +13,7 @@ const texts = words.statement;
 
 /**
  * A gateway of release 1.0.0 leaves the further ones empty.
- * @typedef {Record<Basic, string> & Partial<Record<Further, string>>} Figures
+ * @typedef {Record<Basic | "handed_over", string> & Partial<Record<Further, string>>} Figures
  */
 
 const BASIC = /** @type {Basic[]} */ (Object.keys(texts.figures));
@@ -39,8 +39,7 @@ export function FigureTable({ of, head, rows, unit }) {
     ...further.map((name) => texts.furtherFigures[name]),
   ];
   const cells = rows.map(([title, figures]) => {
-    const handedOver = decimal(millionths(figures.sold) - millionths(figures.returned) - millionths(figures.unsettled || "0"));
-    const values = [...BASIC.map((name) => figures[name]), handedOver, ...further.map((name) => figures[name])];
+    const values = [...BASIC.map((name) => figures[name]), figures.handed_over, ...further.map((name) => figures[name])];
     return [title, ...values.map((text) => text && quantity(text, unit))];
   });
   return html`<${Table} of=${of} heads=${heads} rows=${cells} />`;

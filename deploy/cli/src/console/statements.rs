@@ -89,7 +89,15 @@ impl Desk {
         })
         .await?;
         let csv = self.statements_file(RowFormat::Csv).text(&lines)?;
-        let lines: Vec<_> = lines.iter().map(json::value).collect();
+        let shown = |line: &StatementLine| {
+            let mut shown = json::value(line);
+            shown["handed_over"] = decimal(handed_over(line)?).into();
+            Ok(shown)
+        };
+        let lines = lines
+            .iter()
+            .map(shown)
+            .collect::<Result<Value, Failure>>()?;
         let program = request.period.unwrap_or_default().program;
         let unsettled = self.unsettled(&request.site_code, &program).await?;
         Ok(json!({ "lines": lines, "csv": csv, "unsettled": unsettled }))
@@ -133,6 +141,7 @@ impl Desk {
 #[derive(Default)]
 struct Summary {
     sites: u64,
+    handed_over: i128,
     /// By [`FIGURES`]. `None`: the gateway is of a release that lacks the figure.
     sums: [Option<i128>; FIGURES.len()],
     regions: BTreeMap<String, Supply>,
@@ -163,6 +172,7 @@ struct Ranking(Vec<(i128, StatementLine)>);
 impl Summary {
     fn add(&mut self, line: &StatementLine) -> Result<(), Failure> {
         self.sites += 1;
+        self.handed_over += handed_over(line)?;
         for (sum, (_, figure)) in self.sums.iter_mut().zip(FIGURES) {
             if !figure(line).is_empty() {
                 *sum.get_or_insert(0) += thousandths(figure(line))?;
@@ -193,6 +203,7 @@ impl Summary {
         let sums = FIGURES.iter().zip(self.sums);
         let total =
             sums.filter_map(|((name, _), sum)| Some(((*name).to_owned(), decimal(sum?).into())));
+        let total = total.chain([("handed_over".to_owned(), decimal(self.handed_over).into())]);
         let regions = self.regions.iter().map(|(region, supply)| {
             json!({
                 "region": region,
@@ -274,6 +285,7 @@ mod tests {
         assert_eq!(total, ["10.3", "99.75", "-0.5", "0"]);
         let north = json!({"region": "North", "sites": 2, "empty_sites": 1, "on_hand": "100", "handed_over": "10.295"});
         assert_eq!(summary["regions"][0], north);
+        assert_eq!(summary["total"]["handed_over"], "10.295");
         assert_eq!(summary["is_closed"], true);
         assert!(thousandths("0.0001").is_err());
     }

@@ -83,6 +83,12 @@ fn the_doctor_checks_an_archiver_and_leaves_nothing_in_its_place() {
         ensure!(!place.join("probe").exists());
         archiver.process.stop(&cluster.env).await?;
         mistakes(cluster)?;
+        let manifest = fs::read_dir(place.join("backups"))?.next();
+        let manifest = manifest.context("there is no backup")??.path();
+        let whole = fs::read(&manifest)?;
+        fs::write(&manifest, &whole[..whole.len() - 1])?;
+        expect(&config, 6, &["that backup cannot be restored"])?;
+        fs::write(&manifest, whole)?;
         in_a_bucket(cluster)?;
         cluster.gateways[0].kill();
         expect(&config, 0, &["gateways warning"])

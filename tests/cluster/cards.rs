@@ -101,6 +101,11 @@ fn a_replaced_card_continues_the_ration_and_the_old_one_is_refused() -> Result<(
         &["admin", "card", "block", &old, "--reason=lost", "--replace"],
     )?;
     ensure!(error.contains("holder's ID"), "{error}");
+    for command in [&["block", "--reason=lost"][..], &["issue"]] {
+        let mistyped = [&["admin", "card"][..], command, &["ZZ1599"]].concat();
+        let error = place.cli.error(2, &mistyped)?;
+        ensure!(error.contains("add --unregistered"), "{error}");
+    }
     place.ensure_litres_left(&old, 9)?;
     let replaced = place.run(
         0,
@@ -193,7 +198,12 @@ fn a_print_run_keeps_its_order_and_names_the_lines_without_a_card() -> Result<()
         format!("plate\n{plate}\nQ7\n{others}"),
     )?;
     let command = "admin card issue --from @plates.csv --csv @cards.csv";
-    let report = place.run(2, command)?;
+    place.run(2, command)?;
+    ensure!(
+        !place.path("cards.csv").exists(),
+        "600 holders are not registered"
+    );
+    let report = place.run(2, &format!("{command} --unregistered"))?;
     ensure!(
         report["issued"] == 601 && report["without_class"] == 600,
         "{report}"
@@ -208,7 +218,10 @@ fn a_print_run_keeps_its_order_and_names_the_lines_without_a_card() -> Result<()
     ensure!(denied["detail"] == "DENIAL_DETAIL_NOT_ENTITLED", "{denied}");
 
     // The table of cards is a table of holders.
-    place.run(0, "admin card issue --from @cards.csv --csv @again.csv")?;
+    place.run(
+        0,
+        "admin card issue --from @cards.csv --csv @again.csv --unregistered",
+    )?;
     ensure!(place.rows("again.csv")? == rows);
 
     // An existing file is not replaced.

@@ -135,23 +135,18 @@ impl SignIn for StaffSignIn {
     }
 }
 
-/// Refuses a person whom the provider has only remembered: somebody else may sit at their computer now.
+/// Refuses a person whom the provider may only have remembered: somebody else may sit at their computer now.
 fn check_fresh(subject: &str, is_fresh: Option<bool>) -> Result<(), Refusal> {
-    match is_fresh {
-        Some(true) => {}
-        None => tracing::warn!(
-            subject,
-            "the provider sends no `auth_time`, so it may not have asked for credentials"
-        ),
-        Some(false) => {
-            tracing::warn!(
-                subject,
-                "a person is not signed in: the provider has not asked for credentials; see `single_sign_on`"
-            );
-            return Err(Refusal::Remembered);
-        }
-    }
-    Ok(())
+    let why = match is_fresh {
+        Some(true) => return Ok(()),
+        Some(false) => "has not asked for credentials",
+        None => "sends no `auth_time`, so it may not have asked for credentials",
+    };
+    tracing::warn!(
+        subject,
+        "a person is not signed in: the provider {why}; see `single_sign_on`"
+    );
+    Err(Refusal::Remembered)
 }
 
 /// Logs the cause, which the browser is not shown.

@@ -9,6 +9,7 @@ use quorate_client::{AdminClient, NationalId};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     process,
     sheet_args::SheetArgs,
     table_args::TableArgs,
@@ -17,7 +18,7 @@ use quorate_common::{
         output::{Painter, Style, facts},
     },
 };
-use quorate_policy::stored::Stored;
+use quorate_policy::{serves_unregistered, stored::Stored};
 use quorate_proto::{
     admin::{
         BlockCardsRequest, BlockCardsResponse, GetHolderRequest, IssueCardsRequest, IssuedCard,
@@ -59,6 +60,9 @@ pub(crate) struct IssueArgs {
     files: FileArgs,
 
     #[command(flatten)]
+    register: RegisterArgs,
+
+    #[command(flatten)]
     table: TableArgs,
 }
 
@@ -77,6 +81,32 @@ pub(crate) struct BlockArgs {
 
     #[command(flatten)]
     files: FileArgs,
+
+    #[command(flatten)]
+    register: RegisterArgs,
+}
+
+#[derive(Args, Debug)]
+struct RegisterArgs {
+    /// Go on although a holder is not in the register, and the program gives such people nothing
+    #[arg(long)]
+    unregistered: bool,
+}
+
+impl RegisterArgs {
+    /// Stops for holders outside the register, unless the program serves them: then they are usual, and no sign of a mistake.
+    fn confirm(
+        &self,
+        effect: &str,
+        program: &Program,
+        context: &CliContext,
+    ) -> Result<(), Failure> {
+        if serves_unregistered(program, context.now_ms()) {
+            return Ok(());
+        }
+        let hazard = Hazard::new(effect, "--unregistered", self.unregistered);
+        hazard::confirm([hazard.remedy("check the ID, or import the register first")])
+    }
 }
 
 #[derive(Args, Debug)]
@@ -120,7 +150,12 @@ async fn issue(args: IssueArgs, context: &CliContext) -> Result<Exit, Failure> {
     }
     let files = args.files.create(&program)?;
     let (holder, _) = args.person.read(context).await?;
-    let card = issue_one(&holder, &program, files, context).await?;
+    let card = issue_one(&holder, &program, context).await?;
+    if lacks_class(&card, &program) {
+        let effect = "the holder has no class in the register, so the card would buy nothing";
+        args.register.confirm(effect, &program, context)?;
+    }
+    let card = write(&holder, card, files)?;
     context.output.print_message(&card, |painter| {
         render(&card, &program, &args.files, painter)
     })?;
@@ -141,7 +176,12 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
     }
     let below_serial = match serial(&holder, &program, context).await {
         // With the serial, a request that arrives twice cannot block the new card.
-        Ok(serial) => serial.saturating_add(1),
+        Ok(Some(serial)) => serial.saturating_add(1),
+        Ok(None) => {
+            let effect = "this holder is not in the register: if the ID is mistyped, the lost card stays valid";
+            args.register.confirm(effect, &program, context)?;
+            1
+        }
         // No budget may stop a block. 0 means all cards that were issued so far.
         Err(failure) if failure.is_from_guard() && !args.replace => 0,
         Err(failure) => return Err(failure),
@@ -163,12 +203,7 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
     };
     let mut value = json::value(&blocked);
     value["card"] = json!(card.as_ref().map(json::value));
-    let row = blocked.row.unwrap_or_default();
-    // A mistyped ID is blocked like any other, and the lost card would stay valid.
-    if row.dated_at.is_none() && !program.classes().is_empty() {
-        tracing::warn!("this holder is not in the register: check the ID");
-    }
-    let serial = row.card_serial;
+    let serial = blocked.row.unwrap_or_default().card_serial;
     context.output.print(&value, |painter| {
         let headline = format!("the holder's cards with a serial below {serial} are blocked");
         let mut lines = vec![painter.paint(Style::Good, &headline)];
@@ -197,18 +232,17 @@ async fn replace(
     };
     let (blocked, issued) = match context.change(request, AdminClient::replace_card).await {
         Ok(ReplaceCardResponse { row, card }) => {
-            let card = card.ok_or_else(too_few_cards);
-            let written = card.and_then(|card| write(holder, card, files));
-            (BlockCardsResponse { row }, written)
+            (BlockCardsResponse { row }, card.ok_or_else(too_few_cards))
         }
         // Gateways of earlier releases take two calls, and the role `registrar` for the second.
         Err(failure) if failure.is_unknown_call() => {
             let blocked = context.change(block, AdminClient::block_cards).await?;
-            (blocked, issue_one(holder, program, files, context).await)
+            (blocked, issue_one(holder, program, context).await)
         }
         Err(failure) => return Err(failure),
     };
-    let card = issued.map_err(|failure| {
+    let written = issued.and_then(|card| write(holder, card, files));
+    let card = written.map_err(|failure| {
         let what = format!(
             "the cards are blocked, but none was issued: {}",
             failure.what
@@ -218,28 +252,30 @@ async fn replace(
     Ok((blocked, card))
 }
 
-/// Of the card that is shown, or else of the holder's valid cards.
+/// Of the card that is shown, or else of the holder's valid cards. `None`: the holder is not in the register, and was never blocked.
 async fn serial(
     holder: &NationalId,
     program: &Program,
     context: &CliContext,
-) -> Result<u32, Failure> {
+) -> Result<Option<u32>, Failure> {
     let citizen = holder.to_message();
     if let Ok(card) = Card::read(&citizen.number) {
-        return Ok(card.serial);
+        return Ok(Some(card.serial));
     }
     let request = GetHolderRequest {
         citizen: Some(citizen),
         program: program.id().to_string(),
     };
     let found = context.admin(request, AdminClient::get_holder).await?;
-    Ok(found.row.map_or(0, |row| row.card_serial))
+    let known = found
+        .row
+        .filter(|row| row.dated_at.is_some() || row.card_serial > 0);
+    Ok(known.map(|row| row.card_serial))
 }
 
 async fn issue_one(
     holder: &NationalId,
     program: &Program,
-    files: CardFiles<'_>,
     context: &CliContext,
 ) -> Result<IssuedCard, Failure> {
     let request = IssueCardsRequest {
@@ -254,7 +290,7 @@ async fn issue_one(
             ..Failure::usage(card.error)
         });
     }
-    write(holder, card, files)
+    Ok(card)
 }
 
 fn write(
@@ -308,13 +344,9 @@ fn render(card: &IssuedCard, program: &Program, files: &FileArgs, painter: Paint
         ("written to", names.join(", "))
     });
     let headline = format!("a card of program {} is issued", program.id());
-    let mut text = format!(
+    format!(
         "{}\n{}",
         painter.paint(Style::Good, &headline),
         facts(details)
-    );
-    if lacks_class(card, program) {
-        text.push_str("\nnote: the holder has no class in the register: check the ID");
-    }
-    text
+    )
 }

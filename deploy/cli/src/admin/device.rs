@@ -172,7 +172,7 @@ async fn enroll(
             elsewhere(answer.other_sites.as_ref(), painter)
         )
     })?;
-    Ok(Exit::Ok)
+    Ok(exit_of(answer.other_sites.as_ref()))
 }
 
 async fn list(site: SiteCode, context: &CliContext) -> Result<Exit, Failure> {
@@ -219,7 +219,7 @@ async fn revoke(
         let others = elsewhere(answer.other_sites.as_ref(), painter);
         format!("{}\n{details}{others}", painter.paint(Style::Good, &headline))
     })?;
-    Ok(Exit::Ok)
+    Ok(exit_of(answer.other_sites.as_ref()))
 }
 
 async fn accept_slips(
@@ -245,6 +245,15 @@ async fn accept_slips(
     Ok(Exit::Ok)
 }
 
+/// A key that may still be valid at other sites is no success.
+fn exit_of(others: Option<&OtherSites>) -> Exit {
+    if others.is_some_and(|others| others.unsearched_shards > 0) {
+        Exit::Unavailable
+    } else {
+        Exit::Ok
+    }
+}
+
 /// Further lines about the other sites that had a revoked key.
 fn elsewhere(others: Option<&OtherSites>, painter: Painter) -> String {
     let Some(others) = others else {
@@ -260,11 +269,11 @@ fn elsewhere(others: Option<&OtherSites>, painter: Painter) -> String {
         ),
     };
     if unsearched > 0 {
-        let warning = format!(
-            "warning: the sites of {} were not searched for the key; repeat this when all shards answer and the cluster is at version 6",
+        let rest = format!(
+            "the sites of {} were not searched for the key; repeat this when all shards answer and the cluster is at version 6",
             counted(unsearched, "shard")
         );
-        text += &format!("\n{}", painter.paint(Style::Warning, &warning));
+        text += &format!("\n{}", painter.paint(Style::Bad, &rest));
     }
     text
 }
@@ -295,7 +304,20 @@ fn read_or_generate(path: &Path, context: &CliContext) -> Result<DeviceKey, Fail
 mod tests {
     use clap::Parser as _;
 
+    use super::*;
     use crate::cli::Cli;
+
+    #[test]
+    fn a_revocation_succeeds_only_if_every_shard_was_searched() {
+        let searched = |unsearched_shards| {
+            let others = OtherSites {
+                unsearched_shards,
+                ..OtherSites::default()
+            };
+            exit_of(Some(&others))
+        };
+        assert_eq!([searched(0), searched(1)], [Exit::Ok, Exit::Unavailable]);
+    }
 
     #[test]
     fn a_reason_is_needed_to_revoke_and_optional_to_replace() {

@@ -84,9 +84,9 @@ async fn backups(archive: &Archive) -> Result<Finding, Finding> {
             format!("{key} writes; the key file opens every backup ({count})"),
         ),
         Some(error @ BackupError::WrongKey { .. }) => {
-            found(Verdict::Warning, format!("{error}; {prevents}"))
+            found(Verdict::Failed, format!("{error}; {prevents}"))
         }
-        Some(error) => Ok(Check::Place.found(Verdict::Warning, format!("{error}; {prevents}"))),
+        Some(error) => Ok(Check::Place.found(Verdict::Failed, format!("{error}; {prevents}"))),
     }
 }
 

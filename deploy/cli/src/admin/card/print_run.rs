@@ -100,6 +100,12 @@ pub(super) async fn run(
     let findings =
         findings.map_err(|_| Failure::unexpected("the reader of the table has failed"))?;
     tally.add(findings.map_err(|error| Failure::usage(format!("{}: {error}", table.display())))?);
+    if tally.without_class > 0 {
+        let holders = counted_as(tally.without_class, "holder has", "holders have");
+        let effect =
+            format!("{holders} no class in the register, so their cards would buy nothing");
+        args.register.confirm(&effect, program, context)?;
+    }
     let names = if tally.issued > 0 {
         files.finish()?;
         names
@@ -204,9 +210,7 @@ impl Tally {
         }];
         if self.without_class > 0 {
             let count = thousands(self.without_class);
-            lines.push(format!(
-                "note: holders without a class in the register: {count}; import it before you print"
-            ));
+            lines.push(format!("holders without a class in the register: {count}"));
         }
         lines.push(self.dialect.to_string());
         lines.extend(self.notes.iter().map(|note| format!("note: {note}")));

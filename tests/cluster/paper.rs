@@ -163,7 +163,9 @@ fn a_doubt_stops_the_whole_list(cluster: &Cluster, cli: &Cli) -> anyhow::Result<
         count(&uploaded, "SLIP_OUTCOME_ACCEPTED") == 2,
         "{uploaded:?}"
     );
-    let [right, other] = [31, 32].map(citizens::number);
+    let [mut right, other] = [31, 32].map(citizens::number);
+    // Without it, this ID looks like a number that a spreadsheet has rounded.
+    right.insert(6, '-');
     fs::write(
         &file,
         format!(

@@ -218,10 +218,11 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
     upload.left_out.notes.extend(notes);
     report::print(&upload.answers, &upload.left_out, args.format, context)?;
     let file = args.file.display();
-    if upload.left_out.count() == 0 && upload.answers.values().all(is_accepted) {
+    let counts = |it: &UploadSlipsResponse| is_accepted(it) && it.undone_at.is_none();
+    if upload.left_out.count() == 0 && upload.answers.values().all(counts) {
         tracing::warn!(%file, "the ledger has every line: delete this file, which contains readable IDs");
     } else {
-        tracing::warn!(%file, "some lines are not recorded: keep this file and the paper");
+        tracing::warn!(%file, "some lines do not count: keep this file and the paper until you have seen to them");
     }
     if let Some(error) = stopped_by {
         return Err(Failure::from(error).next("upload the same file again; no sale counts twice"));

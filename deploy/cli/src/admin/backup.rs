@@ -48,6 +48,10 @@ pub(crate) enum BackupCommand {
         /// The data directory of a stopped node; nothing in it is changed. Name those of all nodes that are left
         #[arg(long, value_name = "DIR", required = true)]
         data: Vec<PathBuf>,
+
+        /// Make the backup although it lacks this
+        #[arg(long, value_name = "LOSS", value_delimiter = ',')]
+        accept: Vec<extract::Loss>,
     },
 }
 
@@ -65,9 +69,11 @@ pub(crate) async fn run(
             verify(&archive.open(env)?, backup.as_deref(), output).await
         }
         BackupCommand::Prune(args) => prune::run(&args, output, env).await,
-        BackupCommand::Extract { archive, data } => {
-            extract::run(&archive.open(env)?, &data, output, env).await
-        }
+        BackupCommand::Extract {
+            archive,
+            data,
+            accept,
+        } => extract::run(&archive.open(env)?, &data, &accept, output, env).await,
     }
 }
 

@@ -2,10 +2,12 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
+use clap::ValueEnum;
 use quorate_archive::place;
 use quorate_backup_format::{Archive, BackupError, Manifest, ShardCopy};
 use quorate_common::{
     exit::{Exit, Failure},
+    hazard::{self, Hazard},
     ui::{output::Output, progress},
 };
 use quorate_core::{ReadError, codec, keys::StateKind};
@@ -23,10 +25,14 @@ use super::print_new;
 /// Rows that are read ahead of the archive.
 const ROWS_AHEAD: usize = 4096;
 
-const DEFAULT_SETTINGS: &str = "these directories have no replica of the system shard, so the backup has default settings: no \
-    second operator approves changes, terminals are not limited, and a restore does not check a first pepper. If another node has \
-    that shard, add its directory with --data. Otherwise give the new gateways the old pepper file, and after the restore run \
-    `quorate admin program approval require` and `quorate admin sessions limit` if the old cluster used them";
+/// What a backup from disks may lack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Loss {
+    /// No directory has the system shard, so the backup has default settings
+    DefaultSettings,
+    /// The last entries of a log cannot be applied, so the backup lacks their sales
+    UnusableLog,
+}
 
 /// The best replica of each shard.
 type Replicas = BTreeMap<ShardId, (StoppedReplica, Arc<StoppedNode>)>;
@@ -34,24 +40,32 @@ type Replicas = BTreeMap<ShardId, (StoppedReplica, Arc<StoppedNode>)>;
 pub(super) async fn run(
     archive: &Archive,
     data: &[PathBuf],
+    accepted: &[Loss],
     output: Output,
     env: &Env,
 ) -> Result<Exit, Failure> {
     archive.check().await.map_err(place::failure)?;
     let (cluster_id, mut replicas) = find(data)?;
-    let settings = replicas.remove(&ShardId::SYSTEM);
-    let settings = settings.map(|(replica, node)| self::settings(&node, replica));
-    let settings = settings.transpose()?.flatten();
-    let has_settings = settings.is_some();
+    let (mut settings, mut hazards) = (None, Vec::new());
+    if let Some((replica, node)) = replicas.remove(&ShardId::SYSTEM) {
+        let not_applied;
+        (settings, not_applied) = self::settings(&node, replica)?;
+        hazards.extend(not_applied.map(|why| unusable_log(&node, replica.shard, &why, accepted)));
+    }
+    hazards.extend(settings.is_none().then(|| default_settings(accepted)));
+    hazard::confirm(std::mem::take(&mut hazards))?;
     let bar = progress::ticker("rows", output);
     let (mut shards, mut bytes_written) = (Vec::new(), 0);
     for (replica, node) in replicas.values() {
-        let (copy, bytes) = copy(archive, node, *replica, env).await?;
+        let ((copy, bytes), not_applied) = copy(archive, node, *replica, env).await?;
+        hazards.extend(not_applied.map(|why| unusable_log(node, replica.shard, &why, accepted)));
         bar.inc(copy.rows);
         bytes_written += bytes;
         shards.push(copy);
     }
     bar.finish_and_clear();
+    // These show only while the rows are read. Without its manifest, what was written so far is no backup.
+    hazard::confirm(hazards)?;
     // A node that has missed a merge still has the old shards. The one that took their place has a higher id.
     let copied: Vec<_> = shards.iter().map(|it| (it.shard, it.range)).collect();
     shards.retain(|old| {
@@ -72,9 +86,6 @@ pub(super) async fn run(
             false => failure,
         }
     })?;
-    if !has_settings {
-        tracing::warn!("{DEFAULT_SETTINGS}");
-    }
     print_new(&backup, bytes_written, output)?;
     Ok(Exit::Ok)
 }
@@ -108,11 +119,12 @@ fn find(data: &[PathBuf]) -> Result<(String, Replicas), Failure> {
     Ok((cluster_id, replicas))
 }
 
-/// The settings of the cluster, from a replica of the system shard; `None` if it is still empty.
+/// The settings of the cluster, from a replica of the system shard; `None` if it is still empty. Also returns why the end of its log
+/// was not applied.
 fn settings(
     node: &StoppedNode,
     replica: StoppedReplica,
-) -> Result<Option<ClusterSettings>, Failure> {
+) -> Result<(Option<ClusterSettings>, Option<String>), Failure> {
     let mut view: Option<ClusterView> = None;
     let read = node.read(replica, &mut |key, value| {
         if StateKind::of(key) == Some(StateKind::ClusterView) {
@@ -120,23 +132,23 @@ fn settings(
         }
         Ok(())
     });
-    warn(node, ShardId::SYSTEM, read.map_err(unreadable(node))?);
+    let not_applied = read.map_err(unreadable(node))?;
     if view.as_ref().is_some_and(ClusterView::is_being_restored) {
         let failure = Failure::usage(
             "this cluster has only a part of the backup that was being restored into it",
         );
         return Err(failure.next("restore that backup into a new cluster"));
     }
-    Ok(view.as_ref().map(Into::into))
+    Ok((view.as_ref().map(Into::into), not_applied))
 }
 
-/// Copies one shard. The database is read on a thread of its own.
+/// Copies one shard, and also returns why the end of its log was not applied. The database is read on a thread of its own.
 async fn copy(
     archive: &Archive,
     node: &Arc<StoppedNode>,
     replica: StoppedReplica,
     env: &Env,
-) -> Result<(ShardCopy, u64), Failure> {
+) -> Result<((ShardCopy, u64), Option<String>), Failure> {
     let (rows, mut arrived) = mpsc::channel(ROWS_AHEAD);
     let source = Arc::clone(node);
     let read = async move {
@@ -159,20 +171,33 @@ async fn copy(
                 rows_total += 1;
             }
             Err(end) => {
-                warn(node, replica.shard, end.map_err(unreadable(node))?);
-                return writer.finish(rows_total).await.map_err(place::failure);
+                let not_applied = end.map_err(unreadable(node))?;
+                let copy = writer.finish(rows_total).await.map_err(place::failure)?;
+                return Ok((copy, not_applied));
             }
         }
     }
     Err(Failure::unexpected("the reading thread has ended"))
 }
 
-/// Reports entries that could not be applied. The copy ends before them.
-fn warn(node: &StoppedNode, shard: ShardId, not_applied: Option<String>) {
-    if let Some(why) = not_applied {
-        let dir = node.dir().display();
-        tracing::warn!(%shard, %dir, why, "the end of the log cannot be used; the copy ends before it");
-    }
+fn default_settings(accepted: &[Loss]) -> Hazard {
+    let effect = "these directories have no replica of the system shard, so the backup would have default settings: no second operator \
+        approves changes, terminals are not limited, and a restore does not check a first pepper";
+    let remedy = "if another node has that shard, add its directory with --data. Otherwise give the new gateways the old pepper file, and \
+        after the restore run `quorate admin program approval require` and `quorate admin sessions limit` if the old cluster used them";
+    let is_given = accepted.contains(&Loss::DefaultSettings);
+    Hazard::new(effect, "--accept default-settings", is_given).remedy(remedy)
+}
+
+/// The hazard of entries that could not be applied. The copy ends before them.
+fn unusable_log(node: &StoppedNode, shard: ShardId, why: &str, accepted: &[Loss]) -> Hazard {
+    let dir = node.dir().display();
+    let effect = format!(
+        "the backup would lack the end of the log of shard {shard} in {dir}, which cannot be applied: {why}"
+    );
+    let is_given = accepted.contains(&Loss::UnusableLog);
+    Hazard::new(effect, "--accept unusable-log", is_given)
+        .remedy("use the binary of the node's release, or the directory of another node")
 }
 
 fn unreadable(node: &StoppedNode) -> impl Fn(ReadError) -> Failure {

@@ -431,6 +431,16 @@ groups:
           summary: 'The newest base backup is {{ $value | humanizeDuration }} old.'
           runbook: docs/operating/runbooks.md#quoratearchivebasetooold
 
+      # A prune that has failed is repeated every 15 minutes.
+      - alert: QuorateArchiveNotPruned
+        expr: quorate_archive_not_pruned == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The archive of {{ $labels.cluster }} keeps purchases that the cluster has erased.'
+          runbook: docs/operating/runbooks.md#quoratearchivenotpruned
+
   - name: quorate-upkeep
     rules:
       # For daily backups. Lower the limit if you make them more often.

@@ -339,6 +339,7 @@ fn an_extract_without_the_system_shard_stops_at_default_settings() {
 fn production_without_an_archive_passes_the_check_only_after_a_backup() {
     let options = ClusterOptions {
         shards: 1,
+        gateways: 2,
         is_production: true,
         ..ClusterOptions::new(PROGRAM)
     };

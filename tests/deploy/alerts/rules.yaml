@@ -645,6 +645,20 @@ tests:
         exp_samples:
           - {labels: '{cluster="a"}', value: 1}
 
+  - name: an archive that is not pruned fires, unless the next prune succeeds
+    interval: 1m
+    input_series:
+      - {series: 'quorate_archive_not_pruned{cluster="a"}', values: 1x30}
+      - {series: 'quorate_archive_not_pruned{cluster="b"}', values: 1x15 0x15}
+    promql_expr_test:
+      - expr: ALERTS{alertname="QuorateArchiveNotPruned", alertstate="firing"}
+        eval_time: 29m
+        exp_samples: []
+      - expr: count by (cluster) (ALERTS{alertname="QuorateArchiveNotPruned", alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{cluster="a"}', value: 1}
+
   - name: the newest backup that any gateway knows counts
     interval: 1m
     input_series:

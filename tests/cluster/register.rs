@@ -251,7 +251,7 @@ fn a_damaged_file_cuts_nobody_off_and_no_id_is_repeated() {
         let cut = registrar.import_with(
             2,
             &whole[..end],
-            &format!("--dated {LATER} --skip-bad-rows"),
+            &format!("--dated {LATER} --skip-bad-rows --accept cut-off"),
         )?;
         assert_eq!(
             (changes(&cut), &cut["left_out"][0]["line"]),
@@ -268,7 +268,8 @@ fn a_damaged_file_cuts_nobody_off_and_no_id_is_repeated() {
             "{refusal}"
         );
         assert_eq!(registrar.row(21)?, "none");
-        let report = registrar.import_with(2, &mangled, "--skip-bad-rows")?;
+        let report =
+            registrar.import_with(2, &mangled, "--skip-bad-rows --accept missing-columns")?;
         assert_eq!(
             (changes(&report), &report["left_out_count"]),
             ([1, 0, 0, 0], &json!(3))

@@ -69,8 +69,11 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
         );
         assert_eq!(registrar.classes()?, "large 6");
 
-        let done =
-            registrar.import_with(0, &wrong, &format!("--dated {LATER} --allow-mass-change"))?;
+        let done = registrar.import_with(
+            0,
+            &wrong,
+            &format!("--dated {LATER} --allow-mass-change --accept missing-columns"),
+        )?;
         assert_eq!(
             (&done["effects"], &done["number"]),
             (&plan["effects"], &json!(2))
@@ -247,6 +250,8 @@ fn holds_first_days_and_guards_survive_imports_and_a_restore() {
         let successor = cluster.successor(3).await?;
         archiver.restore(&successor, &[])?;
         let restored = Registrar::new(successor.cli())?;
+        let cut = restored.stopped(file(0..30, 4).trim_end(), "--dated 2020-05-03")?;
+        assert!(cut.contains("--accept cut-off"), "{cut}");
         let guards = restored.run("register guards")?;
         assert_eq!(
             (&guards["mass_change_percent"], &guards["date_required"]),
@@ -293,7 +298,10 @@ fn nightly_files_of_two_schemes_keep_to_their_own_holders() {
         let limited = |holders| file(holders, 4).replace(",,", ",2099-01-31,");
         registrar.import_with(0, &limited(0..30), &books(""))?;
         let passes = "id,class,members\nA1,small,1\nA2,small,1\nA3,small,1\nA4,small,1\n";
-        registrar.import_with(0, passes, &format!("--id-scheme PASS --dated {EARLIER}"))?;
+        let passes = registrar.save("passes.csv", passes)?;
+        registrar.run(&format!(
+            "register import {passes} --program grain --id-scheme PASS --dated {EARLIER}"
+        ))?;
 
         for flags in ["--complete --dry-run", "--complete"] {
             assert_eq!(

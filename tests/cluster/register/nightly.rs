@@ -13,15 +13,19 @@ fn export(members: u32) -> String {
 fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
     with_cluster(options(1), async |cluster| {
         let registrar = Registrar::open(cluster.cli())?;
-        let dialect = registrar.dir.path().join("holders.toml");
-        let (dialect, whole) = (dialect.display(), export(4));
-        let save = format!(
-            "--dry-run --refuse-unknown-columns --ignore-column address --save-dialect {dialect}"
-        );
-        registrar.import_with(0, &whole, &save)?;
-        let job = format!("--dialect {dialect} --dated {LATER} --complete");
+        let (whole, job) = (export(4), format!("--dated {LATER} --complete"));
         let first = job.replace(LATER, EARLIER);
+        let refusal = registrar.stopped(&whole, &first)?;
+        assert!(refusal.contains("whether to read `address`"), "{refusal}");
+        let first = first + " --ignore-column address";
         assert_eq!(registrar.import_with(0, &whole, &first)?["added"], 100);
+
+        // A file that is made by hand has its own form, and does not replace that of the export.
+        let by_hand = format!("id,class,members\n{},large,4", id(0));
+        let by_hand = registrar.save("moved.csv", &by_hand)?;
+        registrar.run(&format!(
+            "register import {by_hand} --program grain --dated {EARLIER}"
+        ))?;
 
         let cut = &whole[..whole.find(" Road 95").context("no such row")?];
         let widened = whole
@@ -37,27 +41,22 @@ fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
             assert_eq!(registrar.row(99)?, "large 4");
         }
 
-        // Without the dialect, nothing says that the export ends with a line break.
-        let plain = format!("--dated {LATER} --complete --dry-run");
-        assert_eq!(registrar.import_with(0, cut, &plain)?["lacking"], 4);
-        let early_cut = &whole[..whole.find(" Road 88").context("no such row")?];
-        let planned =
-            registrar.import_with(2, early_cut, &format!("{plain} --allow-mass-change"))?;
+        let shifted = whole.replace("\n735", "\n835");
+        let refusal = registrar.stopped(&shifted, &format!("--dated {LATER}"))?;
         assert!(
-            planned["would_stop"]
-                .to_string()
-                .contains("--accept cut-off"),
-            "{planned}"
+            refusal.contains("100 IDs are new") && refusal.contains("register undo 1"),
+            "{refusal}"
         );
+
         registrar.import_with(2, cut, &format!("{job} --dry-run --accept hidden-rows"))?;
         let accepted = registrar.import_with(0, cut, &format!("{job} --accept cut-off"))?;
         assert_eq!(accepted["lacking"], 4);
-        sound_files_pass_without_a_dialect(&registrar)
+        sound_files_pass_without_an_option(&registrar)
     });
 }
 
 /// The register has the holders 0 to 95. These files never end with a line break.
-fn sound_files_pass_without_a_dialect(registrar: &Registrar) -> Result<()> {
+fn sound_files_pass_without_an_option(registrar: &Registrar) -> Result<()> {
     let job = "--dated 2020-05-03 --complete";
     let renewal = |until: &str| {
         let row = |holder| {
@@ -84,9 +83,5 @@ fn sound_files_pass_without_a_dialect(registrar: &Registrar) -> Result<()> {
         (changes(&done), &done["lacking"]),
         ([0, 147, 0, 0], &json!(1))
     );
-
-    let refusal = registrar.stopped(&renewed[..renewed.len() - 1], job)?;
-    assert!(refusal.contains("its last `members`"), "{refusal}");
-    assert_eq!(registrar.row(149)?, "large 12");
     Ok(())
 }

@@ -50,7 +50,9 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
 
         // A file without these columns keeps both, and one with first days withdraws the permit that it lacks.
         let plain = format!("id,class,members,site\n{moving},large,4,X\n{grown},large,3,X\n");
-        assert_eq!(registrar.import(&plain, "2020-05-03")?, [0, 0, 2, 0]);
+        let narrow = "--dated 2020-05-03 --ignore-column site --accept missing-columns";
+        let kept = registrar.import_with(0, &plain, narrow)?;
+        assert_eq!(changes(&kept), [0, 0, 2, 0]);
         let shorter = format!("{HEADER}{running}{grown},large,3,2020-05-02,,\n");
         assert_eq!(registrar.import(&shorter, "2020-05-04")?, [0, 2, 0, 0]);
         for holder in [0, 1] {
@@ -72,6 +74,23 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         ensure!(refusal.contains("no site has this code"), "{refusal}");
         registrar.set(0, "--class large --own-site= --no-next-permit")?;
         assert_eq!(registrar.additions(0)?, json!([null, null, null]));
+
+        // A closed site keeps its holders, and gets no others.
+        registrar.run(&format!("sites close {site}"))?;
+        let staying = format!(
+            "{HEADER}{grown},large,3,2020-05-02,,{site}\n{},other,1,,,{site}\n",
+            id(3)
+        );
+        let joining = format!("{staying}{lost},large,1,,,{site}\n");
+        let deadline = cluster.env.monotonic() + CALL_TIME_MAX;
+        let plan = registrar.save("joining.csv", &joining)?;
+        let plan = format!("register import {plan} --program grain --dated 2020-05-05 --dry-run");
+        // The gateway learns of it from the shard's feed.
+        while registrar.run_with(2, &plan).is_err() && cluster.env.monotonic() < deadline {}
+        let refusal = registrar.stopped(&joining, "--dated 2020-05-05")?;
+        let expected = "1 row is bad, the first at line 4, own_site: this site is closed";
+        ensure!(refusal.contains(expected), "{refusal}");
+        assert_eq!(registrar.import(&staying, "2020-05-05")?, [1, 0, 1, 0]);
         Ok(())
     });
 }

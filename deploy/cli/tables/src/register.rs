@@ -31,7 +31,9 @@ use crate::{
     ids::Ids,
     limits::REGISTER_BYTES_MAX,
     named::folded,
-    table::{self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError},
+    table::{
+        self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError, TableOptions,
+    },
 };
 
 /// By whether `class` is required, and then by whether `members` is.
@@ -83,7 +85,6 @@ pub fn read<'a>(
     let (mut ids, classes) = (Ids::of_register(context), Classes::of(program));
     // One row is held back, with whether it is short, until it is known whether the file ends within it.
     let (mut last, is_wanted) = (None, Cell::new(true));
-    let mut last_column = None;
     let read_row = |row: &mut Row<'_>| {
         let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
         let read = FileRow {
@@ -95,7 +96,6 @@ pub fn read<'a>(
         check_last_day(row, read.values.as_ref().and_then(|it| it.until.as_deref()));
         let mut read = HolderRow::from(read);
         read.additions = additions(row)?;
-        last_column = row.last_column();
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
         }
@@ -110,13 +110,23 @@ pub fn read<'a>(
         } else {
             let _last = take(row);
             if is_open {
-                findings.open_column = last_column;
                 findings.note_open_end();
             }
         }
     }
     ids.conclude(&mut findings);
     Ok(findings)
+}
+
+/// Whether a register has exactly the header that is [remembered](Source::remembered) of an earlier one.
+#[must_use]
+pub fn has_header_of(
+    source: &Source<'_>,
+    context: &RegisterContext,
+    earlier: &TableOptions,
+) -> bool {
+    let source = source.clone().within(crate::settings::of_register(context));
+    table::has_header_of(source, &layout(context.program), earlier)
 }
 
 /// Points out a last day that would end a permit which is meant to have no end.

@@ -339,10 +339,11 @@ impl Spellings {
             .first()
             .filter(|it| !it.is_empty() && !region.is_empty())
         {
-            row.note(
+            row.suspect(
+                Damage::RegionSpellings,
                 REGION,
                 format_args!(
-                    "`{region}` is also written `{first}`: reports count them as two regions"
+                    "`{region}` is also written `{first}`, so reports would count them as two regions"
                 ),
             );
         }
@@ -528,14 +529,14 @@ mod tests {
     }
 
     #[test]
-    fn a_second_spelling_of_a_region_is_pointed_out_once() {
+    fn a_second_spelling_of_a_region_is_a_sign_of_damage() {
         let file = parse_text(
             "addr,code,latitude,longitude,name,type,region\n\
              a,1,,,a,01,Junín\na,2,,,a,01,JUNIN\na,3,,,a,01,JUNIN\na,4,,,a,01,Lima\n",
         );
         assert_eq!(
-            file.notes,
-            ["line 3, region: `JUNIN` is also written `Junín`: reports count them as two regions"]
+            file.suspicions[&Damage::RegionSpellings],
+            "line 3, region: `JUNIN` is also written `Junín`, so reports would count them as two regions"
         );
     }
 

@@ -12,6 +12,7 @@ mod findings;
 mod glossary;
 mod header;
 mod hidden_rows;
+mod memory;
 mod names;
 mod options;
 mod row;
@@ -33,6 +34,7 @@ pub use findings::{BadLine, Findings};
 use header::Header;
 pub(crate) use header::{Column, Holds};
 use hidden_rows::HiddenRows;
+pub(crate) use memory::has_header_of;
 use names::Names;
 pub(crate) use names::{folded, usual_unit};
 pub use options::{
@@ -312,11 +314,15 @@ fn find_headers(
     let mut search = header::Search::new(names);
     let mut found = Vec::new();
     for (index, view) in views.iter().enumerate() {
-        let (mut header, mut rows) = (None, 0);
-        grid.scan(index, None, &mut |line, cells, _| {
+        let (mut header, mut rows, mut id_rows) = (None, 0, 0);
+        grid.scan(index, None, &mut |line, cells, kinds| {
             rows += 1;
             if choice.wants(view) {
                 header = search.offer(line, cells);
+                let mut cells = cells.unwrap_or_default().iter().zip(kinds);
+                let has_id = cells
+                    .any(|(cell, kind)| *kind == CellKind::Plain && names.setting.shows_id(cell));
+                id_rows += usize::from(has_id);
             }
             if header.is_some() || rows == HEADER_ROWS_MAX {
                 return ControlFlow::Break(());
@@ -336,6 +342,10 @@ fn find_headers(
             (None, Some(name)) if rows > 0 => {
                 if choice.wants(view) {
                     findings.missed_sheet = Some(findings::quoted(name));
+                }
+                // A sheet of remarks or sums is ordinary. One whose rows have IDs has probably lost its header.
+                if id_rows > 1 && id_rows * 2 >= rows {
+                    findings.suspect_missed_sheet("its rows have IDs");
                 }
                 let hidden = if view.is_hidden { "hidden " } else { "" };
                 findings
@@ -440,7 +450,9 @@ impl Reader<'_> {
                 };
                 // Scripts often write the numbers of the rows first, without a header.
                 let is_row_number = index == 0 && cell.bytes().all(|it| it.is_ascii_digit());
-                if self.refuses_unknown && !is_row_number {
+                let header = self.findings.dialect.header.get_or_insert_default();
+                let is_new = header.nameless.insert(letter.clone());
+                if self.refuses_unknown && is_new && !is_row_number {
                     self.findings.suspect(Damage::NamelessColumns, text);
                 } else {
                     self.findings.note(text);

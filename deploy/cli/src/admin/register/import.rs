@@ -2,7 +2,7 @@
 //!
 //! Invariant: every stop but the last comes before the first row is written. The last one comes before the first holder is ended.
 
-mod cut_off;
+mod origin;
 mod report;
 mod stops;
 
@@ -186,14 +186,14 @@ pub(in crate::admin) fn scheme(
 
 impl Run<'_> {
     async fn import(&mut self, history: Option<ListImportsResponse>) -> Result<(), Failure> {
-        let Some(ListImportsResponse {
-            imports, guards, ..
-        }) = history
-        else {
+        let Some(mut history) = history else {
             return self.import_unnumbered().await;
         };
-        let guards = super::guards::in_force(guards);
-        let dated_by = self.recall(&imports, guards.date_required).await?;
+        let guards = super::guards::in_force(history.guards.take());
+        let (imports, context) = (&history.imports, self.importer.context);
+        let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+        let origin = origin::inherit(&mut self.importer.file, &history, now_ms);
+        let dated_by = self.recall(imports, guards.date_required).await?;
         let mut plan = self.importer.plan().await?;
         self.note(&plan)?;
         if plan.rows() == 0 {
@@ -208,6 +208,7 @@ impl Run<'_> {
             newer: standing()
                 .find(|it| it.dated > self.importer.dated)
                 .map(|it| (it.number, it.dated.clone())),
+            last: standing().next().map(|it| it.number),
             doubts_schemes: has_schemes && !standing().any(|it| it.is_complete),
             allows_unknown_schemes: self.args.allow_unknown_schemes,
             is_complete: self.report.complete,
@@ -215,29 +216,32 @@ impl Run<'_> {
             dated_by,
         };
         let mut register = Counts::default();
-        if stops.needs_count(&plan) {
+        let relisted = origin.filter(|earlier| stops.replaces_ids(&plan, earlier));
+        if stops.needs_count(&plan) || relisted.is_some() {
             register = self
                 .count(Only::EndableBy(self.importer.dated.clone()))
                 .await?;
         }
         if stops.is_complete {
             self.report.plan_lacking(&register, &plan);
+            plan.findings
+                .suspect_missed_sheet("a complete file would end its holders");
         }
         self.report.note_date(dated_by);
         let lacking = self.report.lacking;
         let holders = register.holders();
-        if let Some(sign) = cut_off::sign(&self.importer, &plan, lacking, holders).await? {
-            plan.findings.suspect(Damage::CutOff, || sign);
+        let unlisted = register.without(&plan).holders();
+        if let Some(sign) = relisted.and_then(|earlier| stops::new_ids(&plan, earlier, unlisted)) {
+            plan.findings.suspect(Damage::NewIds, || sign);
         }
-        let hazards = stops.check(&plan, lacking).map(|()| {
-            let mut hazards = self.hazards_of_file(&plan);
-            hazards.extend(stops.outdated(&plan));
-            hazards.extend(stops.unknown_schemes(lacking.min(register.of_unknown_scheme)));
-            hazards.extend(stops.mass_change(&plan, lacking, holders));
-            hazards
-        });
+        let mut hazards = Vec::from_iter(stops.undated(&plan, lacking));
+        hazards.extend(stops.incomplete(&plan));
+        hazards.extend(self.hazards_of_file(&plan));
+        hazards.extend(stops.outdated(&plan));
+        hazards.extend(stops.unknown_schemes(lacking.min(register.of_unknown_scheme)));
+        hazards.extend(stops.mass_change(&plan, lacking, holders));
         if !self.args.dry_run {
-            let may_stop = !hazards.clone().is_ok_and(|it| hazard::refuse(it).is_ok());
+            let may_stop = hazard::check(hazards.clone()).is_err();
             let output = self.importer.context.output;
             output.print_progress(&self.report.render_plan(may_stop));
         }
@@ -275,7 +279,7 @@ impl Run<'_> {
         self.importer.write_unnumbered(true, &mut plan).await?;
         self.note(&plan)?;
         self.report.note_earlier_version();
-        self.decide(Ok(self.hazards_of_file(&plan)), &plan)?;
+        self.decide(self.hazards_of_file(&plan), &plan)?;
         if !args.dry_run {
             self.importer
                 .write_unnumbered(false, &mut self.done)
@@ -288,7 +292,9 @@ impl Run<'_> {
     /// What is wrong with the file, whatever the register holds.
     fn hazards_of_file(&self, plan: &Pass) -> Vec<Hazard> {
         let mut hazards = self.args.table.hazards(&plan.findings.suspicions);
-        hazards.extend(self.report.first_bad_row().map(|first| {
+        // A complete file has a stop of its own for them.
+        let bad_row = self.report.first_bad_row();
+        hazards.extend(bad_row.filter(|_| !self.report.complete).map(|first| {
             let rows = counted_as(plan.left_out(), "row is", "rows are");
             let effect = format!("{rows} bad, the first at {first}");
             Hazard::new(effect, "--skip-bad-rows", self.args.skip_bad_rows)
@@ -297,14 +303,10 @@ impl Run<'_> {
     }
 
     /// Fails if the import must stop. A dry run puts the reason into its report instead, which still shows the effect.
-    fn decide(
-        &mut self,
-        hazards: Result<Vec<Hazard>, Failure>,
-        plan: &Pass,
-    ) -> Result<(), Failure> {
+    fn decide(&mut self, hazards: Vec<Hazard>, plan: &Pass) -> Result<(), Failure> {
         if !self.args.dry_run {
-            hazard::confirm(hazards?)?;
-        } else if let Err(stop) = hazards.and_then(hazard::refuse) {
+            hazard::confirm(hazards)?;
+        } else if let Err(stop) = hazard::check(hazards) {
             self.report.would_stop = Some(stop.to_string());
             return Ok(());
         }
@@ -373,10 +375,10 @@ impl Run<'_> {
         let lacking = self.count(Only::LackingIn(import.number)).await?;
         let planned = self.report.lacking;
         self.report.set_lacking(lacking);
-        stops.check_complete(&self.done)?;
+        hazard::check(stops.incomplete(&self.done))?;
         // The operator has already answered for the planned number.
         if self.report.lacking > planned {
-            hazard::confirm(stops.mass_change(&self.done, self.report.lacking, holders))?;
+            hazard::check(stops.mass_change(&self.done, self.report.lacking, holders))?;
         }
         if import.state() == ImportState::Done && self.report.lacking == 0 {
             return Ok(());

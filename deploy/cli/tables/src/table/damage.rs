@@ -17,7 +17,7 @@ pub type Suspicions = BTreeMap<Damage, String>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Damage {
-    /// A text ends within a line, and its dialect or its effect says that it should go on.
+    /// A text ends within a line, and its dialect says that it should go on.
     CutOff,
     /// A row of a text has fewer cells than the header, although its dialect says that none has.
     ShortRows,
@@ -27,6 +27,10 @@ pub enum Damage {
     FullSheet,
     /// Rows that are read are hidden in the workbook, as by a filter.
     HiddenRows,
+    /// A visible sheet lacks the header, but seems to have rows of the table.
+    UnreadSheet,
+    /// A register lists about as many holders as before, but many under IDs that the cluster does not know.
+    NewIds,
     /// Most IDs end in zeros.
     RoundIds,
     /// Some IDs are written as dates, unlike the others.
@@ -43,6 +47,8 @@ pub enum Damage {
     CheckDigits,
     /// A name or an address has signs in place of letters.
     LostLetters,
+    /// A file of sites writes one region in several ways.
+    RegionSpellings,
     /// An empty cell would erase the region or the coordinates of a stored site.
     EmptiedCells,
 }

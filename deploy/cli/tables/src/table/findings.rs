@@ -22,7 +22,7 @@ pub struct Findings {
     /// The line after which nothing was read, because there were only bad rows.
     pub gave_up_at: Option<u64>,
     /// The quoted name of a visible sheet with content that is not read, although the user has not chosen another.
-    pub missed_sheet: Option<String>,
+    pub(super) missed_sheet: Option<String>,
     /// Of a register: the rows that are not passed on, because their holder has a later one.
     pub repeats: u64,
     /// What must stop the command.
@@ -30,9 +30,7 @@ pub struct Findings {
     /// The name of the sheet that is being read.
     pub(super) sheet: Option<String>,
     /// The line of the last row of a text, if no line break follows it.
-    pub open_line: Option<u64>,
-    /// Of a register with an `open_line`: the column in which the file ends, if that column is read.
-    pub open_column: Option<&'static str>,
+    pub(crate) open_line: Option<u64>,
     /// The line of the first valid row that has fewer cells than the header.
     pub(super) short_line: Option<u64>,
     /// Gives the number of a line its sheet.
@@ -86,6 +84,15 @@ impl Findings {
     pub fn suspect(&mut self, damage: Damage, text: impl FnOnce() -> String) {
         let first = self.suspicions.entry(damage);
         first.or_insert_with(|| format!("{}{}", self.note_prefix, text()));
+    }
+
+    /// Makes a sign of damage of a sheet that is not read, although the user has not chosen another.
+    pub fn suspect_missed_sheet(&mut self, why: &str) {
+        if let Some(sheet) = self.missed_sheet.clone() {
+            self.suspect(Damage::UnreadSheet, || {
+                format!("the sheet {sheet} is not read, and {why}: give it the header and add --all-sheets, or name the only right sheet with --sheet")
+            });
+        }
     }
 
     /// Notes that no line break ends a text. Many programs write none, so without a dialect that says otherwise it is no sign of damage.

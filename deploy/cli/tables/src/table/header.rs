@@ -4,8 +4,12 @@ use super::{
     Cells, Findings, TableError,
     findings::quoted,
     names::{self, Likeness, Names, folded},
+    setting::digits,
     text::NOT_TEXT,
 };
+
+/// The header of the IDs may have a year. With more digits it is an ID, even if that is mistyped.
+const HEADER_DIGITS_MAX: usize = 4;
 
 /// A column that a kind of file has.
 pub(crate) struct Column {
@@ -135,6 +139,7 @@ impl<'a> Search<'a> {
             (0..found.len()).filter(|it| matches!(found[*it], Some((Likeness::Translation, _))));
         if let (Some(only), None) = (translated.next(), translated.next())
             && !self.names.columns[only].is_required
+            && self.names.saved_title(only).is_none()
         {
             found[only] = None;
         }
@@ -200,6 +205,15 @@ impl<'a> Search<'a> {
                 });
             }
             places.push(cells.first().copied());
+        }
+        // `--column` can name the cells of a first holder, who would then be left out, and be remembered as the header.
+        let id = columns.iter().position(|column| column.name() == "id");
+        if let Some(title) = id.and_then(|column| Some(&cells[places[column]?]))
+            && (digits(title) > HEADER_DIGITS_MAX || self.names.setting.shows_id(title))
+        {
+            return Err(TableError::NoHeader(format!(
+                "line {line} has an ID, so it is no header: add a line that names the columns"
+            )));
         }
         let unit = |place: &Option<usize>| {
             let remark = names::remark(&titles[(*place)?])?;

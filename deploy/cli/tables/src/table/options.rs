@@ -1,6 +1,10 @@
 //! What a user says about how a table is written. Whatever is left out is inferred.
 
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
 
 use encoding_rs::{EUC_KR, Encoding};
 use serde::{
@@ -34,8 +38,8 @@ pub struct TableOptions {
     /// Whether every text of this origin has all cells in each row, so that a shorter row has lost some.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_whole_rows: bool,
-    /// Whether a column that is neither read nor ignored stops the command.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    /// Whether every column must be read or ignored, even without a saved `header`, and also a column without a name.
+    #[serde(skip_serializing)]
     pub refuse_unknown_columns: bool,
     /// The headers of columns that are not read, whatever they hold.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -55,6 +59,12 @@ pub struct SavedHeader {
     pub table: String,
     /// The headers of the columns that were not read.
     pub ignored: Vec<String>,
+    /// The headers of the columns that were not read, and that stop a later file if their cells matter.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undecided: Vec<String>,
+    /// The letters of the columns that had content and no header.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub nameless: BTreeSet<String>,
     /// By the English name of each column that was read, its header.
     pub read: BTreeMap<String, String>,
 }
@@ -144,6 +154,43 @@ const CODE_PAGES: [(&str, &str); 5] = [
     ("cp949", "euc-kr"),
     ("cp950", "big5"),
 ];
+
+impl TableOptions {
+    /// Adds what only the `earlier` options say. What these say about a header replaces what those say about it.
+    #[must_use]
+    pub fn or(self, mut earlier: Self) -> Self {
+        let is_named = |header: &String| {
+            self.ignore_columns.contains(header) || self.columns.values().any(|it| it == header)
+        };
+        earlier.ignore_columns.retain(|header| !is_named(header));
+        earlier.columns.retain(|_, header| !is_named(header));
+        earlier.ignore_columns.extend(self.ignore_columns);
+        earlier.columns.extend(self.columns);
+        Self {
+            encoding: self.encoding.or(earlier.encoding),
+            separator: self.separator.or(earlier.separator),
+            decimal_mark: self.decimal_mark.or(earlier.decimal_mark),
+            date_order: self.date_order.or(earlier.date_order),
+            calendar: self.calendar.or(earlier.calendar),
+            date_cells: self.date_cells.or(earlier.date_cells),
+            month_cells: self.month_cells.or(earlier.month_cells),
+            ends_with_line_break: self.ends_with_line_break || earlier.ends_with_line_break,
+            has_whole_rows: self.has_whole_rows || earlier.has_whole_rows,
+            header: match (self.header, earlier.header) {
+                (Some(mut own), Some(other)) if own.table == other.table => {
+                    let is_read = |title: &String| own.read.values().any(|it| it == title);
+                    let unread = other.ignored.into_iter().filter(|title| !is_read(title));
+                    own.ignored.extend(unread);
+                    own.undecided.extend(other.undecided);
+                    own.nameless.extend(other.nameless);
+                    Some(own)
+                }
+                (own, other) => other.or(own),
+            },
+            ..earlier
+        }
+    }
+}
 
 impl FromStr for TextEncoding {
     type Err = &'static str;

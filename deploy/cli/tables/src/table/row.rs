@@ -133,13 +133,6 @@ impl<'a> Row<'a> {
         self.findings.sheet.as_deref()
     }
 
-    /// The English name of the header's last column. `None`: that column is not read.
-    pub(crate) fn last_column(&self) -> Option<&'static str> {
-        let last = Some(self.header.width() - 1);
-        let column = self.header.places.iter().position(|it| *it == last)?;
-        Some(self.header.columns[column].name())
-    }
-
     pub(crate) fn fault(&self, column: usize, message: impl Into<Cow<'static, str>>) -> Fault {
         Fault::new(self.header.columns[column].name(), message)
     }

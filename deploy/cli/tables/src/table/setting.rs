@@ -16,6 +16,9 @@ use super::{
     names::folded,
 };
 
+/// With fewer digits, a cell is more likely a word or a count than an ID.
+const ID_DIGITS_MIN: usize = 3;
+
 /// The surroundings of a table. It is evidence only: a spreadsheet program may be set to any country.
 #[derive(Clone, Default)]
 pub(crate) struct Setting {
@@ -95,6 +98,11 @@ impl Setting {
         Self { today, ..self }
     }
 
+    /// Whether a cell is an ID and no word such as `Column1`, which some schemes would accept.
+    pub(super) fn shows_id(&self, cell: &str) -> bool {
+        digits(cell) >= ID_DIGITS_MIN && self.is_id.as_ref().is_some_and(|is_id| is_id(cell))
+    }
+
     /// Adds an id or a name that the column can hold.
     pub(crate) fn add_choice(
         &mut self,
@@ -160,6 +168,10 @@ impl Setting {
     pub(super) fn decimal_mark(&self) -> Option<DecimalMark> {
         self.customs.first().map(|it| it.mark)
     }
+}
+
+pub(super) fn digits(cell: &str) -> usize {
+    cell.chars().filter(|it| it.is_numeric()).count()
 }
 
 const fn customs(

@@ -195,7 +195,7 @@ impl Stream {
         let definition = super::program(&map, program.as_str())?;
         let today = super::day(definition, now_ms);
         let planner = Sender {
-            job: Job::Plan(Stamp::planned(dated_ms)),
+            job: Job::Plan(Stamp::planned(dated_ms, None)),
             ..sender
         };
         let closed = own_sites::refuse_closed(planner, (&map, definition), today, &mut rows);

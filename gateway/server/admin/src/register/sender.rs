@@ -30,6 +30,7 @@ use tonic::Status;
 use crate::limits;
 
 /// A valid row.
+#[derive(Clone)]
 pub(super) struct Row {
     /// With the key under the pepper that was current when the row was read.
     pub(super) row: import::Row,

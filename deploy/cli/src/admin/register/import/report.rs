@@ -19,6 +19,7 @@ use serde::{Serialize, Serializer};
 use super::{
     super::count::{Counts, change_of_class},
     DatedBy,
+    stops::FEW_NEW_HOLDERS,
 };
 
 /// Bad rows that are listed as text.
@@ -252,18 +253,20 @@ impl Report {
              to take a wrong file back, use `quorate admin register undo`"
                 .to_owned()
         });
+        let is_mostly_new = self.added > FEW_NEW_HOLDERS && self.added * 2 > self.valid;
+        let later = self.number.filter(|it| *it > 1 && !self.awaits_approval);
+        let undo = later.filter(|_| is_mostly_new).map(|number| {
+            format!("most holders are new; if their IDs are wrong, run `quorate admin register undo {number}`")
+        });
         let notes = self
             .notes
             .iter()
             .chain(&self.version_note)
+            .chain(&undo)
             .chain(&outdated)
             .map(|note| format!("note: {note}"));
-        let stop = self.would_stop.iter().map(|why| {
-            format!(
-                "the import would stop: {}",
-                why.trim_start_matches("nothing was changed: ")
-            )
-        });
+        let stop = self.would_stop.iter();
+        let stop = stop.map(|why| format!("the import would stop: {why}"));
         let notes = notes
             .chain(stop)
             .map(|it| format!("\n{}", painter.paint(Style::Warning, &it)));

@@ -1,12 +1,11 @@
 //! When an import stops before it changes the register. The stops guard against mistakes; a second operator guards against more.
 
 use quorate_common::{
-    exit::Failure,
     hazard::Hazard,
     ui::output::{counted, counted_as, thousands},
 };
 use quorate_proto::{
-    admin::{EffectKind, ImportEffect, ImportGuards},
+    admin::{EffectKind, ImportEffect, ImportGuards, RegisterImport},
     ids::ClassId,
 };
 use quorate_setup::register_import::Pass;
@@ -15,6 +14,9 @@ use super::DatedBy;
 
 /// A change of so few holders is never a mass change, however small the register is.
 const FEW_HOLDERS: u64 = 2;
+
+/// So many new holders are never taken for old ones with wrong IDs.
+pub(super) const FEW_NEW_HOLDERS: u64 = 10;
 
 /// What the cluster demands, and what the operator has said.
 pub(super) struct Stops {
@@ -25,6 +27,8 @@ pub(super) struct Stops {
     pub(super) counts_members: bool,
     /// The number and the date of an import of a later day.
     pub(super) newer: Option<(u32, String)>,
+    /// The number of the last import that stands.
+    pub(super) last: Option<u32>,
     /// Whether rows that do not know their ID scheme may have another. An earlier complete file would have ended those.
     pub(super) doubts_schemes: bool,
     pub(super) allows_mass_change: bool,
@@ -38,39 +42,42 @@ impl Stops {
         self.is_complete || !self.allows_mass_change && self.affected(plan) > FEW_HOLDERS
     }
 
-    /// The faults that no option accepts. `lacking`: the holders that a complete file would end.
-    pub(super) fn check(&self, plan: &Pass, lacking: u64) -> Result<(), Failure> {
+    /// `lacking`: the holders that a complete file would end.
+    pub(super) fn undated(&self, plan: &Pass, lacking: u64) -> Option<Hazard> {
         let changed = plan.count(&[EffectKind::Ended, EffectKind::Reduced, EffectKind::Changed]);
         let is_undated = self.guards.date_required && self.dated_by == DatedBy::FileSystem;
-        if is_undated && changed + lacking > 0 {
-            let what = format!(
+        (is_undated && changed + lacking > 0).then(|| {
+            let effect = format!(
                 "the file would change {}, and its date is only that of the file system, which a copy renews",
                 counted(changed + lacking, "stored row")
             );
-            return Err(Failure::usage(what).next("give the day whose state it has with --dated"));
-        }
-        self.check_complete(plan)
+            Hazard::without_option(effect).remedy("give the day whose state it has with --dated")
+        })
     }
 
-    /// Fails if a complete file would end holders whom it has.
-    pub(super) fn check_complete(&self, rows: &Pass) -> Result<(), Failure> {
-        if !self.is_complete {
-            return Ok(());
-        }
-        if rows.left_out() > 0 {
+    /// A complete file would end holders whom it has.
+    pub(super) fn incomplete(&self, rows: &Pass) -> Option<Hazard> {
+        (self.is_complete && rows.left_out() > 0).then(|| {
             let left_out = counted_as(rows.left_out(), "row is", "rows are");
-            let what = format!("{left_out} left out, and a complete file would end their holders");
-            return Err(
-                Failure::usage(what).next("correct them, or import the file without --complete")
-            );
-        }
-        let Some(sheet) = &rows.findings.missed_sheet else {
-            return Ok(());
-        };
-        let what =
-            format!("the sheet {sheet} is not read, and a complete file would end its holders");
-        let next = "read it with --all-sheets, or name the only sheet with holders with --sheet";
-        Err(Failure::usage(what).next(next))
+            let effect =
+                format!("{left_out} left out, and a complete file would end their holders");
+            Hazard::without_option(effect)
+                .remedy("correct them, or import the file without --complete")
+        })
+    }
+
+    /// Whether the file is about as long as an `earlier` one that listed all holders of its origin, but has many new ones.
+    /// During a launch, a file either grows or has only new holders, so it does not qualify.
+    pub(super) fn replaces_ids(&self, plan: &Pass, earlier: &RegisterImport) -> bool {
+        let rows =
+            earlier.added + earlier.changed + earlier.ended + earlier.unchanged + earlier.outdated;
+        // A file of changes has few unchanged rows.
+        let listed_all = earlier.is_complete || earlier.unchanged * 2 > rows;
+        let added = plan.count(&[EffectKind::Added]);
+        let is_many = added > FEW_NEW_HOLDERS
+            && added * 100 > rows * u64::from(self.guards.mass_change_percent);
+        // The holders that a complete file lacks are a mass change already.
+        !self.is_complete && listed_all && is_many && plan.rows().abs_diff(rows) * 5 < added
     }
 
     /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
@@ -117,7 +124,11 @@ impl Stops {
                 thousands(affected),
                 counted(holders, "holder")
             );
-            Hazard::new(effect, "--allow-mass-change", self.allows_mass_change).remedy("check the file")
+            let undo = self.last.map(|number| {
+                format!(", and if import {number} was the wrong one, run `quorate admin register undo {number}`")
+            });
+            Hazard::new(effect, "--allow-mass-change", self.allows_mass_change)
+                .remedy(format!("check the file{}", undo.unwrap_or_default()))
         })
     }
 
@@ -126,6 +137,17 @@ impl Stops {
         let grown: u64 = rows.effects.iter().map(|effect| effect.grown).sum();
         losing(rows) + if self.counts_members { grown } else { 0 }
     }
+}
+
+/// The sign for a file that [replaces IDs](Stops::replaces_ids). `unlisted`: the holders of its ID scheme that it lacks.
+pub(super) fn new_ids(plan: &Pass, earlier: &RegisterImport, unlisted: u64) -> Option<String> {
+    let (added, number) = (plan.count(&[EffectKind::Added]), earlier.number);
+    (unlisted * 2 >= added).then(|| {
+        format!(
+            "the file is about as long as that of import {number}, but {} new, so their holders may get a second ration: check the column of IDs, and if the earlier IDs were wrong, run `quorate admin register undo {number}`",
+            counted_as(added, "ID is", "IDs are")
+        )
+    })
 }
 
 /// The holders who may get less, or whose permits become permanent. Nothing here knows which of two classes gets more.
@@ -176,6 +198,7 @@ mod tests {
             allows_unknown_schemes: false,
             keeps_newer_rows: false,
             newer: None,
+            last: None,
             doubts_schemes: false,
         }
     }
@@ -225,10 +248,31 @@ mod tests {
     }
 
     #[test]
-    fn a_workbook_is_not_complete_without_one_of_its_sheets() {
-        let mut plan = Pass::default();
-        plan.findings.missed_sheet = Some("`South`".to_owned());
-        assert!(stops(10, true).check_complete(&plan).is_err());
-        assert!(stops(10, false).check_complete(&plan).is_ok());
+    fn new_ids_are_doubted_only_in_place_of_a_whole_list() {
+        let earlier = |added, changed, unchanged, is_complete| RegisterImport {
+            added,
+            changed,
+            unchanged,
+            is_complete,
+            ..RegisterImport::default()
+        };
+        let nightly = earlier(5, 5, 990, false);
+        for (earlier, known, added, is_doubted) in [
+            (&nightly, 0, 1003, true),
+            (&nightly, 600, 400, true),
+            (&earlier(1000, 0, 0, true), 0, 1000, true),
+            (&nightly, 980, 20, false),
+            // A launch: a list that grows, and batches of new holders.
+            (&nightly, 1000, 1000, false),
+            (&earlier(1000, 0, 0, false), 0, 1000, false),
+            (&earlier(0, 1000, 0, false), 0, 1000, false),
+            (&nightly, 0, 300, false),
+        ] {
+            let mut rows = plan(EffectKind::Added, "other", "van", added);
+            rows.effects
+                .extend(plan(EffectKind::Unchanged, "van", "van", known).effects);
+            let doubts = stops(10, false).replaces_ids(&rows, earlier);
+            assert_eq!(doubts, is_doubted, "{known} {added} {earlier:?}");
+        }
     }
 }

@@ -324,6 +324,91 @@ fn a_column_without_a_header_is_suspected_if_every_column_must_be_named() {
 }
 
 #[test]
+fn a_sheet_without_a_header_is_suspected_only_if_it_has_ids() {
+    let province: &[&[&str]] = &[
+        &["no.", "class"],
+        &["10000008", "small"],
+        &["10000009", "large"],
+    ];
+    let sums: &[&[&str]] = &[&["class", "holders"], &["small", "1200"], &["large", "300"]];
+    for (other, expected) in [(province, &[Damage::UnreadSheet][..]), (sums, &[])] {
+        assert_eq!(
+            signs(&read(xlsx(&[("list", HOLDERS), ("other", other)]))),
+            expected
+        );
+    }
+}
+
+/// What a register leaves to the next one, or why it is refused.
+fn night(
+    text: &str,
+    given: &TableOptions,
+    earlier: Option<&TableOptions>,
+) -> Result<(Vec<Damage>, TableOptions), String> {
+    let source = Source::from(text.as_bytes())
+        .options(given.clone())
+        .following(earlier);
+    let context = RegisterContext {
+        program: &sample::program(&["9{8}"], false),
+        scheme: sample::SCHEME,
+        now_ms: NOW_MS,
+    };
+    let read = register::read(source.clone(), &context, |_| ControlFlow::Continue(()));
+    let findings = read.map_err(|error| error.to_string())?;
+    Ok((signs(&findings), source.remembered(&findings.dialect)))
+}
+
+#[test]
+fn later_nights_inherit_what_the_first_was_told() {
+    let (first, none) = (
+        "id,class,vence,name,\n10000001,small,31/12/2030,Sample,x\n",
+        TableOptions::default(),
+    );
+    let given = TableOptions {
+        columns: [("until".to_owned(), "vence".to_owned())].into(),
+        ..TableOptions::default()
+    };
+    assert!(
+        night(first, &given, None)
+            .unwrap_err()
+            .contains("--ignore-column \"name\"")
+    );
+    let given = TableOptions {
+        ignore_columns: vec!["name".to_owned()],
+        ..given
+    };
+    let (found, earlier) = night(first, &given, None).unwrap();
+    assert_eq!(found, [NamelessColumns]);
+    // By itself, this date has two readings.
+    let second = first.replace("31/12", "01/07");
+    assert_eq!(
+        night(&second, &none, Some(&earlier)),
+        Ok((vec![], earlier.clone()))
+    );
+
+    let (found, open) = night(second.trim_end(), &none, Some(&earlier)).unwrap();
+    assert_eq!(found, [CutOff]);
+    assert_eq!(night(second.trim_end(), &none, Some(&open)).unwrap().0, []);
+}
+
+#[test]
+fn a_holder_is_not_taken_for_the_header() {
+    for id in ["10000001", "1000001"] {
+        let given = TableOptions {
+            columns: [("id", id), ("class", "small")]
+                .map(|(name, cell)| (name.to_owned(), cell.to_owned()))
+                .into(),
+            ..TableOptions::default()
+        };
+        let refusal = night(&format!("{id},small\n10000002,large\n"), &given, None).unwrap_err();
+        assert!(
+            refusal.contains("no header") && !refusal.contains(id),
+            "{refusal}"
+        );
+    }
+}
+
+#[test]
 fn many_notes_do_not_displace_a_suspicion() {
     let old = "10000001,small,1998-06-30\n".repeat(NOTES_LISTED_MAX + 2);
     let findings = read(format!("id,class,until\n{old}10000002,small,1900-01-01\n"));

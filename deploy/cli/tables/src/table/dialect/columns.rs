@@ -34,12 +34,12 @@ impl Columns {
         }
     }
 
-    /// Asks about a column that seems to have been renamed since the dialect was saved, or about all unknown ones if an option says so.
+    /// Asks about the columns that a saved header lacks, or about all unknown ones if an option says so.
     pub(super) fn question(&self, names: &Names<'_>) -> Option<Question> {
         let unknown: Vec<_> = self
             .unread
             .iter()
-            .filter(|it| !names.is_taken(&folded(it)))
+            .filter(|it| !names.is_taken(&folded(it)) && !was_undecided(it, names))
             .collect();
         let first = typed(unknown.first()?);
         let listed = unknown
@@ -47,6 +47,7 @@ impl Columns {
             .map(|it| quoted(it))
             .collect::<Vec<_>>()
             .join(", ");
+        let is_strict = names.saved.is_some() || names.options?.refuse_unknown_columns;
         let (name, what) = match self.gone(names).next() {
             Some(name) => (
                 name,
@@ -54,17 +55,17 @@ impl Columns {
                     "the dialect has a column `{name}`, which this file lacks, and does not know {listed}"
                 ),
             ),
-            None if names.options?.refuse_unknown_columns => {
+            // A reader of one column loses nothing by the others.
+            None if is_strict && names.setting.only_column.is_none() => {
                 ("NAME", format!("no option says whether to read {listed}"))
             }
             None => return None,
         };
+        let ignore = |title: &&String| format!("--ignore-column \"{}\"", typed(title));
+        let ignored: Vec<_> = unknown.iter().map(ignore).collect();
         Some(Question {
             what,
-            options: vec![
-                format!("--column \"{name}={first}\""),
-                format!("--ignore-column \"{first}\""),
-            ],
+            options: vec![format!("--column \"{name}={first}\""), ignored.join(" ")],
             remedy: "change the export".to_owned(),
         })
     }
@@ -85,10 +86,8 @@ impl Columns {
                 )
             });
         }
-        for suspect in suspects
-            .iter()
-            .filter(|it| it.is_dormant() && names.options.is_some())
-        {
+        let dormant = || suspects.iter().filter(|it| it.is_dormant());
+        for suspect in dormant().filter(|_| names.options.is_some()) {
             let Question { what, options, .. } = suspect.question();
             let options = options.join(" or ");
             findings.note(|| {
@@ -96,7 +95,6 @@ impl Columns {
                     "{what}. It changes nothing today, but may stop a later file: add {options}"
                 )
             });
-            self.unread.retain(|it| *it != suspect.title);
         }
         // Another sheet may need the header that this one leaves unread.
         self.unread
@@ -105,12 +103,20 @@ impl Columns {
             .read
             .iter()
             .filter(|(name, title)| self.read.iter().all(|it| it.0 != *name || it.1 == *title));
+        let (undecided, ignored) = self.unread.into_iter().partition(|title| {
+            dormant().any(|it| it.title == *title) || was_undecided(title, names)
+        });
         SavedHeader {
             table: names.table.to_owned(),
             read: agreed
                 .map(|(name, title)| ((*name).to_owned(), title.clone()))
                 .collect(),
-            ignored: self.unread,
+            ignored,
+            undecided,
+            nameless: names
+                .saved
+                .map(|it| it.nameless.clone())
+                .unwrap_or_default(),
         }
     }
 
@@ -121,4 +127,11 @@ impl Columns {
             .map(|it| names.columns[it].name())
             .filter(|name| self.read.iter().all(|it| it.0 != *name))
     }
+}
+
+/// Whether the saved dialect knows this header, but no option has said since what to do with it.
+fn was_undecided(title: &str, names: &Names<'_>) -> bool {
+    let title = folded(title);
+    let mut undecided = names.saved.into_iter().flat_map(|it| &it.undecided);
+    undecided.any(|it| folded(it) == title) && !names.is_taken(&title)
 }

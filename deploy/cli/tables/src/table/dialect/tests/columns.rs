@@ -116,24 +116,19 @@ fn a_saved_dialect_notices_a_changed_header() {
         "card_number,class,until,name\n100001,small,,Sample\n",
         options(""),
     );
-    assert_eq!(
-        with(
-            &dialect,
-            "id,card_number,class,until,x\n200002,100001,small,,1\n"
-        ),
-        "100001 small 1"
+    let widened = "id,card_number,class,until,x\n200002,100001,small,,1\n";
+    assert_has(
+        &with(&dialect, widened),
+        "--ignore-column \"id\" --ignore-column \"x\"",
     );
+    let ignoring = TableOptions {
+        ignore_columns: vec!["id".to_owned(), "x".to_owned()],
+        ..dialect.clone()
+    };
+    assert_eq!(with(&ignoring, widened), "100001 small 1");
     assert_has(
         &with(&dialect, "card_number,class,x\n100001,small,2020-01-01\n"),
         "--column \"until=x\"",
-    );
-    let strict = TableOptions {
-        refuse_unknown_columns: true,
-        ..dialect.clone()
-    };
-    assert_has(
-        &with(&strict, "card_number,class,until,x\n100001,small,,\n"),
-        "--ignore-column \"x\"",
     );
     // Another kind of table still reads `name`.
     assert!(
@@ -150,6 +145,10 @@ fn a_saved_dialect_notices_a_changed_header() {
 #[test]
 fn an_empty_column_of_last_days_is_not_ignored_unasked() {
     let dialect = saved_from("id,class,expiry\n100001,small,\n", options(""));
+    assert_eq!(
+        with(&dialect, "id,class,expiry\n100001,small,\n"),
+        "100001 small 1"
+    );
     assert_has(
         &with(&dialect, "id,class,expiry\n100001,small,2026-01-31\n"),
         "--column \"until=expiry\"",

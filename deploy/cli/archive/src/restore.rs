@@ -106,7 +106,7 @@ pub async fn run(
         let archive = args.archive.open(&env)?;
         let recovery = choose(&archive, &target).await?;
         place::verify(&archive, recovery.base(), output).await?;
-        hazard::refuse(args.accept.of_archive(&recovery))?;
+        hazard::refuse(args.accept.of_archive(&recovery, &env))?;
         report::print_dry_run(&recovery, output)?;
         return Ok(Exit::Ok);
     }
@@ -126,7 +126,8 @@ pub async fn run(
     check_cluster(&status, recovery.base())?;
     report::print_choice(&recovery, output);
     let old_id = &recovery.base().manifest.cluster_id;
-    let (accept, mut hazards) = (&args.accept, args.accept.of_archive(&recovery));
+    let accept = &args.accept;
+    let mut hazards = accept.of_archive(&recovery, &context.env);
     let differences = key_names::compare(&archive, old_id, &context).await;
     let differences = differences.unwrap_or_else(|why| {
         hazards.extend(accept.unknown_keys(&why));

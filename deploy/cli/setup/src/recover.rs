@@ -206,7 +206,7 @@ impl Recoverer<'_> {
         let (finding, nodes) = Finding::of(self, &old, None).await?;
         plan.notes.extend(finding.note());
         let mut hazards = std::mem::take(&mut plan.hazards);
-        hazards.extend(self.args.accept.of_archive(&source.recovery));
+        hazards.extend(self.args.accept.of_archive(&source.recovery, &self.env));
         // To go back in time is to give up the later sales.
         if self.args.to.is_none() {
             hazards.extend(old_nodes::later_sales(self, &old, &nodes, &source.recovery).await?);
@@ -251,7 +251,7 @@ impl Recoverer<'_> {
                 .next("use that recovery's directory, and delete this one; nothing was changed"));
         }
         let source = Source::read(self, archive, begun.from_cluster_id, resuming).await?;
-        let hazards = self.args.accept.of_archive(&source.recovery);
+        let hazards = self.args.accept.of_archive(&source.recovery, &self.env);
         let plan = restore::report::plan(&source.recovery);
         let plan = format!("the recovery in {} goes on\n{plan}", into.display());
         if self.args.dry_run {

@@ -3,8 +3,12 @@
 use clap::Args;
 use quorate_backup_format::Recovery;
 use quorate_common::hazard::Hazard;
+use quorate_link::Env;
 
 use super::report;
+
+/// A base that is younger than this may have no log yet, milliseconds. Its first segment is normally stored within seconds.
+const FIRST_SEGMENT_MS_MAX: u64 = 60_000;
 
 /// One option for each harm.
 #[derive(Args, Debug)]
@@ -49,13 +53,15 @@ impl AcceptArgs {
     }
 
     /// The hazards that the archive itself shows.
-    pub fn of_archive(&self, recovery: &Recovery) -> Vec<Hazard> {
+    pub fn of_archive(&self, recovery: &Recovery, env: &Env) -> Vec<Hazard> {
         let unread = report::unread_files(recovery).map(|effect| {
             let remedy =
                 "use a whole copy of the archive, or repeat the revocations and blocks afterwards";
             self.lost_revocations(effect).remedy(remedy)
         });
-        let left_out = report::sales_left_out(recovery).into_iter();
+        let age_ms = env.unix_ms().abs_diff(recovery.newest_ms());
+        let is_new_base = recovery.entries().is_some() && age_ms < FIRST_SEGMENT_MS_MAX;
+        let left_out = report::sales_left_out(recovery, !is_new_base).into_iter();
         let left_out = left_out.map(|effect| self.lost_sales(effect));
         left_out.chain(unread).collect()
     }

@@ -224,16 +224,16 @@ fn warnings(recovery: &Recovery) -> Vec<String> {
         ));
     }
     // These are hazards. Once they are accepted, the result still records them.
-    warnings.extend(sales_left_out(recovery));
+    warnings.extend(sales_left_out(recovery, true));
     warnings.extend(unread_files(recovery));
     warnings
 }
 
 /// A sentence for each sign that a whole copy of the archive, or another choice from it, has more sales.
-pub(super) fn sales_left_out(recovery: &Recovery) -> Vec<String> {
+pub(super) fn sales_left_out(recovery: &Recovery, is_log_due: bool) -> Vec<String> {
     let without_log = "an archiver has written here, but no log follows this backup: unless it ended right then, files of `log` or `log-starts` are missing, with all later sales";
     let signs = [
-        recovery.lacks_log().then(|| without_log.to_owned()),
+        (is_log_due && recovery.lacks_log()).then(|| without_log.to_owned()),
         recovery.newer_backup().map(|name| {
             format!("backup {name} is newer than the log in some shards, and older in others; `quorate restore --backup` takes it instead")
         }),

@@ -153,7 +153,13 @@ async fn prepare(recoverer: &Recoverer<'_>, root: &Path) -> Result<Prepared, Fai
     let compared = keys::compare(recoverer, &source, &old).await?;
     let (keys, mut warnings) = (compared.summary(), compared.warnings);
     // A rehearsal must not pass where the real recovery would stop.
-    hazard::refuse([compared.hazards, args.accept.of_archive(&source.recovery)].concat())?;
+    hazard::refuse(
+        [
+            compared.hazards,
+            args.accept.of_archive(&source.recovery, env),
+        ]
+        .concat(),
+    )?;
     // A nightly rehearsal can do without the most valuable key.
     if old.path(KEY_FILE).exists() {
         Heritage::of(&old, "rehearsal-of-keys", compared.archived.as_ref(), env)?;

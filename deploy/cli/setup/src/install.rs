@@ -67,9 +67,9 @@ pub fn run(args: &InstallArgs, output: Output, env: &Env) -> Result<Exit, Failur
             .next("install the package first (docs/operating/install.md)"));
     }
     let directory = args.to.as_deref().unwrap_or(Path::new(ETC));
-    let mut placed = Target::open(directory, group)?.place(&bundle, args.replace, env)?;
+    let placed = Target::open(directory, group)?.place(&bundle, args.replace, env)?;
     let services = match args.to {
-        None => services::bring_up(&bundle, &mut placed)?,
+        None => services::bring_up(&bundle, &placed)?,
         Some(_) => Vec::new(),
     };
     let result = json!({

@@ -9,7 +9,7 @@ use quorate_link::certs::{History, Trust};
 use crate::cluster_dir::{
     authority::TRUST_COPY,
     bundle::Bundle,
-    history,
+    history::{self, Verb},
     secrets::{self, Secret},
 };
 
@@ -52,15 +52,13 @@ pub(super) fn check(new: &Trust, installed: &Trust) -> Result<(), Failure> {
     Err(Failure::usage(what).next("nothing was written. Use the newest copy. If that is lost, or both copies were changed, fetch the installed files of a gateway and of the archiver, and name them to `quorate pki catch-up`"))
 }
 
-/// A warning for each installed key in the file `name` that the bundle drops without having retired it. It may have no other copy.
-pub(super) fn dropped_keys(bundle: &Bundle, name: &str, directory: &Path) -> Vec<String> {
-    let Some(secret) = Secret::value_variants().iter().find(|it| it.file() == name) else {
-        return Vec::new();
-    };
-    let Ok(installed) = keys::read_keys(&directory.join(name)) else {
-        return vec![format!(
-            "the earlier keys in {name} could not be compared with the new ones"
-        )];
+/// Refuses a bundle that drops an installed key from the file `name` without having retired it. The key may have no other copy.
+pub(super) fn check_keys(bundle: &Bundle, name: &str, directory: &Path) -> Result<(), Failure> {
+    let secret = Secret::value_variants().iter().find(|it| it.file() == name);
+    // No service can use a file that cannot be read, so the bundle may correct it.
+    let installed = secret.and_then(|_| keys::read_keys(&directory.join(name)).ok());
+    let Some((secret, installed)) = secret.zip(installed) else {
+        return Ok(());
     };
     let history = History::in_pem(bundle.files.get(TRUST_COPY).unwrap_or_default());
     let lines = || {
@@ -74,15 +72,18 @@ pub(super) fn dropped_keys(bundle: &Bundle, name: &str, directory: &Path) -> Vec
         let text = secrets::text_of(key);
         !lines().any(|line| line.eq_ignore_ascii_case(text.trim().as_bytes()))
     });
-    let names = dropped
-        .map(|key| secret.name_of(&key[0]))
-        .filter(|key| !history::is_retired(&history, key));
-    names
-        .map(|key| {
-            format!(
-                "{name} no longer has the key {key}, so {}",
-                secret.effect_of_loss()
-            )
-        })
-        .collect()
+    let mut names = dropped.map(|key| secret.name_of(&key[0]));
+    // A diverged copy may have promoted the key after its retirement, which does not bring it back.
+    let is_retired = |key: &str| {
+        let mut verbs = history::of_key(&history, key).into_iter();
+        verbs.rfind(|verb| *verb != Verb::Promote) == Some(Verb::Retire)
+    };
+    let Some(key) = names.find(|key| !is_retired(key)) else {
+        return Ok(());
+    };
+    let what = format!(
+        "this bundle drops the key {key} of {name} without having retired it, so {}",
+        secret.effect_of_loss()
+    );
+    Err(Failure::usage(what).next("nothing was written. Use the newest copy of the directory, or name this machine's files to `quorate pki catch-up`. To give the key up, move the installed file away first"))
 }

@@ -77,20 +77,22 @@ enum State {
     Stopped,
 }
 
-/// Adds its warnings to `placed`.
-pub(super) fn bring_up(bundle: &Bundle, placed: &mut Placed) -> Result<Vec<Service>, Failure> {
+/// Fails at the end if the console could read the secrets of other services: those must still get a revocation.
+pub(super) fn bring_up(bundle: &Bundle, placed: &Placed) -> Result<Vec<Service>, Failure> {
     let mut written = placed.written.clone();
     written.retain(|name| name != TRUST_COPY || !placed.has_same_trust);
     let has_others = UNITS
         .iter()
         .any(|(unit, files)| *unit != CONSOLE_UNIT && bundle.has(files[0]))
         || bundle.has(REHEARSAL_FILE);
-    if bundle.has(CONSOLE_FILE) && choose_console_user(has_others, &mut placed.warnings)? {
+    let is_exposed = bundle.has(CONSOLE_FILE) && !hand_over_console_files(has_others)?;
+    let drop_in = has_others.then_some(console_user::DROP_IN_TEXT);
+    if bundle.has(CONSOLE_FILE) && !is_exposed && set_unit_file(console_user::DROP_IN, drop_in)? {
         written.push(CONSOLE_FILE.to_owned());
     }
     let mut services = Vec::new();
     for (unit, read_at_start) in UNITS {
-        if bundle.files.get(read_at_start[0]).is_none() {
+        if !bundle.has(read_at_start[0]) || (unit == CONSOLE_UNIT && is_exposed) {
             continue;
         }
         if unit == ARCHIVER_UNIT {
@@ -109,25 +111,29 @@ pub(super) fn bring_up(bundle: &Bundle, placed: &mut Placed) -> Result<Vec<Servi
     if bundle.has(REHEARSAL_FILE) {
         services.push(schedule_rehearsal()?);
     }
+    if is_exposed {
+        let what = format!(
+            "all but the console is installed: it could read the secrets of the other services here, because the user {} is missing or cannot read the console's files",
+            console_user::USER
+        );
+        return Err(Failure::usage(what).next("let that user read them, as docs/operating/sign-in.md describes, or give the console a machine of its own"));
+    }
     Ok(services)
 }
 
-/// Returns whether the user has changed. `has_others`: the machine has the secrets of other services.
-fn choose_console_user(has_others: bool, warnings: &mut Vec<String>) -> Result<bool, Failure> {
+/// Returns false if the console cannot be kept apart. `has_others`: the machine has the secrets of other services.
+fn hand_over_console_files(has_others: bool) -> Result<bool, Failure> {
     let hand_over = |name| {
         ids_of(name).map_or(Ok(false), |(user, group)| {
             console_user::hand_over(ETC.as_ref(), user, group)
         })
     };
-    let is_apart = has_others && hand_over(console_user::USER)?;
-    if has_others && !is_apart {
-        hand_over(USER)?;
-        warnings.push(format!("the console can read the secrets of the other services here, because the user {} is missing or cannot read the console's files: see docs/operating/sign-in.md", console_user::USER));
+    if !has_others || hand_over(console_user::USER)? {
+        return Ok(true);
     }
-    set_unit_file(
-        console_user::DROP_IN,
-        is_apart.then_some(console_user::DROP_IN_TEXT),
-    )
+    // A console that an earlier release has started under the shared user still needs its files.
+    hand_over(USER)?;
+    Ok(false)
 }
 
 fn schedule_rehearsal() -> Result<Service, Failure> {

@@ -1,7 +1,7 @@
 //! The directory into which a bundle is installed.
 //!
 //! Invariant: only what an earlier state of the same bundle has written is overwritten. Any other file may be the last copy of
-//! a pepper, so it is replaced only on request, and a copy is kept. So is a copy of a key that is dropped without a record.
+//! a pepper, so it is replaced only on request, and a copy is kept. No key is dropped without a record.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -14,6 +14,7 @@ use data_encoding::HEXLOWER;
 use quorate_common::{
     exit::Failure,
     files::{self, Access, Tree},
+    hazard::{self, Hazard},
 };
 use quorate_link::{Env, certs::Trust};
 use serde::{Deserialize, Serialize};
@@ -98,7 +99,6 @@ impl<'a> Target<'a> {
             overwritten: last.overwritten.clone(),
         };
         let (mut placed, mut in_the_way) = (Placed::default(), Tree::default());
-        let mut with_dropped_keys = Tree::default();
         let trust = |pem: &[u8]| Trust::from_pem(pem).ok();
         if let Some(installed) = self.read(TRUST_COPY)?.and_then(|it| trust(&it))
             && let Some(new) = bundle.files.get(TRUST_COPY).and_then(trust)
@@ -115,11 +115,7 @@ impl<'a> Target<'a> {
             match self.read(&name)?.as_deref() {
                 Some(found) if found == content => continue,
                 Some(found) if is_as_last_time(found) => {
-                    let dropped = order::dropped_keys(bundle, &name, self.directory);
-                    if !dropped.is_empty() {
-                        with_dropped_keys.add(path, found);
-                    }
-                    placed.warnings.extend(dropped);
+                    order::check_keys(bundle, &name, self.directory)?;
                     if last.overwritten.contains(&digest(content)) {
                         placed.warnings.push(format!("{name} went back to an earlier content; unless you meant that, install from the newest copy of the directory"));
                     }
@@ -134,10 +130,7 @@ impl<'a> Target<'a> {
             }
             placed.written.push(name);
         }
-        if !replace {
-            self.refuse_any(&in_the_way)?;
-        }
-        in_the_way.add_tree(Path::new(""), with_dropped_keys);
+        hazard::confirm(self.overwriting(&in_the_way, replace))?;
         placed.copies = self.set_aside(&in_the_way, env)?;
         for (path, content) in bundle.files.iter() {
             if placed.written.contains(&files::name_of(path)) {
@@ -164,21 +157,17 @@ impl<'a> Target<'a> {
             || Bundle::from_directory(self.directory).is_ok_and(|it| it.label.id == *id)
     }
 
-    fn refuse_any(&self, in_the_way: &Tree) -> Result<(), Failure> {
+    fn overwriting(&self, in_the_way: &Tree, replace: bool) -> Option<Hazard> {
         let names: Vec<_> = in_the_way
             .iter()
             .map(|(path, _)| files::name_of(path))
             .collect();
-        if names.is_empty() {
-            return Ok(());
-        }
-        let what = format!(
-            "these files in {} were changed here, or are of another bundle: {}",
+        let effect = format!(
+            "these files in {} were changed here, or are of another bundle, and would be moved to a subdirectory: {}",
             self.directory.display(),
             names.join(", ")
         );
-        Err(Failure::usage(what)
-            .next("nothing was written; --replace replaces them, and keeps copies"))
+        (!names.is_empty()).then(|| Hazard::new(effect, "--replace", replace))
     }
 
     /// Copies the files into a new subdirectory, if there are any.

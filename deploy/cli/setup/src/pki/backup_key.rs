@@ -49,9 +49,6 @@ impl RetireArgs {
     ) -> Result<(), Failure> {
         let name = KeyName::of(key);
         if self.unchecked {
-            tracing::warn!(
-                "the archive was not checked: a backup with the key {name} now needs the file of retired keys"
-            );
             return Ok(());
         }
         let listed = self.list(dir, env).await.map_err(|failure| {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum as _};
 use quorate_common::{
     exit::Failure,
+    hazard::{self, Hazard},
     keys,
     ui::output::{Output, Style, counted},
 };
@@ -26,6 +27,8 @@ use crate::cluster_dir::{
     secrets::{self, Key, SECRETS, Secret},
 };
 
+const OLD_AUTHORITY_EFFECT: &str = "the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, even to one that was retired. All terminals and operators must then trust those, and all machines must be installed at once";
+
 #[derive(Args, Debug)]
 pub(super) struct CatchUpArgs {
     /// Copies of /etc/quorate from a gateway's machine and from the archiver's, or another copy of the cluster's directory
@@ -35,6 +38,10 @@ pub(super) struct CatchUpArgs {
     /// Go on although no source has a key that was added, and give up what needs it
     #[arg(long)]
     accept_missing_keys: bool,
+
+    /// Go on although the authority was changed since, and trust this copy's authorities again, even a retired one
+    #[arg(long)]
+    accept_old_authority: bool,
 
     /// If no newer file is left: give up the change that `quorate admin status` misses, and all that have led to it; can be repeated
     #[arg(long, value_name = "CHANGE")]
@@ -78,12 +85,20 @@ pub(super) fn run(
         ));
         files.push(file);
     }
-    if missed.iter().any(|it| it.what == history::ADD_AUTHORITY) {
-        warnings.push("the authority was changed, and only the newer directory has its key. This copy goes back to its own authorities, even to one that was retired. All terminals and operators must then trust those, and all machines must be installed at once".to_owned());
-    }
-    if !warnings.is_empty() && !args.accept_missing_keys {
-        return Err(Failure::usage(warnings.join("; ")).next("nothing was changed. Other keys than the authority's are in the files of a gateway and of the archiver. If the keys are lost or retired, add --accept-missing-keys"));
-    }
+    let lost_keys = warnings.iter().map(|effect| {
+        Hazard::new(effect, "--accept-missing-keys", args.accept_missing_keys)
+            .remedy("name the files of a gateway and of the archiver as sources")
+    });
+    let has_new_authority = missed.iter().any(|it| it.what == history::ADD_AUTHORITY);
+    let old_authority = has_new_authority.then(|| {
+        Hazard::new(
+            OLD_AUTHORITY_EFFECT,
+            "--accept-old-authority",
+            args.accept_old_authority,
+        )
+    });
+    hazard::confirm(lost_keys.chain(old_authority))?;
+    warnings.extend(has_new_authority.then(|| OLD_AUTHORITY_EFFECT.to_owned()));
     progress::forget_overtaken(&missed, dir)?;
     let mut next = how_to_deploy(dir, TRUST_FILE)?;
     if has_finished_authority {

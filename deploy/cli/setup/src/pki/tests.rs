@@ -333,11 +333,9 @@ async fn a_copy_of_an_earlier_release_undoes_no_revocation_and_destroys_no_key()
     erase_history();
     world.install(0).await.unwrap();
     let both = card_keys(&world.etc());
-    world.install(1).await.unwrap();
-    let mut inside = fs::read_dir(world.etc())
-        .unwrap()
-        .map(|it| it.unwrap().path());
-    assert_eq!(card_keys(&inside.find(|it| it.is_dir()).unwrap()), both);
+    let refusal = world.install(1).await.unwrap_err();
+    assert!(refusal.contains("without having retired it"), "{refusal}");
+    assert_eq!(card_keys(&world.etc()), both);
 
     world.pki(0, "revoke night").await.unwrap();
     erase_history();
@@ -379,6 +377,8 @@ async fn catching_up_repeats_what_an_earlier_release_did_to_keys() {
             let words = format!("key {verb} card-keys");
             world.pki(0, &words).await.unwrap();
         }
+        // The earlier release has installed its keys without comparing them.
+        fs::remove_file(world.etc().join("card-keys")).unwrap();
         world.install(0).await.unwrap();
 
         let words = format!("catch-up {}", world.etc().display());
@@ -426,23 +426,51 @@ async fn new_certificates_are_no_remedy_for_a_theft() {
 
 #[tokio::test]
 async fn catching_up_stops_before_a_key_or_an_authority_is_lost() {
-    for (change, cause) in [
-        ("key add card-keys", "every card"),
-        ("authority add", "authority was changed"),
+    for (change, cause, other_option) in [
+        ("key add card-keys", "every card", "--accept-old-authority"),
+        (
+            "authority add",
+            "authority was changed",
+            "--accept-missing-keys",
+        ),
     ] {
         let mut world = World::new().await;
         world.copy(0, 0);
         world.pki(0, change).await.unwrap();
         world.install(0).await.unwrap();
         let from_node = format!("catch-up {}/machines/b", world.copies[0].0.display());
-        assert!(world.pki(1, &from_node).await.unwrap_err().contains(cause));
+        let with_other_option = format!("{from_node} {other_option}");
+        let refusal = world.pki(1, &with_other_option).await.unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
         assert!(world.install(1).await.is_err());
         let last = world.trust().history().mark().unwrap().last;
         world
             .pki(1, &format!("catch-up --abandon {last}"))
             .await
             .unwrap();
+        // To abandon a change is not to give up a key that the machine still has.
+        if change.starts_with("key") {
+            assert!(world.install(1).await.unwrap_err().contains(cause));
+            fs::remove_file(world.etc().join("card-keys")).unwrap();
+        }
         world.install(1).await.unwrap();
+    }
+}
+
+#[tokio::test]
+async fn yes_skips_no_other_check() {
+    let world = World::new().await;
+    let first = world.copies[0].0.join("secrets/backup.key");
+    let first = format!("key new {}", first.display());
+    for words in [first.as_str(), "key add backup-key", "authority add"] {
+        world.pki(0, words).await.unwrap();
+    }
+    for (words, cause) in [
+        ("key retire backup-key --yes", "whether a backup needs"),
+        ("authority retire --yes", "still from an old authority"),
+    ] {
+        let refusal = world.pki(0, words).await.unwrap_err();
+        assert!(refusal.contains(cause), "{refusal}");
     }
 }
 

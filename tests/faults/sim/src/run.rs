@@ -333,7 +333,7 @@ impl Driver {
 
     /// Finishes the upgrade as soon as every node has registered with the next build. Never returns.
     async fn finish_upgrade(&self) {
-        for attempt in 0.. {
+        for attempt in 0..=u64::MAX {
             self.env.sleep(PAUSE).await;
             let is_due = self.cluster.view().is_some_and(|view| {
                 let mut nodes = view.nodes.iter();

@@ -280,9 +280,10 @@ async fn check_and_upgrade(release: &str) -> anyhow::Result<()> {
 
 async fn check_at_the_latest_version(release: &str) -> anyhow::Result<()> {
     let (mut transcript, mut scene) = open(release, "stopped.jsonl").await?;
-    // The upgrade is in the audit log.
+    // The upgrade is in the audit log, and takes the number that the next proposed change would have.
     let exchanges = &mut transcript.exchanges;
     exchanges.retain(|exchange| !exchange.command.starts_with("admin audit"));
+    exchanges.retain(|exchange| exchange.shows != "the earlier version of a program is kept");
     let checked = async {
         finish_upgrade(&scene).await?;
         transcript.check(&scene).await

@@ -291,13 +291,6 @@ impl Program {
         &self.parts.id_schemes
     }
 
-    /// The schemes of a file or request that names none. They stay those of the `stored` version, so that leaving them out
-    /// never admits more.
-    #[must_use]
-    pub fn implied_id_schemes(stored: Option<&Self>) -> &[IdScheme] {
-        stored.map_or(&IdScheme::IMPLIED, Self::id_schemes)
-    }
-
     /// Whether a person with an ID of this scheme has a ration.
     #[must_use]
     pub fn accepts(&self, scheme: IdScheme) -> bool {

@@ -112,7 +112,7 @@ impl StockRecord {
         sum.clamp(i64::MIN.into(), i64::MAX.into()) as i64
     }
 
-    /// On hand minus held, not less than 0: what the public sees.
+    /// On hand minus held, not less than 0. The public sees it rounded down to batches.
     #[must_use]
     pub fn available(&self) -> u64 {
         let left = self.on_hand().saturating_sub(i64::from(self.held));

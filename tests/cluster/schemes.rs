@@ -26,12 +26,12 @@ const GRANTS_TIME_MAX: Duration = Duration::from_secs(120);
 const UNUSUAL: [&str; 2] = [
     "id: water\ntime_zone: UTC\nid_schemes: [VOUCHER]\n\
      rules: [{id: a, from: 2024-01-01T00:00, limit: 6, largest_sale: 6, window: calendar-week}]",
-    "id: milk\ntime_zone: UTC\nid_schemes: [KR-RRN]\ncards: optional\n\
+    "id: milk\ntime_zone: Asia/Seoul\nid_schemes: [KR-RRN]\ncards: optional\n\
      rules: [{id: a, from: 2024-01-01T00:00, limit: 3, limits: [{born: '1980..', limit: 5}], largest_sale: 5, window: calendar-week}]",
 ];
 
 /// A ration below one unit.
-const OIL: &str = "id: oil\ntime_zone: UTC\nid_schemes: [TW-NID]\nunit: L\ndecimals: 2\n\
+const OIL: &str = "id: oil\ntime_zone: Asia/Taipei\nid_schemes: [TW-NID]\nunit: L\ndecimals: 2\n\
     rules: [{id: a, from: 2024-01-01T00:00, largest_sale: 4, allow: [{amount: 0.5, per: week}]}]";
 
 #[test]

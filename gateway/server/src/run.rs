@@ -21,6 +21,7 @@ use quorate_gateway_admin::AdminService;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_http::http1;
 use quorate_gateway_public as public;
+use quorate_gateway_public::config::PublicConfig;
 use quorate_gateway_router::{
     dispatch::Dispatcher,
     nodes::{self, GrpcDial, Nodes},
@@ -114,7 +115,7 @@ async fn run_until(
     let directory = Arc::new(directory);
     let audience = public
         .as_ref()
-        .map_or(Audience::Terminals, |_| Audience::Public);
+        .map_or(Audience::Terminals, PublicConfig::audience);
     let snapshot = Arc::new(Snapshot::new(env.clone(), audience));
     let activity = terminals.map(|address| Activity::new(&config.name, address, env.clone()));
     let nodes = Nodes::new(nodes::Context {

@@ -17,7 +17,10 @@ use quorate_proto::{
     text,
 };
 
-use crate::{remark::Remark, text::listed};
+use crate::{
+    remark::{Loss, Remark},
+    text::listed,
+};
 
 pub use births::{YEARS_OF_BIRTH, gives_birth_year};
 pub use days::gives_last_digit;
@@ -32,9 +35,10 @@ const YEARS_BETWEEN_RULES_MAX: i16 = 10;
 /// purpose: paper sales up to it are recorded without an operator.
 const RATIONS_OF_A_TYPING_ERROR: u32 = 10;
 
-/// The doubts about a program by itself. Only a rule that is active, and not the same in the `stored` version, causes a loss.
+/// The doubts about a program by itself. Only what is put in force, and is not the same in the `stored` version, causes a loss.
 pub(super) fn of(program: &Program, stored: Option<&Program>) -> Vec<Remark> {
-    let mut doubts = Vec::from_iter(time_zone(program));
+    let loss = stored.is_none().then_some(Loss::TimeZone);
+    let mut doubts = Vec::from_iter(time_zone(program).map(|doubt| doubt.causing(loss)));
     doubts.extend(product_names(program));
     doubts.extend(days::holidays(program));
     doubts.extend(names::unused(program));

@@ -54,7 +54,7 @@ pub fn for_founding(path: &Path, text: &str) -> Result<Program, Failure> {
     // The commands that found a cluster have no `--accept`.
     hazard::refuse(review.hazards).map_err(|failure| {
         failure.next(
-            "correct the rule; if you mean it, give it `state: shadow`, and later run `quorate admin program activate --accept shut-out`",
+            "correct the file; if you mean it, begin with another program, and add this one with `quorate admin program apply --accept`",
         )
     })?;
     Ok(file.program().clone())

@@ -173,15 +173,18 @@ pub enum Loss {
     ShutOut,
     /// A new program or product gives people goods that another program gives them too.
     SecondRation,
+    /// A new program has a time zone in which its days begin at the wrong hour for good.
+    TimeZone,
 }
 
 impl Loss {
     /// Every kind.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::ErasedSales,
         Self::UncountedSales,
         Self::ShutOut,
         Self::SecondRation,
+        Self::TimeZone,
     ];
 
     /// As `--accept` takes it.
@@ -191,6 +194,7 @@ impl Loss {
             Self::UncountedSales => "uncounted-sales",
             Self::ShutOut => "shut-out",
             Self::SecondRation => "second-ration",
+            Self::TimeZone => "time-zone",
         }
     }
 }

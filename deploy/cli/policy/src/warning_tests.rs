@@ -183,6 +183,14 @@ fn only_the_version_that_brings_a_loss_is_stopped_for_it() {
     assert!(refusal.contains("p.yaml:11: rule a: people"), "{refusal}");
     assert!(founding(PLAIN).is_ok() && founding(&in_shadow).is_ok());
 
+    let abroad = PLAIN.replace("Asia/Seoul", "UTC");
+    assert!(
+        founding(&abroad)
+            .unwrap_err()
+            .contains("time of the country")
+    );
+    assert_eq!(losses(&abroad, &abroad), [""; 0]);
+
     let shorter = format!("{PLAIN}erase_after_days: 42\n");
     assert_eq!(losses(PLAIN, &shorter), ["--accept erased-sales"]);
     assert_eq!(losses(&shorter, &shorter), [""; 0]);

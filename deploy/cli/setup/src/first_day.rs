@@ -113,7 +113,7 @@ impl Register {
         };
         let mut done = Pass::default();
         if history.is_some() {
-            let (sha256, plan) = (importer.file.sha256()?, importer.plan().await?);
+            let (sha256, plan) = (importer.file.sha256()?, importer.plan(false).await?);
             let import = importer.begin(&plan, &sha256, false, 0).await?;
             importer.write(import.number, &plan, &mut done).await?;
         } else {

@@ -219,6 +219,7 @@ pub fn gateway(
             listen: loopback(public_port),
             product: None,
             connections_max: None,
+            levels_only: false,
             landmarks: None,
             landmarks_dialect: None,
             map: None,

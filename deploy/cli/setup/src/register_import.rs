@@ -66,6 +66,8 @@ pub struct Pass {
     pub last_line: Option<u64>,
     /// Of the batches that have an answer.
     digests: Vec<[u8; 32]>,
+    /// What the plan has assumed, so that the import does the same.
+    ends_unlisted: bool,
 }
 
 /// The guards, and the last imports of a program. `None`: the cluster or its gateway is too old to number imports.
@@ -121,17 +123,21 @@ pub fn unless_too_old<T>(result: Result<T, Failure>) -> Result<Option<T>, Failur
 }
 
 impl Importer<'_> {
-    /// Finds out what the file would do. Nothing is written.
+    /// Finds out what the file would do. Nothing is written. `ends_unlisted` is as in [`BeginImportRequest`].
     ///
     /// # Errors
     /// The file cannot be read, or the cluster does not answer.
-    pub async fn plan(&self) -> Result<Pass, Failure> {
+    pub async fn plan(&self, ends_unlisted: bool) -> Result<Pass, Failure> {
         let start = ImportRowsRequest {
             program: self.program(),
             dated: self.dated.clone(),
+            ends_unlisted,
             ..ImportRowsRequest::default()
         };
-        let mut plan = Pass::default();
+        let mut plan = Pass {
+            ends_unlisted,
+            ..Pass::default()
+        };
         self.send("planned", start, &mut plan).await?;
         Ok(plan)
     }
@@ -159,7 +165,7 @@ impl Importer<'_> {
             batch_digests: plan.digests.iter().map(|it| it.to_vec().into()).collect(),
             approves,
             dialect: self.dialect(plan),
-            ends_unlisted: false,
+            ends_unlisted: plan.ends_unlisted,
         };
         let begun = self.context.change(request, AdminClient::begin_import);
         Ok(begun.await?.import.unwrap_or_default())

@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use quorate_gateway_view::sites::Audience;
 use quorate_places::Landmark;
 use quorate_proto::ids::ProductId;
 
@@ -20,6 +21,8 @@ pub struct PublicConfig {
     pub landmarks: Vec<Landmark>,
     /// The tiles of the large map; `None`: a sketch of the streets that the sites' addresses name.
     pub tiles: Option<MapTiles>,
+    /// Whether the public sees no more of the stock than its level.
+    pub levels_only: bool,
 }
 
 impl PublicConfig {
@@ -32,6 +35,17 @@ impl PublicConfig {
             connections_max: limits::PUBLIC_CONNECTIONS_DEFAULT,
             landmarks: Vec::new(),
             tiles: None,
+            levels_only: false,
+        }
+    }
+
+    /// Whom the gateway shows its sites.
+    #[must_use]
+    pub fn audience(&self) -> Audience {
+        if self.levels_only {
+            Audience::PublicLevels
+        } else {
+            Audience::Public
         }
     }
 }

@@ -88,6 +88,10 @@ pub(super) fn frame(term: u64, is_snapshot: bool, sites: Vec<SiteState>) -> Site
 
 /// The API with these sites and a program for masks and soap.
 pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
+    app_showing(sites, false)
+}
+
+fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> {
     let env = Env::system();
     let directory = Arc::new(Directory::new("demo"));
     let program = quorate_gateway_view::fixtures::program("kr", "Asia/Seoul", &["mask", "soap"]);
@@ -100,11 +104,11 @@ pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
         )),
         ..ClusterUpdate::default()
     });
-    let config = PublicConfig::new(([127, 0, 0, 1], 0).into());
-    let snapshot = Arc::new(Snapshot::new(
-        env.clone(),
-        quorate_gateway_view::sites::Audience::Public,
-    ));
+    let config = PublicConfig {
+        levels_only,
+        ..PublicConfig::new(([127, 0, 0, 1], 0).into())
+    };
+    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
     let app = Arc::new(App::new(
         config,
         &quorate_gateway_http::languages::Languages::default(),
@@ -219,6 +223,17 @@ fn only_a_new_profile_changes_the_index() {
     ));
     app.snapshot.listing.rebuild_index();
     assert!(!Arc::ptr_eq(&after.places, &app.snapshot.index().places));
+}
+
+#[test]
+fn with_levels_only_the_stock_is_the_bound_of_its_level() {
+    let app = app_showing(
+        vec![site("A", "서울 중구", None, Some(stock(95, 20)))],
+        true,
+    );
+    let state = app.snapshot.index().sites[0].state();
+    let shown = state.stock(Some(product("mask"))).unwrap();
+    assert_eq!((shown.available, shown.held), (Some(30), Some(0)));
 }
 
 /// Batches have 10 units, and the levels begin at 2, 30 and 100.

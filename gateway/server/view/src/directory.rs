@@ -526,12 +526,13 @@ mod tests {
             trust: Some(TrustMark::new(ChangeId::new(1), None)),
             merged: vec![MergedShard { info, repairs: 0 }],
             portals: vec![portal],
+            loss_dated_ms: Some(1),
             ..view(3, "demo", 2).view().clone()
         };
         let known = ShardMap::new(&known).unwrap();
         let mut bytes = encoding::encode(known.view());
         // An array of 24 to 255 fields has their number in its second byte.
-        assert_eq!(bytes[..2], [0x98, 32], "set the last field of the view");
+        assert_eq!(bytes[..2], [0x98, 33], "set the last field of the view");
         bytes[1] += 1;
         bytes.push(7);
         let event = ClusterEvent {

@@ -84,6 +84,7 @@ pub struct Snapshot {
     env: Env,
     /// Whether the public API is served. If not, sites keep no details of their stock, no rows are rendered, and the listing stays empty.
     is_public: bool,
+    shows_only_levels: bool,
     /// Locked while a frame is applied, and while a page of rows is rendered.
     applied: Mutex<Feeds>,
     sites: RwLock<BTreeMap<SiteCode, Arc<Site>>>,
@@ -108,6 +109,8 @@ pub enum Audience {
     Terminals,
     /// The public sees the stock of its sites.
     Public,
+    /// The same, but no more of it than its level.
+    PublicLevels,
 }
 
 impl Snapshot {
@@ -126,6 +129,7 @@ impl Snapshot {
         Snapshot {
             env,
             is_public: audience != Audience::Terminals,
+            shows_only_levels: audience == Audience::PublicLevels,
             applied: Mutex::default(),
             sites: RwLock::default(),
             suspended: RwLock::default(),
@@ -281,7 +285,10 @@ impl Snapshot {
     }
 
     /// Sets how stock is shown. If that differs from before, all rows must be rendered again, and this renders the first page of them.
-    pub fn show(&self, shown: Shown, scales: Scales) -> Option<Unrendered> {
+    pub fn show(&self, shown: Shown, mut scales: Scales) -> Option<Unrendered> {
+        if self.shows_only_levels {
+            scales.drop_batches();
+        }
         let known = self.showing.read().clone();
         let has_same_rows = known.shown.product == shown.product
             && known.shown.zone == shown.zone

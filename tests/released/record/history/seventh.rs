@@ -64,7 +64,7 @@ impl History {
         for command in [
             "admin program apply $DIR/spring.yaml --now",
             "admin program remove spring --yes",
-            "admin program apply $DIR/well.yaml --now --accept second-ration",
+            "admin program apply $DIR/well.yaml --now --accept second-ration --accept time-zone",
         ] {
             self.operate(command).await?;
         }

@@ -154,6 +154,9 @@ pub struct PublicFile {
     /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_max: Option<usize>,
+    /// Whether the public sees only levels: `available` is then the least stock of the site's level, and `held` is 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub levels_only: bool,
     /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks: Option<PathBuf>,
@@ -335,6 +338,7 @@ impl Loaded<GatewayFile> {
             let dialect = file.landmarks_dialect.clone().unwrap_or_default();
             config.landmarks = self.landmarks(&self.resolve(path), dialect)?;
         }
+        config.levels_only = file.levels_only;
         config.tiles = file.map.as_ref().map(|map| self.tiles(map)).transpose()?;
         Ok(config)
     }

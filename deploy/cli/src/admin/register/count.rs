@@ -11,7 +11,7 @@ use quorate_common::{
     },
 };
 use quorate_proto::{
-    admin::{ClassCount, CountRegisterRequest, FlaggedSlip, count_register_request::Only},
+    admin::{ClassCount, CountRegisterRequest, FlaggedSlip},
     ids::ProgramId,
     limits::UNDO_SLIPS_LISTED_MAX,
 };
@@ -56,7 +56,11 @@ struct Class {
 
 pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = super::with_register(context.program(args.program)?, context).await?;
-    let counts = count(program.id().as_str(), None, None, context).await?;
+    let request = CountRegisterRequest {
+        program: program.id().to_string(),
+        ..CountRegisterRequest::default()
+    };
+    let counts = count(request, None, context).await?;
     context.output.print(&counts, |painter| {
         let holders = counted(counts.holders(), "holder");
         let headline = format!("the register of {} has {holders}", program.id());
@@ -81,18 +85,12 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
 
 /// Reads the whole register. With a `scheme`, it leaves out the rows that are known to have another.
 pub(super) async fn count(
-    program: &str,
-    only: Option<Only>,
+    mut request: CountRegisterRequest,
     scheme: Option<&str>,
     context: &CliContext,
 ) -> Result<Counts, Failure> {
     let bar =
         progress::counter("counting, percent", 100, context.output).with_finish(progress::CLEAR);
-    let mut request = CountRegisterRequest {
-        program: program.to_owned(),
-        only,
-        ..CountRegisterRequest::default()
-    };
     let (mut counts, mut previous, mut found, mut copied) = (Counts::default(), 0, 0, 0);
     loop {
         let part = context

@@ -63,7 +63,12 @@ pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit
                 thousands(it.ended + it.lacking),
                 thousands(it.unchanged),
                 it.file_sha256.chars().take(12).collect(),
-                it.file_name.clone() + if it.is_complete { " (complete)" } else { "" },
+                it.file_name.clone()
+                    + match (it.is_complete, it.ends_unlisted) {
+                        (false, _) => "",
+                        (true, false) => " (complete)",
+                        (true, true) => " (complete, ends unlisted holders)",
+                    },
             ]
         });
         let head = [

@@ -25,7 +25,7 @@ use quorate_common::{
 };
 use quorate_proto::{
     admin::{
-        EndLackingRequest, ImportState, ListImportsResponse, RegisterImport,
+        CountRegisterRequest, EndLackingRequest, ImportState, ListImportsResponse, RegisterImport,
         count_register_request::Only,
     },
     ids::ProgramId,
@@ -69,9 +69,13 @@ pub(crate) struct ImportArgs {
     #[arg(long)]
     dry_run: bool,
 
-    /// The file has every holder of its ID scheme: end the rations of those that it lacks
+    /// The file has every holder of its ID scheme whom files list: end the rations of those that it lacks
     #[arg(long, conflicts_with = "from_line")]
     complete: bool,
+
+    /// With --complete: also end holders whom only a portal or an operator has added
+    #[arg(long, requires = "complete")]
+    end_unlisted: bool,
 
     /// Go on even if a large share of the holders is ended, reduced, given more members or another class, or made permanent
     #[arg(long)]
@@ -111,6 +115,8 @@ struct Run<'c> {
     args: &'c ImportArgs,
     importer: Importer<'c>,
     report: Report,
+    /// By the option, or by the proposal that this run approves.
+    ends_unlisted: bool,
     /// The rows that are written so far.
     done: Pass,
 }
@@ -133,6 +139,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     };
     let mut run = Run {
         report: Report::new(&file, args.dry_run, args.complete)?,
+        ends_unlisted: args.end_unlisted,
         importer: Importer {
             context,
             file,
@@ -194,7 +201,7 @@ impl Run<'_> {
         let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
         let origin = origin::inherit(&mut self.importer.file, &history, now_ms);
         let dated_by = self.recall(imports, guards.date_required).await?;
-        let mut plan = self.importer.plan().await?;
+        let mut plan = self.importer.plan(self.ends_unlisted).await?;
         self.note(&plan)?;
         if plan.rows() == 0 {
             return Ok(());
@@ -330,6 +337,7 @@ impl Run<'_> {
                         .next("list them with `quorate admin register imports`")
                 })?;
             self.report.complete |= proposal.is_complete;
+            self.ends_unlisted |= proposal.ends_unlisted;
             if args.dated.is_none() {
                 self.importer.dated.clone_from(&proposal.dated);
             }
@@ -398,13 +406,14 @@ impl Run<'_> {
     async fn count(&self, only: Only) -> Result<Counts, Failure> {
         // The count for an import that has begun already leaves out whom it spares.
         let scheme = matches!(only, Only::EndableBy(_)).then_some(&*self.importer.file.scheme);
-        count::count(
-            &self.report.program,
-            Some(only),
-            scheme,
-            self.importer.context,
-        )
-        .await
+        let request = CountRegisterRequest {
+            program: self.report.program.clone(),
+            only: Some(only),
+            // A file of changes ends nobody, and is measured against the whole register.
+            ends_unlisted: self.ends_unlisted || !self.report.complete,
+            from: 0,
+        };
+        count::count(request, scheme, self.importer.context).await
     }
 
     /// Says how to continue, if any row may be in place.

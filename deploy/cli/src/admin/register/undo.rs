@@ -13,7 +13,10 @@ use quorate_common::{
     },
 };
 use quorate_proto::{
-    admin::{ImportState, RegisterImport, UndoImportRequest, count_register_request::Only},
+    admin::{
+        CountRegisterRequest, ImportState, RegisterImport, UndoImportRequest,
+        count_register_request::Only,
+    },
     ids::ProgramId,
     limits::{IMPORTS_REMEMBERED, UNDO_SLIPS_LISTED_MAX},
 };
@@ -79,7 +82,12 @@ pub(super) async fn run(args: UndoArgs, context: &CliContext) -> Result<Exit, Fa
         .unwrap_or_default()
         .imports;
     let (zone, program, number) = (program.zone(), program.id().to_string(), args.number);
-    let counts = count::count(&program, Some(Only::UndoneWith(number)), None, context).await?;
+    let request = CountRegisterRequest {
+        program: program.clone(),
+        only: Some(Only::UndoneWith(number)),
+        ..CountRegisterRequest::default()
+    };
+    let counts = count::count(request, None, context).await?;
     let own = imports.iter().find(|it| it.number == number);
     let is_overwritten = |own: &&RegisterImport| {
         imports.iter().any(|it| {

@@ -77,10 +77,7 @@ fn the_list_is_complete_and_the_gateway_ready_only_with_an_index_of_all_sites() 
     let directory = app(Vec::new()).directory.clone();
     let config = PublicConfig::new(SocketAddr::from(([127, 0, 0, 1], 0)));
     let env = Env::system();
-    let snapshot = Arc::new(Snapshot::new(
-        env.clone(),
-        quorate_gateway_view::sites::Audience::Public,
-    ));
+    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
     let app = App::new(
         config,
         &quorate_gateway_http::languages::Languages::default(),

@@ -21,7 +21,7 @@ pub struct Scale {
     pub unit: Option<Arc<str>>,
     /// Whether answers have each quantity also as a decimal string.
     pub is_exact: bool,
-    /// The public sees multiples of so many whole units. 0: no rule limits a sale, so it sees only the bounds of the levels.
+    /// The public sees multiples of so many whole units. 0: it sees only the bounds of the levels.
     batch: u64,
 }
 
@@ -88,6 +88,11 @@ impl Scales {
             listed,
             unlisted: is_whole.then(Scale::default),
         }
+    }
+
+    /// Leaves the public only the bounds of the levels.
+    pub(super) fn drop_batches(&mut self) {
+        self.listed.values_mut().for_each(|scale| scale.batch = 0);
     }
 
     /// `None`: it is not known.

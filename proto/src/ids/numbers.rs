@@ -108,7 +108,7 @@ impl ClusterVersion {
     /// Keeps a placement goal: three or five replicas, spread over the zones, and the zones that lead.
     pub const EIGHTH: Self = Self(8);
 
-    /// Remembers who registered a holder, that a ration has ended, and how the last file of a register was read.
+    /// Remembers whether a file has listed a holder, that a ration has ended, and how the last file of a register was read.
     pub const NINTH: Self = Self(9);
 }
 

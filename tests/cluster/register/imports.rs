@@ -4,8 +4,12 @@ use std::{io::Write as _, process::Stdio};
 
 use quorate_client::{AdminError, Operator};
 use quorate_proto::{
-    admin::{BeginImportRequest, FileRow, ImportRegisterRequest, ImportRowsRequest, RowValues},
+    admin::{
+        BeginImportRequest, CorrectRegisterRowRequest, FileRow, ImportRegisterRequest,
+        ImportRowsRequest, RowValues,
+    },
     register::BatchDigest,
+    time::timestamp,
 };
 
 use super::*;
@@ -137,6 +141,23 @@ fn a_wrong_file_shows_its_effect_and_is_undone_without_touching_a_later_correcti
     });
 }
 
+/// Adds a holder by a correction that is older than all files.
+async fn add_unlisted(cluster: &Cluster, holder: u32) -> Result<()> {
+    let request = CorrectRegisterRowRequest {
+        citizen: Some(NationalId::new("BOOK", id(holder)).to_message()),
+        program: "grain".to_owned(),
+        values: Some(RowValues {
+            class: "small".to_owned(),
+            ..RowValues::default()
+        }),
+        reason: "left out".to_owned(),
+        decided_at: Some(timestamp(1_588_000_000_000)),
+    };
+    let (operator, method) = (cluster.operator()?, AdminClient::correct_register_row);
+    operator.change(request, method, CALL_TIME_MAX).await?;
+    Ok(())
+}
+
 #[test]
 fn a_complete_file_ends_those_it_lacks_but_stops_if_it_is_damaged() {
     with_cluster(options(2), async |cluster| {
@@ -178,6 +199,18 @@ fn a_complete_file_ends_those_it_lacks_but_stops_if_it_is_damaged() {
             assert_eq!(registrar.classes()?, "large 95, other 4, small 1");
         }
         assert!(!sell(cluster, 95, 1).await? && sell(cluster, 99, 1).await?);
+
+        add_unlisted(cluster, 500).await?;
+        for (flags, lacking) in [
+            ("", 0),
+            ("--end-unlisted --dry-run", 1),
+            ("--end-unlisted", 1),
+        ] {
+            let flags = format!("{complete} {flags}");
+            let done = registrar.import_with(0, &file(0..95, 4), flags.trim())?;
+            assert_eq!(done["lacking"], lacking, "{flags}");
+        }
+        assert!(!sell(cluster, 500, 1).await?);
 
         // Those whom the file lacks have not moved to the new pepper, and must not bring their rations along.
         pepper::replace(cluster).await?;

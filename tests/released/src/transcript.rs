@@ -21,9 +21,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 const SETTLED_SALE: &str = "sell ZZA0000 --program fuel --qty 40 --or-less --request-id 5e1ea5ed-0000-4000-8000-000000008001";
 
-/// Its customer has a waiting slip, which `sell` uploads first. Up to 1.2.0 it did not, and later questions expect that slip to wait.
-const SALE_BESIDE_A_SLIP: &str =
-    "sell 5001041000004 --qty 1 --request-id 5e1ea5ed-0000-4000-8000-000000000409";
+/// A slip of this customer waits at the pharmacy, and `sell` uploads it first. Up to 1.2.0 it did not, so later questions expect
+/// the slip to wait.
+const SALE_BESIDE_A_SLIP: &str = "sell 5001041000004 ";
 
 /// Answers in which releases were wrong: the command, and how the difference begins. Each is in the changelog.
 const CORRECTIONS: &[(&str, &str)] = &[
@@ -200,7 +200,9 @@ impl Transcript {
     pub async fn check(&self, scene: &Scene) -> anyhow::Result<()> {
         let mut report = String::new();
         for exchange in &self.exchanges {
-            let found = if exchange.command == SALE_BESIDE_A_SLIP {
+            let is_beside_a_slip =
+                exchange.by == "pharmacy" && exchange.command.starts_with(SALE_BESIDE_A_SLIP);
+            let found = if is_beside_a_slip {
                 exchange.repeat_without_journal(scene).await?
             } else {
                 exchange.repeat(scene).await?

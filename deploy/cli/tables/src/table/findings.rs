@@ -90,7 +90,7 @@ impl Findings {
     pub fn suspect_missed_sheet(&mut self, why: &str) {
         if let Some(sheet) = self.missed_sheet.clone() {
             self.suspect(Damage::UnreadSheet, || {
-                format!("the sheet {sheet} is not read, and {why}: give it the header and add --all-sheets, or name the only right sheet with --sheet")
+                format!("the sheet {sheet} is not read, and {why}: give it the header and add --all-sheets if the command has it, or name the only right sheet with --sheet if the command has it")
             });
         }
     }

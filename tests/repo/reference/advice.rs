@@ -97,9 +97,14 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "flags of that test program",
     ),
     (
-        "deploy/cli/src/admin/program/apply.rs",
-        "--accept is missing in ",
-        "only `apply` and `activate` pass it losses",
+        "deploy/cli/policy/src/remark.rs",
+        "--accept",
+        "the commands that found a cluster replace this advice",
+    ),
+    (
+        "deploy/cli/policy/src/warning_tests.rs",
+        "--accept",
+        "the options that these tests expect",
     ),
     (
         "deploy/cli/src/counter/goods.rs",

@@ -231,7 +231,8 @@ fn with_levels_only_the_stock_is_the_bound_of_its_level() {
         vec![site("A", "서울 중구", None, Some(stock(95, 20)))],
         true,
     );
-    let state = app.snapshot.index().sites[0].state();
+    let index = app.snapshot.index();
+    let state = index.sites[0].state();
     let shown = state.stock(Some(product("mask"))).unwrap();
     assert_eq!((shown.available, shown.held), (Some(30), Some(0)));
 }

@@ -15,6 +15,7 @@ mod tills;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use quorate_client::context::PurposeName;
 use quorate_common::{
     exit::{Exit, Failure},
     files::{self, Tree},
@@ -99,6 +100,10 @@ pub fn run(args: &InitArgs, output: Output, env: &Env) -> Result<Exit, Failure> 
 
 /// Nobody is asked: the answers belong in the inventory, where later commands and readers find them.
 fn refuse_hazards(args: &InitArgs, inventory: &InventoryFile, plan: &Plan) -> Result<(), Failure> {
+    // A trial has only invented people and sales.
+    if plan.cluster.purpose == PurposeName::Trial {
+        return Ok(());
+    }
     let exposed = plan.exposed.iter().map(|(_, effect)| {
         let option = "`public_beside_secrets = true`";
         Hazard::new(effect, option, inventory.public_beside_secrets)

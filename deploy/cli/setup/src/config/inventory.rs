@@ -79,10 +79,10 @@ pub(crate) struct InventoryFile {
     pub(crate) first_site: Option<FirstSiteEntry>,
     /// The machines: at least three with a node, and one with a gateway.
     pub(crate) machine: Vec<MachineEntry>,
-    /// The continuous archive. One machine needs the role `archiver`. A new cluster needs either the section, or
+    /// The continuous archive. One machine needs the role `archiver`. A new production cluster needs either the section, or
     /// `archive = "none"`, which accepts that a disaster loses its sales.
     pub(crate) archive: Option<ArchiveChoice>,
-    /// Accepts that a machine serves the public and also has the keys of a node, a gateway, the backups or the console.
+    /// Accepts that in production a machine serves the public and also has the keys of a node, a gateway, the backups or the console.
     #[serde(default)]
     pub(crate) public_beside_secrets: bool,
     /// More keys for the files that are written.

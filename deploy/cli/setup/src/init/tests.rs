@@ -430,13 +430,13 @@ const DECLINED: (&str, &str) = ("# archive = ", "archive = ");
 const NO_PERIOD: (&str, &str) = ("keep_days = 35", "");
 
 #[test]
-fn a_new_cluster_needs_an_archive_or_the_declaration_of_none() {
+fn production_needs_an_archive_or_the_declaration_of_none() {
     let trial = ("population", "purpose = 'trial'\npopulation");
     let refused = place(&[NO_ARCHIVE]);
     let error = init(refused.path(), "new", false, None).unwrap_err();
     assert!(error.contains("add `archive = \"none\"`"), "{error}");
     assert!(!refused.path().join("new").exists());
-    init(place(&[NO_ARCHIVE, trial]).path(), "new", false, None).unwrap_err();
+    init(place(&[NO_ARCHIVE, trial]).path(), "new", false, None).unwrap();
 
     let declined = place(&[NO_ARCHIVE, DECLINED]);
     init(declined.path(), "new", false, None).unwrap();

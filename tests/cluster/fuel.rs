@@ -82,6 +82,7 @@ fn a_day_at_a_filling_station() {
         ensure!(counted["decimal_delta"] == "-0.23", "{counted}");
         sales_of_other_tills_are_finished(cluster, &cli)?;
         a_line_of_a_list_settles_an_open_sale(cluster, &cli)?;
+        a_line_may_repeat_the_slip_of_a_card(cluster, &cli)?;
         drained(cluster).await?;
         cluster.verify().await.map(|_| ())
     });
@@ -267,6 +268,28 @@ fn sales_of_other_tills_are_finished(cluster: &Cluster, cli: &Cli) -> anyhow::Re
     }
     ensure_left(cli, "CAB7001", "15")?;
     ensure_left(cli, "CAB7002", "15")
+}
+
+fn a_line_may_repeat_the_slip_of_a_card(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
+    let card = run(cli, 0, "admin card issue CAB9090")?;
+    let card = card["text"].as_str().context("no card")?;
+    let slip = run(cli, 0, &format!("terminal sell {card} --qty 6 --on-paper"))?;
+    let sold: jiff::Timestamp = slip["sold_at"].as_str().context("no time")?.parse()?;
+    let at = sold
+        .in_tz("Asia/Seoul")?
+        .strftime("%Y-%m-%d,%H:%M")
+        .to_string();
+    let list = cluster.path("by-plate.csv");
+    fs::write(
+        &list,
+        format!("date,time,id,product,quantity\n{at},CAB9090,petrol,6\n"),
+    )?;
+    for cause in ["a waiting slip", "for the same person"] {
+        let report = cli.run(2, &["terminal", "upload", &list.to_string_lossy()])?;
+        ensure!(report.to_string().contains(cause), "{report}");
+        run(cli, 0, "terminal hand-in")?;
+    }
+    Ok(())
 }
 
 fn a_list_is_typed_in(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {

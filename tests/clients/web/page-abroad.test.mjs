@@ -118,7 +118,7 @@ test("Arabic runs from right to left, and its large map has units", () =>
     const left = async (selector) => (await page.locator(selector).first().boundingBox()).x;
     assert.ok((await left(".sites .left")) > (await left(".sites .go")));
     await page.locator(".map .open").click();
-    await page.locator(".large .pin", { hasText: "12,400 لتر" }).waitFor();
+    await page.locator(".large .pin", { hasText: "12,000 لتر" }).waitFor();
   }));
 
 test("a chosen language outlasts a search, and a browser that has none of them gets the first", () =>

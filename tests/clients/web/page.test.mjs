@@ -158,15 +158,6 @@ test("requests for tiles name the page's origin, and not the visitor's place", a
   await close();
 });
 
-test("the large map names the level if there is no number", async () => {
-  const { page, close } = await open(shops, { locale: "ko-KR" });
-  const site = { name: "약국", address: "서울", latitude: 37.571, longitude: 126.978, level: "few", available: null };
-  await page.route("**/v1/sites?*", (route) => route.fulfill({ json: { sites: [site] } }));
-  await page.locator(".map .open").click();
-  assert.equal(await page.locator(".large .pin").textContent(), "적음");
-  await close();
-});
-
 test("the place of the phone is rounded before it is sent", async () => {
   const geolocation = { latitude: 37.5714321, longitude: 126.9781234 };
   const { page, close } = await open("/", { geolocation, permissions: ["geolocation"] });

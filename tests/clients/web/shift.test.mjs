@@ -148,7 +148,7 @@ test("a clock that falls back gives no ration, and its slip gets the true time",
   await page.locator(".answer.doubt").waitFor();
   await restore(page);
   assert.deepEqual(
-    purchases(motorcycle).map((it) => it.sold_at.slice(0, 10)),
+    quorate("admin", "history", motorcycle.card).purchases.map((it) => it.sold_at.slice(0, 10)),
     ["2026-04-07", "2026-04-07"],
   );
 });

@@ -199,10 +199,16 @@ async fn an_incomplete_copy_of_the_archive_stops_the_recovery(site: &Site) -> Re
 async fn nodes_with_later_sales_stop_the_recovery(site: &mut Site) -> Result<()> {
     site.kill_last()?;
     site.run(0, "recover --dry-run --dir kept")?;
+    // It ends while it waits for new machines.
+    let begun = "recover --yes --gateways-stopped --no-deploy --wait 1s --timeout 1s --dir kept --into begun";
+    site.run(5, begun)?;
     site.start_some(&[("a", "gateway")])?;
     site.until(0, "admin status", "SELLING_YES").await?;
     site.run(0, &format!("sell {} {TILL}", site.card("AAA0003")?))?;
     site.kill_last()?;
+    site.until(2, begun, "later writes than the archive")
+        .await?;
+    fs::remove_dir_all(site.path("begun"))?;
     let recover = "recover --yes --gateways-stopped --no-deploy --wait 1s --dir kept";
     site.until(2, recover, "later writes than the archive")
         .await?;

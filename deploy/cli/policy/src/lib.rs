@@ -77,15 +77,17 @@ pub fn parse(path: &Path, text: &str) -> Result<Program, ConfigError> {
     Ok(file.program().clone())
 }
 
-/// As [`ProgramInFile::review`], for a program that has no file. `stored` is the version that it would replace.
-pub fn review(program: &Program, stored: &Program, accepted: &[String]) -> Review {
-    let place = |doubt| Warning::of(doubt, None, None);
-    Review::of(doubts::of(program, Some(stored)), place, accepted)
+/// As [`ProgramInFile::review`], for a program that has no file. `programs` are those of the cluster, and `now_ms` is its time.
+pub fn review(program: &Program, programs: &[Program], now_ms: i64, accepted: &[String]) -> Review {
+    let stored = programs.iter().find(|it| it.id() == program.id());
+    let mut doubts = doubts::of(program, stored);
+    doubts.extend(doubts::shared_goods(program, programs, now_ms));
+    Review::of(doubts, |doubt| Warning::of(doubt, None, None), accepted)
 }
 
 /// The warnings about a version that the cluster has, or whose losses its proposer has accepted.
 pub fn warnings(program: &Program) -> Vec<Warning> {
-    review(program, program, &[]).warnings
+    review(program, std::slice::from_ref(program), 0, &[]).warnings
 }
 
 #[cfg(test)]

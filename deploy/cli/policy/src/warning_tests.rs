@@ -201,7 +201,7 @@ fn only_the_version_that_brings_a_loss_is_stopped_for_it() {
 fn a_new_program_is_stopped_only_if_it_gives_somebody_a_second_ration() {
     let flour = |id: &str, class: &str| {
         format!(
-            "id: {id}\ntime_zone: UTC\nid_schemes: [VOUCHER]\nclasses: [poor, general]\nproducts: [{{id: flour, name: Flour}}]\nrules:\n\
+            "id: {id}\ntime_zone: Asia/Taipei\nid_schemes: [VOUCHER]\nclasses: [poor, general]\nproducts: [{{id: flour, name: Flour}}]\nrules:\n\
              - {{id: a, from: 2027-01-01T00:00, largest_sale: 40, allow: [{{for: [{class}], amount: 40, per: month}}]}}\n"
         )
     };
@@ -221,6 +221,18 @@ fn a_new_program_is_stopped_only_if_it_gives_somebody_a_second_ration() {
     ] {
         let expected = Vec::from_iter(is_stopped.then_some("--accept second-ration"));
         assert_eq!(losses(stored, &text), expected, "{text}");
+    }
+    // The stop comes when a shadow rule is put in force, and only once.
+    let program = |text: &str| file(text).program().clone();
+    let in_shadow = mistyped.replace("{id: a,", "{id: a, state: shadow,");
+    for (before, stops) in [(&in_shadow, 1), (&mistyped, 0)] {
+        let review = crate::review(
+            &program(&mistyped),
+            &[program(&poor), program(before)],
+            0,
+            &[],
+        );
+        assert_eq!(review.hazards.len(), stops);
     }
     assert!(!serves_unregistered(file(&poor).program(), 0));
     assert!(serves_unregistered(file(PLAIN).program(), 0));

@@ -33,7 +33,7 @@ use quorate_proto::admin::{GetStatusRequest, GetStatusResponse, Problem, Problem
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use self::{old_cluster::Finding, plan::Plan, source::Source};
+use self::{old_cluster::Finding, old_nodes::Asked, plan::Plan, source::Source};
 use crate::{
     cluster_dir::{
         CONTEXT_FILE, ClusterDir, DirArg, MACHINES, shell_word,
@@ -209,7 +209,10 @@ impl Recoverer<'_> {
         hazards.extend(self.args.accept.of_archive(&source.recovery, &self.env));
         // To go back in time is to give up the later sales.
         if self.args.to.is_none() {
-            hazards.extend(old_nodes::later_sales(self, &old, &nodes, &source.recovery).await?);
+            hazards.extend(
+                old_nodes::later_sales(self, &old, &nodes, &source.recovery, Asked::OldNodes)
+                    .await?,
+            );
         }
         if self.args.dry_run {
             self.output
@@ -251,7 +254,15 @@ impl Recoverer<'_> {
                 .next("use that recovery's directory, and delete this one; nothing was changed"));
         }
         let source = Source::read(self, archive, begun.from_cluster_id, resuming).await?;
-        let hazards = self.args.accept.of_archive(&source.recovery, &self.env);
+        let mut hazards = self.args.accept.of_archive(&source.recovery, &self.env);
+        // The old cluster may have returned since the recovery began.
+        let successor = ClusterDir::open(into)?.unlocked();
+        let (finding, nodes) = Finding::of(self, &old, Some(&successor)).await?;
+        if self.args.to.is_none() {
+            let asked = Asked::OldOrNewNodes;
+            hazards
+                .extend(old_nodes::later_sales(self, &old, &nodes, &source.recovery, asked).await?);
+        }
         let plan = restore::report::plan(&source.recovery);
         let plan = format!("the recovery in {} goes on\n{plan}", into.display());
         if self.args.dry_run {
@@ -261,9 +272,6 @@ impl Recoverer<'_> {
             return Ok(None);
         }
         self.output.print_progress(&plan);
-        // The old cluster may have returned since the recovery began.
-        let successor = ClusterDir::open(into)?.unlocked();
-        let (finding, _) = Finding::of(self, &old, Some(&successor)).await?;
         self.check(&source, &finding, hazards).await?;
         Ok(Some(source))
     }

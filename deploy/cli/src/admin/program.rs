@@ -296,7 +296,8 @@ async fn activate(
     let instant = instant.transpose().map_err(Failure::usage)?;
     let changed = change::activated(current, rule, instant.map(|at| at.as_millisecond()))?;
     let ambiguity = at.and_then(|at| at.ambiguity(current.zone()));
-    let mut review = quorate_policy::review(&changed, current, &accepted.losses.accept);
+    let (now_ms, losses) = (context.now_ms(), &accepted.losses.accept);
+    let mut review = quorate_policy::review(&changed, &stored.programs, now_ms, losses);
     review.warnings.extend(ambiguity.map(Warning::new));
     let put = Put::replacing(current, &changed, accepted.now);
     put.apply(&stored, review, context).await
@@ -313,7 +314,7 @@ async fn rollback(
     let rule = change::rule_to_roll_back(current, named, context.now_ms())?;
     let changed = change::withdrawn(current, rule)?;
     context.output.print_progress(&format!(
-        "this withdraws the whole rule {rule}; `quorate admin program revert {id}` undoes the last change instead"
+        "this withdraws the whole rule {rule}; to undo only the last change of a program, use `quorate admin program revert` in its place"
     ));
     let put = Put {
         is_dry_run: dry_run,

@@ -11,7 +11,7 @@ use crate::{
     text::allow::all_classes,
 };
 
-/// The goods that other programs have too. Only the version that brings a product causes a loss. `now_ms` is the cluster's time.
+/// The goods that other programs have too. Only the version that first gives somebody a second ration causes a loss. `now_ms` is the cluster's time.
 pub(crate) fn shared_goods(program: &Program, programs: &[Program], now_ms: i64) -> Vec<Remark> {
     let stored = programs.iter().find(|it| it.id() == program.id());
     let others = || programs.iter().filter(|it| it.id() != program.id());
@@ -29,14 +29,17 @@ pub(crate) fn shared_goods(program: &Program, programs: &[Program], now_ms: i64)
             );
             return Some(Remark::new(key, message));
         }
-        let is_new = stored.is_none_or(|stored| !stored.has_product(product));
         let doubles = |other: &&Program| {
             let theirs = if other.has_product(product) {
                 Some(product)
             } else {
                 is_copy(program, other).then(|| other.first_product())
             };
-            is_new && theirs.is_some_and(|theirs| have_holders_in_common((program, product), (other, theirs), now_ms))
+            let overlaps = |version: &Program| {
+                version.has_product(product)
+                    && theirs.is_some_and(|theirs| have_holders_in_common((version, product), (other, theirs), now_ms))
+            };
+            overlaps(program) && !stored.is_some_and(overlaps)
         };
         if let Some(other) = others().find(doubles).map(Program::id) {
             let message = format!(

@@ -19,12 +19,21 @@ use crate::{
     config::gateway::GatewayFile,
 };
 
+/// Whose nodes may answer at the old addresses.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Asked {
+    OldNodes,
+    /// The recovery has begun. A new node refuses the old cluster's certificates, so a refusal shows nothing.
+    OldOrNewNodes,
+}
+
 /// The hazard of the nodes at these addresses; `None`: `recovery` has all their sales.
 pub(super) async fn later_sales(
     recoverer: &Recoverer<'_>,
     old: &ClusterDir,
     addresses: &[String],
     recovery: &Recovery,
+    whose: Asked,
 ) -> Result<Option<Hazard>, Failure> {
     let env = &recoverer.env;
     let tls = gateway_certificate(old)?.and_then(|material| TlsClient::new(&material, env).ok());
@@ -51,7 +60,7 @@ pub(super) async fn later_sales(
             "the old nodes at {} have later writes than the archive, and any sales among them would be lost",
             ahead.join(", ")
         )
-    } else if !unasked.is_empty() {
+    } else if !unasked.is_empty() && whose == Asked::OldNodes {
         format!(
             "the nodes at {} do not say what they have, and may have sales that the archive lacks",
             unasked.join(", ")

@@ -215,7 +215,9 @@ impl Run<'_> {
             newer: standing()
                 .find(|it| it.dated > self.importer.dated)
                 .map(|it| (it.number, it.dated.clone())),
-            last: standing().next().map(|it| it.number),
+            last: standing()
+                .next()
+                .map(|it| (it.number, it.added + it.changed + it.ended + it.lacking)),
             doubts_schemes: has_schemes && !standing().any(|it| it.is_complete),
             allows_unknown_schemes: self.args.allow_unknown_schemes,
             is_complete: self.report.complete,
@@ -223,7 +225,11 @@ impl Run<'_> {
             dated_by,
         };
         let mut register = Counts::default();
-        let relisted = origin.filter(|earlier| stops.replaces_ids(&plan, earlier));
+        // A small file of changes can have the same header, and must not hide the list before it.
+        let last_list = origin.filter(|it| stops::lists_all(it));
+        let last_list =
+            last_list.or_else(|| origin.and_then(|_| standing().find(|it| stops::lists_all(it))));
+        let relisted = last_list.filter(|earlier| stops.replaces_ids(&plan, earlier));
         if stops.needs_count(&plan) || relisted.is_some() {
             register = self
                 .count(Only::EndableBy(self.importer.dated.clone()))

@@ -27,8 +27,8 @@ pub(super) struct Stops {
     pub(super) counts_members: bool,
     /// The number and the date of an import of a later day.
     pub(super) newer: Option<(u32, String)>,
-    /// The number of the last import that stands.
-    pub(super) last: Option<u32>,
+    /// The number of the last import that stands, and the holders that it has added, changed or ended.
+    pub(super) last: Option<(u32, u64)>,
     /// Whether rows that do not know their ID scheme may have another. An earlier complete file would have ended those.
     pub(super) doubts_schemes: bool,
     pub(super) allows_mass_change: bool,
@@ -69,15 +69,12 @@ impl Stops {
     /// Whether the file is about as long as an `earlier` one that listed all holders of its origin, but has many new ones.
     /// During a launch, a file either grows or has only new holders, so it does not qualify.
     pub(super) fn replaces_ids(&self, plan: &Pass, earlier: &RegisterImport) -> bool {
-        let rows =
-            earlier.added + earlier.changed + earlier.ended + earlier.unchanged + earlier.outdated;
-        // A file of changes has few unchanged rows.
-        let listed_all = earlier.is_complete || earlier.unchanged * 2 > rows;
+        let rows = rows_of(earlier);
         let added = plan.count(&[EffectKind::Added]);
         let is_many = added > FEW_NEW_HOLDERS
             && added * 100 > rows * u64::from(self.guards.mass_change_percent);
         // The holders that a complete file lacks are a mass change already.
-        !self.is_complete && listed_all && is_many && plan.rows().abs_diff(rows) * 5 < added
+        !self.is_complete && lists_all(earlier) && is_many && plan.rows().abs_diff(rows) * 5 < added
     }
 
     /// `unknown`: at most this many of the holders that a complete file would end have rows that do not know their ID scheme.
@@ -124,7 +121,9 @@ impl Stops {
                 thousands(affected),
                 counted(holders, "holder")
             );
-            let undo = self.last.map(|number| {
+            // This file can only be the correction of an import that has changed about as much.
+            let suspect = self.last.filter(|(_, changed)| changed * 2 >= affected);
+            let undo = suspect.map(|(number, _)| {
                 format!(", and if import {number} was the wrong one, run `quorate admin register undo {number}`")
             });
             Hazard::new(effect, "--allow-mass-change", self.allows_mass_change)
@@ -137,6 +136,15 @@ impl Stops {
         let grown: u64 = rows.effects.iter().map(|effect| effect.grown).sum();
         losing(rows) + if self.counts_members { grown } else { 0 }
     }
+}
+
+/// Whether an import has listed all holders of its origin. A file of changes has few unchanged rows.
+pub(super) const fn lists_all(import: &RegisterImport) -> bool {
+    import.is_complete || import.unchanged * 2 > rows_of(import)
+}
+
+const fn rows_of(import: &RegisterImport) -> u64 {
+    import.added + import.changed + import.ended + import.unchanged + import.outdated
 }
 
 /// The sign for a file that [replaces IDs](Stops::replaces_ids). `unlisted`: the holders of its ID scheme that it lacks.

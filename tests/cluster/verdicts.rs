@@ -86,7 +86,9 @@ async fn replay(cluster: &SetCluster) -> Result<()> {
             .iter()
             .find(|file| file.exists())
             .context("no program")?;
-        cluster.run(&["admin", "program", "apply", &file.to_string_lossy()])?;
+        // Some tables are variants of one program.
+        let apply = ["admin", "program", "apply", "--accept=second-ration"];
+        cluster.run(&[&apply[..], &[&file.to_string_lossy()]].concat())?;
     }
     let mut rows: Vec<Row> = tables.into_values().flatten().collect();
     rows.sort_by_key(|row| row.time);

@@ -148,6 +148,17 @@ fn is_correction(command: &str, difference: &str) -> bool {
         .any(|(corrected, start)| command == *corrected && difference.starts_with(start))
 }
 
+/// A proposed change is numbered by the version of the cluster view, and a restore now takes one more version to store its date.
+fn is_next_number(difference: &str) -> bool {
+    let paths = [
+        ".output.awaits_approval was ",
+        ".output.changes[0].number was ",
+    ];
+    let numbers = paths.iter().find_map(|path| difference.strip_prefix(path));
+    let numbers = numbers.and_then(|it| it.split_once(", and is "));
+    numbers.is_some_and(|(was, is)| was.parse().is_ok_and(|was: u64| is.parse() == Ok(was + 1)))
+}
+
 /// Releases up to 1.2.0 told the public the exact stock, and the minute of each sale. The terminals' answers have those figures.
 fn forget_single_sales(answer: &mut Value) {
     match answer {
@@ -202,11 +213,12 @@ impl Transcript {
         for exchange in &self.exchanges {
             let is_beside_a_slip =
                 exchange.by == "pharmacy" && exchange.command.starts_with(SALE_BESIDE_A_SLIP);
-            let found = if is_beside_a_slip {
+            let mut found = if is_beside_a_slip {
                 exchange.repeat_without_journal(scene).await?
             } else {
                 exchange.repeat(scene).await?
             };
+            found.retain(|difference| !(self.setup.is_new && is_next_number(difference)));
             if !found.is_empty() {
                 let (shows, by, command) = (&exchange.shows, &exchange.by, &exchange.command);
                 report += &format!("\n{shows}\n  {by}: {command}\n    {}", found.join("\n    "));

@@ -277,7 +277,7 @@ fn a_line_may_repeat_the_slip_of_a_card(cluster: &Cluster, cli: &Cli) -> anyhow:
     let sold: jiff::Timestamp = slip["sold_at"].as_str().context("no time")?.parse()?;
     let at = sold
         .in_tz("Asia/Seoul")?
-        .strftime("%Y-%m-%d,%H:%M")
+        .strftime("%Y-%m-%d,00:00")
         .to_string();
     let list = cluster.path("by-plate.csv");
     fs::write(

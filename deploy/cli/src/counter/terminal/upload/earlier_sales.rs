@@ -7,7 +7,6 @@ use std::{
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
-use jiff::Timestamp;
 use quorate_client::{Outage, PaperSale, RationClient, ReadError, SaleLine, Terminal};
 use quorate_common::{
     context::CliContext,
@@ -180,15 +179,16 @@ impl<'a> EarlierSales<'a> {
             .filter(|it| corrections.contains_key(&it.number));
         let corrected: HashMap<_, _> = corrected.map(|it| (it.visit, it.number)).collect();
         let by = self.terminal.identity();
-        let waiting = slips.open().map(|slip| slip.message().sold_at);
-        let waiting: Vec<_> = waiting.filter_map(instant).collect();
+        let day = |at| Some(self.context.time_zone.to_datetime(instant(at)?).date());
+        let waiting_days = slips.open().filter_map(|slip| day(slip.message().sold_at));
+        let waiting_days: HashSet<_> = waiting_days.collect();
         let has_waiting_slip = |Line { sale, .. }: &Line| {
-            // Only the ledger knows whose a card is, so a slip of about the same time may be that of any buyer.
+            // Only the ledger knows whose a card is, so a slip of the same day may be that of any buyer.
             let program = slips.summary(sale.sale.program);
             let has_cards = program.is_some_and(|it| it.cards() != CardUse::Unspecified);
-            let is_near = |at: &Timestamp| same_sale::is_near(*at, sale.sold_at_ms);
+            let sold_on = day(Some(timestamp(sale.sold_at_ms)));
             slips.waiting() > 0 && slips.has_waiting_slip_of(&sale.sale, by)
-                || has_cards && waiting.iter().any(is_near)
+                || has_cards && sold_on.is_some_and(|day| waiting_days.contains(&day))
         };
         lines.retain_mut(|line| {
             if self.is_confirmed(line) {
@@ -209,7 +209,7 @@ impl<'a> EarlierSales<'a> {
                     left_out.sheets.line(first),
                 ),
                 _ if !self.is_uploaded(line) && has_waiting_slip(line) => format!(
-                    "{}, but this terminal has a waiting slip that may be this sale. Run \
+                    "{}, but this terminal has a waiting slip that may be this sale. Settle any open sale, run \
                      `quorate terminal hand-in`, and upload the list again",
                     self.in_words(line),
                 ),

@@ -30,16 +30,10 @@ pub(super) fn may_be(line: &Listed<'_>, known: &Purchase, zone: &TimeZone) -> bo
     };
     let has_goods = has_goods(line, &goods_of(known));
     if known.kind() != SaleKind::Paper {
-        return has_goods && is_near(recorded, line.sold_at_ms);
+        return has_goods && listed.duration_since(recorded).abs() <= WRITTEN_WITHIN;
     }
     let [recorded, listed] = [recorded, listed].map(|at| zone.to_datetime(at));
     recorded.date() == listed.date() || (has_goods && recorded.time() == listed.time())
-}
-
-/// Whether a line with this time, Unix milliseconds, may be the sale of that instant.
-pub(super) fn is_near(sold_at: Timestamp, listed_ms: i64) -> bool {
-    let apart = SignedDuration::from_millis(sold_at.as_millisecond() - listed_ms);
-    apart.abs() <= WRITTEN_WITHIN
 }
 
 /// Every line of a sale, also if its program takes none.
